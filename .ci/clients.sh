@@ -1,8 +1,9 @@
-# Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS, SNS and CMQ.
+# Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS, SNS, CMQ and Tencent Cloud API 3.0.
 
 : "${TOFU_PREFIX:=target/clients/opentofu}"
 SDKS=e2e/clients/sqs
 SNS_SDKS=e2e/clients/sns
+API3_SDKS=e2e/clients/api3
 SDKS_BUILT=target/clients
 # Where e2e/clients/haproxy.cfg listens.
 BALANCER=http://127.0.0.1:9624
@@ -24,7 +25,24 @@ build_clients() (
     ! command -v go >/dev/null || go -C "$SNS_SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go-sns" .
     install_node "$SDKS/node" "$SDKS_BUILT/node"
     install_node "$SNS_SDKS/node" "$SDKS_BUILT/node-sns"
+    build_api3_clients
 )
+
+build_api3_clients() {
+    local built="$SDKS_BUILT/api3"
+    "$built/python/bin/pip" --version &>/dev/null || python3 -m venv --clear "$built/python"
+    # These packages have all products of the vendor, and the test loads two.
+    "$built/python/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$API3_SDKS/requirements.txt"
+    built=$(realpath "$built")
+    install_node "$API3_SDKS/node" "$built/node"
+    ! command -v go >/dev/null || go -C "$API3_SDKS/go" build -buildvcs=false -o "$built/go" .
+    if command -v mvn >/dev/null && ! cmp -s {"$API3_SDKS","$built"}/java/pom.xml; then
+        rm -rf "$built/java"
+        mvn --quiet --batch-mode --file "$API3_SDKS/java" -DoutputDirectory="$built/java" \
+            org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
+        cp {"$API3_SDKS","$built"}/java/pom.xml
+    fi
+}
 
 # install_node SOURCE TARGET: copies a JavaScript test, and installs its packages beside the copy.
 install_node() (
@@ -64,9 +82,20 @@ step_clients() {
         # Other checks of boto3 go beyond these limits.
         run_clients "$shape --purge-wait 60 --recreate-wait 60 --queue-rate 10" "${boto3[@]/%/ queues.purged}" "${others[@]/%/ --limits}"
     done
+    run_api3_clients
     for pid in "${tofu[@]}"; do
         wait "$pid" || fail "OpenTofu: $(tail -n 80 "$SCRATCH"/opentofu-*.log)"
     done
+}
+
+# The test starts brokers of its own.
+run_api3_clients() {
+    local built="$SDKS_BUILT/api3" tool clients=()
+    local -A commands=([npm]="node $built/node/client.mjs" [go]="$built/go" [mvn]="java -cp $built/java/* $API3_SDKS/java/Client.java")
+    for tool in "${!commands[@]}"; do
+        if command -v "$tool" >/dev/null; then clients+=("${commands[$tool]}"); else leave_out "a Tencent Cloud SDK that needs $tool"; fi
+    done
+    BROKER_PROGRAM=$BROKER_PROGRAM timeout 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" "${clients[@]}"
 }
 
 # run_topic_clients FLAGS ID SECRET: topics by SNS and CMQ, with signed pushes to endpoints on loopback.

@@ -3,12 +3,13 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::UNIX_EPOCH;
 
 use cmq_admin::names::Naming;
 use cmq_base::output::say;
 use cmq_base::text::escape;
 use cmq_manifests::definition::Kind;
-use cmq_manifests::{self as manifests, ManifestError, Manifests, Problem, Texts};
+use cmq_manifests::{self as manifests, Forecast, ManifestError, Manifests, Problem, Texts};
 use serde_json::{Value, json};
 
 use crate::config::CheckOutput;
@@ -26,6 +27,7 @@ struct Found {
     /// Objects of each of [`Kind::ALL`].
     counts: [usize; Kind::ALL.len()],
     warnings: Vec<String>,
+    schedules: Vec<Forecast>,
 }
 
 impl Found {
@@ -33,9 +35,11 @@ impl Found {
     fn new(manifests: &Manifests, texts: &Texts) -> Self {
         let paths: HashSet<&Path> = texts.paths().collect();
         let warnings = manifests.warnings().iter().filter(|warning| paths.contains(warning.file()));
+        let now_ms = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
         Self {
             counts: Kind::ALL.map(|kind| paths.iter().map(|file| manifests.count(kind, file)).sum()),
             warnings: warnings.map(ToString::to_string).collect(),
+            schedules: manifests.forecasts(now_ms, |file| paths.contains(file)),
         }
     }
 
@@ -128,6 +132,10 @@ fn print(path: &Path, verdict: &Verdict) {
         let counts = Vec::from_iter(counts.map(|(kind, count)| format!("{count} {}", plural(kind))));
         say(format!("{}: {}, all right", escape(path.display()), counts.join(", ")));
     }
+    for Forecast { queue, name, next_ticks, .. } in &found.schedules {
+        let ticks = if next_ticks.is_empty() { "suspended".into() } else { next_ticks.join(", ") };
+        say(format!("schedule {name} of {}: {ticks}", escape(queue)));
+    }
     found.warnings.iter().for_each(|warning| say(format!("warning: {warning}")));
 }
 
@@ -144,6 +152,7 @@ fn report(path: &Path, verdict: &Verdict) -> Value {
         "path": path.display().to_string(),
         "ok": verdict.is_ok(),
         "warnings": found.warnings,
+        "schedules": found.schedules,
         "problems": problems,
         "error": error,
     });

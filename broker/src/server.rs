@@ -213,10 +213,11 @@ impl Inputs {
         let tls = |dir: &Option<PathBuf>, peers| dir.as_deref().map(|dir| Tls::open(dir, peers)).transpose();
         let manifests =
             config.manifests.as_deref().map(|path| Loaded::read_with(path, options.naming)).transpose()?;
+        let is_meshed = options.api3_allow_plain_http || config.access.identity_allow_plain_http;
         let access_files = AccessFiles::read(config, audit)?;
         Ok(Self {
             manifests: manifests.map(|loaded| loaded.with_grace(Duration::from_secs(config.manifests_grace))),
-            access: access_files.access(),
+            access: access_files.access().with_plain_api3(is_meshed),
             access_files,
             signing_key: match (config.sns_signing_key.clone(), config.sns_signing_cert.clone()) {
                 (Some(key), Some(certificates)) => Some(SigningKey::read(&KeyFiles { key, certificates })?),

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+#[path = "clock/schedules.rs"]
+mod schedules;
 #[path = "clock/trace.rs"]
 mod trace;
 

@@ -128,7 +128,11 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     subscribe(&broker, "orders");
     let page = page(&broker);
     let object = r#"{"namespace": "bank", "name": "own"}"#;
-    _ = broker.post("/api/v1/declare", r#"{"queues": [{"namespace": "bank", "name": "own", "spec": {}}]}"#);
+    let spec = r#"{"schedules": [{"name": "a", "cron": "@daily", "body": "a", "suspend": true}]}"#;
+    _ = broker.post(
+        "/api/v1/declare",
+        &format!(r#"{{"queues": [{{"namespace": "bank", "name": "own", "spec": {spec}}}]}}"#),
+    );
     let topic = format!(r#"{{"object": {object}, "topicName": "own"}}"#);
     let subscription = format!(r#"{{"object": {object}, "topic": {object}, "target": {{"queue": "own"}}}}"#);
     _ = broker.post(

@@ -6,6 +6,7 @@
 
 use std::ops::{Deref, DerefMut};
 
+use cmq_admin::schedules::SCHEDULES_MAX;
 pub use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::CustomResource;
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::bounds::{OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN};
 use crate::broker::sharing::{self, Sharing};
 use crate::queue::BindingCredentials;
+use crate::queue::schedule::{Schedule, ScheduleStatus};
 use crate::queue::status::Binding;
 use crate::rule::rule;
 use crate::{broker, queue, subscription, topic};
@@ -64,7 +66,7 @@ extends!(BrokerSpec, broker::BrokerSpec, [sharing]);
 /// size of SQS.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Queue", namespaced)]
-#[kube(status = "queue::QueueStatus", derive = "PartialEq")]
+#[kube(status = "QueueStatus", derive = "PartialEq")]
 pub struct QueueSpec {
     #[serde(flatten)]
     base: queue::QueueSpec,
@@ -72,9 +74,28 @@ pub struct QueueSpec {
     /// CMQ and SQS: no call sets it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trace: bool,
+    /// Messages that the queue sends itself at fixed times, exactly one for each tick. If the broker refuses an expression, the
+    /// previous spec stays in force. CMQ and SQS: no call sets them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = SCHEDULES_MAX), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub schedules: Vec<Schedule>,
 }
 
-extends!(QueueSpec, queue::QueueSpec, [trace]);
+extends!(QueueSpec, queue::QueueSpec, [trace, schedules]);
+
+/// The state of the queue.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(default)]
+pub struct QueueStatus {
+    #[serde(flatten)]
+    base: queue::QueueStatus,
+    /// The schedules that are in force, with their last and next tick. Up to a minute old.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = SCHEDULES_MAX))]
+    pub schedules: Vec<ScheduleStatus>,
+}
+
+extends!(QueueStatus, queue::QueueStatus, [schedules]);
 
 /// The attributes of a topic, and the Broker that it is on.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]

@@ -17,6 +17,7 @@ use crate::reference::{BrokerRef, QueueRef};
 
 mod own_broker;
 mod rules;
+pub mod schedule;
 pub mod status;
 
 pub use cmq_admin::{DeduplicationScope, DeletionPolicy};

@@ -31,6 +31,7 @@ def test_what_it_lacks_fails_and_changes_nothing(old):
         assert "too old" in old.error("redrive", "dead", option)
     for line in [f"trace {first}", "consumers dead", "blocked dead", "dead-letters dead", "test-filter news"]:
         assert "upgrade" in old.error(*line.split())
+    assert "upgrade" in old.error("schedules")
     assert "upgrade" in old.error("edit", "dead", first, "--body=new", "--yes")
     assert "too old" in old.error("load", "work", stdin='{"body": {"text": "one"}, "priority": 9}')
     assert (old.bodies("dead"), old.backlog("work")) == (["one", "two"], 0)

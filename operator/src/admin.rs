@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use cmq_admin::names::DeclareReport;
+use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, topics};
 use cmq_crds::current;
 use cmq_crds::queue::QueueSpec;
@@ -74,6 +75,15 @@ pub trait BrokerConnector: Send + Sync {
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<QueuePage, CallError>>;
+
+    /// `GET /api/v1/schedules`: one page of the queues that have schedules. By default it is refused, as by a broker of 0.2.0.
+    fn schedules<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        _cursor: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<SchedulePage, CallError>> {
+        Box::pin(async { Err(pod.unknown_call("no such call")) })
+    }
 
     /// `POST /api/v1/declare/topics`: declares and withdraws topics and subscriptions. By default, the response of a broker that
     /// predates topics.

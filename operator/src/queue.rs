@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_crds::broker::Broker;
+use cmq_crds::current;
 use cmq_crds::queue::{Queue, QueueStatus};
 use futures_util::{StreamExt, future};
 use kube::runtime::controller::{Action, Config, Controller};
@@ -28,6 +29,7 @@ use neighbours::{Part, broker_of};
 use status::Found;
 
 pub mod binding;
+pub(crate) mod carried;
 mod cleanup;
 pub(crate) mod coarse;
 pub mod counts;
@@ -41,9 +43,9 @@ mod inheritance;
 mod missed_rename;
 pub mod neighbours;
 mod own_broker;
+mod schedules;
 mod status;
 mod successor;
-pub(crate) mod trace;
 mod validate;
 
 pub(crate) use status::is_open;
@@ -171,12 +173,13 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
     }
     let mut name = status::stored_name(queue).to_owned();
     let (mut verdict, broker) = advance(queue, context, &mut name).await?;
-    if verdict.kind != Kind::Settled {
+    let is_applied = declare::is_applied(&verdict);
+    if !is_applied {
         declare::enforce_grants(context, queue, &mut verdict).await;
     } else if let Some(missed) = missed_rename::find(context, queue).await? {
         verdict = missed;
     }
-    let is_on_broker = verdict.kind == Kind::Settled || status::was_declared(queue);
+    let is_on_broker = is_applied || status::was_declared(queue);
     let known = broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
     let target = known.map(|broker| binding::target(queue, broker, &name));
     let binding = crate::binding::keep(context, queue, target).await?;
@@ -322,7 +325,7 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
     let for_queue = match (verdict.kind, failing) {
         // The batcher bounds what a broker that does not answer costs; the queues should be back soon when it is.
         (Kind::Failing, Some(failing)) => failing.backoff().min(BROKER_WAIT_MAX),
-        (Kind::Settled, _) => retry::jittered(retry::SETTLED),
+        _ if declare::is_applied(verdict) => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) if verdict.ends_unseen() => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) => retry::jittered(retry::USER_ERROR),
         // Time changes its status no more, and the watch tells when the Broker does.
@@ -332,7 +335,7 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
         _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
         _ => retry::jittered(retry::WAITING),
     };
-    let may_serve = matches!(verdict.kind, Kind::Settled | Kind::UserError);
+    let may_serve = declare::is_applied(verdict) || verdict.kind == Kind::UserError;
     match found.binding.trouble.as_ref().filter(|_| may_serve).map(|trouble| trouble.kind) {
         None | Some(Kind::Settled) => for_queue,
         Some(Kind::Refused) => for_queue.min(retry::FORBIDDEN),
@@ -343,7 +346,10 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
 
 /// Writes the status by server-side apply, unless it is there already.
 async fn write_status(queue: &Queue, context: &Context, status: QueueStatus) -> kube::Result<()> {
-    if queue.status.as_ref() == Some(&status) && consent::is_recorded(queue) {
+    let (mut status, shown) = (current::QueueStatus::from(status), carried::schedule_statuses(queue));
+    status.schedules =
+        context.counts.schedules(&broker_of(queue), &Key::of(queue)).unwrap_or_else(|| shown.clone());
+    if queue.status.as_ref() == Some(&*status) && status.schedules == shown && consent::is_recorded(queue) {
         return Ok(());
     }
     if let Some(before) = &queue.status {
@@ -351,6 +357,7 @@ async fn write_status(queue: &Queue, context: &Context, status: QueueStatus) -> 
     }
     let before = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     context.events.troubles(queue, before, &status.conditions).await;
+    schedules::warn(context, queue, &status.schedules).await;
     apply::status(&context.client, queue, &status).await
 }
 

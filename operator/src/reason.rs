@@ -261,7 +261,7 @@ reasons! {
     DriftCorrected: "The queue on the broker had changed, and is as declared again."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "Topics and grants need engine version 2, spec.naming needs 3, and the upgrade of the Broker is not finished."
+    EngineWaits: "Topics and grants need engine version 2, spec.naming and schedules need 3, and the upgrade of the Broker is not finished."
         => "Run the current version. The upgrade finishes 24 hours after that, or by the annotation cmq.dev/finish-upgrade: see docs/upgrade.md.",
     TopicExists: "A client created a topic of this name, which the operator does not change."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
@@ -301,7 +301,7 @@ reasons! {
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
     MessagesDropped: "A deletion dropped messages that a subscription had not delivered. The event says how many."
         => "Publish them again if the subscriber needs them.",
-    BrokerTooOld: "The spec has a field that the version of the broker does not know. An earlier spec stays in force."
+    BrokerTooOld: "The spec has a field that the version of the broker does not know. A Queue goes without it; other kinds keep their earlier spec."
         => "Upgrade the Broker, or remove the field.",
     ConsentRequired: "A spec leaves out fields that protect access or messages. The previous spec stays in force."
         => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
@@ -315,6 +315,10 @@ reasons! {
         => "Consume or drop the old messages: see docs/gitops.md#a-missed-rename.",
     OtherSubscriptionDeclares: "Another Subscription of this namespace delivers the same messages to the same target."
         => "Delete one of the two. If that is the older one, the newer takes over with its backlog.",
+    TickRefused: "A schedule cannot store the tick that is due. It is retried until its deadline."
+        => "Remove the cause that the message names: see docs/schedules.md#missed-ticks.",
+    TicksMissed: "Ticks of a schedule were not stored before their deadline. status.schedules counts them."
+        => "Send the messages yourself if they are still needed: see docs/schedules.md#missed-ticks.",
     AuthorityMissing: "The Secret of the Broker's CA is gone or wrong. Pods keep their certificates, but the operator cannot call them."
         => "Restore the Secret, or rotate with overlap: set the annotation cmq.dev/rotate-certificates to a new value. See docs/certificates.md#a-lost-ca.",
     AuthorityReplaced: "A new CA replaces a lost one. ca.crt has both, and pods still show certificates of the lost one."

@@ -139,6 +139,7 @@ pub struct Secret {
     sha1: Hmac<Sha1>,
     sha256: Hmac<Sha256>,
     aws4: Hmac<Sha256>,
+    tc3: Hmac<Sha256>,
     /// The credential scope that was used last, and its signing key.
     derived: Mutex<Option<(String, Hmac<Sha256>)>>,
 }
@@ -150,6 +151,7 @@ impl Secret {
             sha1: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             sha256: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             aws4: Hmac::new_from_slice(["AWS4", key].concat().as_bytes()).expect(ANY),
+            tc3: Hmac::new_from_slice(["TC3", key].concat().as_bytes()).expect(ANY),
             derived: Mutex::default(),
         }
     }
@@ -173,14 +175,21 @@ impl Secret {
     pub fn hmac_of_scope(&self, scope: &str) -> Hmac<Sha256> {
         let mut derived = self.derived.lock().unwrap_or_else(PoisonError::into_inner);
         derived.take_if(|(cached, _)| cached != scope);
-        let derive = |mac: Hmac<Sha256>, part: &str| {
-            let key = mac.chain_update(part).finalize().into_bytes();
-            Hmac::new_from_slice(&key).expect("HMAC takes keys of any length")
-        };
         let (_, mac) = derived
             .get_or_insert_with(|| (scope.to_owned(), scope.split('/').fold(self.hmac_aws4(), derive)));
         mac.clone()
     }
+
+    /// A fresh HMAC-SHA256 under the TC3 signing key of `scope`, which is `DATE/SERVICE/tc3_request`.
+    pub fn hmac_of_tc3_scope(&self, scope: &str) -> Hmac<Sha256> {
+        scope.split('/').fold(self.tc3.clone(), derive)
+    }
+}
+
+/// The next key in a chain of HMACs.
+fn derive(mac: Hmac<Sha256>, part: &str) -> Hmac<Sha256> {
+    let key = mac.chain_update(part).finalize().into_bytes();
+    Hmac::new_from_slice(&key).expect("HMAC takes keys of any length")
 }
 
 impl fmt::Debug for Secret {

@@ -62,6 +62,7 @@ pub enum AtValues {
 pub struct Access {
     guarded: Option<Arc<Guarded>>,
     audit: Audit,
+    allows_plain_api3: bool,
 }
 
 #[derive(Debug)]
@@ -82,13 +83,24 @@ impl Access {
         let window = policy.clock_skew_seconds.filter(|_| policy.replay_guard);
         let replay = window.map(|window| Mutex::new(ReplayGuard::new(window)));
         let guarded = Guarded { keys: RwLock::new(Arc::new(keys)), policy, replay };
-        Self { guarded: Some(Arc::new(guarded)), audit: Audit::default() }
+        Self { guarded: Some(Arc::new(guarded)), ..Self::default() }
     }
 
     /// The same, with an audit log.
     #[must_use]
     pub fn with_audit(self, audit: Audit) -> Self {
         Self { audit, ..self }
+    }
+
+    /// The same, with another [`Access::allows_plain_api3`].
+    #[must_use]
+    pub fn with_plain_api3(self, allows_plain_api3: bool) -> Self {
+        Self { allows_plain_api3, ..self }
+    }
+
+    /// Whether Tencent Cloud API 3.0 may change things without TLS, although its signatures do not cover the action.
+    pub fn allows_plain_api3(&self) -> bool {
+        self.allows_plain_api3
     }
 
     /// Where calls are recorded.

@@ -25,12 +25,23 @@ pub struct GrantsRequest {
     /// For a Topic: other namespaces that may declare subscriptions.
     #[serde(default)]
     pub subscribers: Vec<String>,
+    /// For a Queue: its schedules end too, until it is declared again.
+    #[serde(default, rename = "endSchedules", skip_serializing_if = "std::ops::Not::not")]
+    pub end_schedules: bool,
 }
 
 impl GrantsRequest {
     /// A request without publishers and subscribers.
     pub fn new(kind: HandoverKind, namespace: &str, name: &str, grants: Vec<Grant>) -> Self {
         let (namespace, name) = (namespace.into(), name.into());
-        Self { kind, namespace, name, grants, publishers: Vec::new(), subscribers: Vec::new() }
+        Self {
+            kind,
+            namespace,
+            name,
+            grants,
+            publishers: Vec::new(),
+            subscribers: Vec::new(),
+            end_schedules: false,
+        }
     }
 }

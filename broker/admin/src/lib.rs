@@ -20,6 +20,7 @@ pub mod names;
 mod operations;
 mod queues;
 pub mod quotas;
+pub mod schedules;
 pub mod settings;
 mod size;
 mod stats;

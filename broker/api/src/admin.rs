@@ -34,6 +34,7 @@ mod quotas;
 mod readiness;
 mod route;
 mod routes;
+mod schedules;
 mod team;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]

@@ -31,7 +31,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::cmq::{self, Parameters};
+use super::cmq::{self, Parameters, v3};
 use super::pages;
 use super::route::{self, Protocol};
 use super::sqs::assume_role::{self, TokenService};
@@ -57,6 +57,7 @@ pub async fn serve(
     stop: watch::Receiver<bool>,
 ) {
     let cmq_actions = cmq::SERVED.map(|(_, name)| name);
+    let api3_actions = v3::ACTIONS.iter().map(|action| action.name);
     let sqs_actions = sqs::ACTIONS.iter().copied();
     let sns_actions = sns::ACTIONS.iter().copied();
     let port = Port(Arc::new(Shared {
@@ -65,6 +66,7 @@ pub async fn serve(
         access,
         is_tls: tls.is_some(),
         cmq_calls: CallMetrics::new(metrics.registry(), "cmq", cmq_actions, cmq::outer_codes()),
+        api3_calls: CallMetrics::new(metrics.registry(), v3::API, api3_actions, v3::outcome_codes()),
         sqs_calls: CallMetrics::new(metrics.registry(), "sqs", sqs_actions, sqs::outcome_codes()),
         sns_calls: CallMetrics::new(metrics.registry(), "sns", sns_actions, sns::outcome_codes()),
         sts_calls: CallMetrics::new(metrics.registry(), "sts", [assume_role::ACTION], sqs::outcome_codes()),
@@ -81,6 +83,7 @@ struct Shared {
     access: Access,
     is_tls: bool,
     cmq_calls: CallMetrics,
+    api3_calls: CallMetrics,
     sqs_calls: CallMetrics,
     sns_calls: CallMetrics,
     sts_calls: CallMetrics,
@@ -114,6 +117,7 @@ impl Handler for Port {
             let mut share = caller.answer_share();
             let brings_messages = match &read {
                 Read::Cmq(request, _) => request.brings_messages(),
+                Read::Api3(request, _) => request.brings_messages(),
                 Read::Sqs(request, _) => request.brings_messages(),
                 Read::Sns(request, _) => request.brings_messages(),
                 Read::Answered(_) | Read::Certificate(_) | Read::Nowhere => false,
@@ -128,6 +132,9 @@ impl Handler for Port {
                 Read::Sqs(request, _in_use) => {
                     // Apart, so that other calls do not hold what the largest of these needs.
                     Answer::Sqs(Box::pin(request.serve(service, &mut share)).await)
+                }
+                Read::Api3(request, _in_use) => {
+                    Answer::Api3(Box::pin(request.serve(service, &mut share)).await)
                 }
                 Read::Sns(request, _in_use) => Answer::Sns(Box::pin(request.serve(service)).await),
                 Read::Answered(answer) => answer,
@@ -175,6 +182,7 @@ pub const ANSWER_COUNTED_BYTES_MIN: usize = 16 << 10;
 /// keeps little.
 enum Read {
     Cmq(cmq::Request, Option<Taken>),
+    Api3(v3::Request, Option<Taken>),
     Sqs(sqs::Request, Option<Taken>),
     Sns(sns::Request, Option<Taken>),
     /// It asks for this certificate of the SNS signing key, which is public.
@@ -189,6 +197,7 @@ impl Read {
     fn caller(&self, address: IpAddr) -> trace::Caller {
         let key = match self {
             Self::Cmq(request, _) => request.key(),
+            Self::Api3(request, _) => request.key(),
             Self::Sqs(request, _) => request.key(),
             Self::Sns(request, _) => request.key(),
             Self::Answered(_) | Self::Certificate(_) | Self::Nowhere => None,
@@ -202,6 +211,7 @@ impl Read {
 enum Answer {
     /// The protocol itself has only status 200.
     Cmq(cmq::Answer, StatusCode),
+    Api3(v3::Answer),
     Sqs(sqs::Answer),
     Sns(sns::Answer),
     /// STS has the wire form of SQS Query.
@@ -213,6 +223,7 @@ impl Answer {
         match self {
             Self::Cmq(answer, _) => &mut answer.body,
             Self::Sqs(answer) | Self::Sts(answer) => &mut answer.body,
+            Self::Api3(answer) => &mut answer.body,
             Self::Sns(answer) => &mut answer.body,
         }
     }
@@ -239,6 +250,7 @@ impl Answer {
     fn action(&self) -> Option<usize> {
         match self {
             Self::Cmq(answer, _) => answer.action.map(|action| action as usize),
+            Self::Api3(answer) => answer.action,
             Self::Sns(answer) => answer.action.map(|action| action as usize),
             Self::Sts(_) => Some(0),
             Self::Sqs(answer) => answer.action.map(|action| action as usize),
@@ -249,23 +261,28 @@ impl Answer {
         match self {
             Self::Cmq(..) => Protocol::Cmq,
             Self::Sqs(answer) | Self::Sts(answer) => Protocol::Sqs(answer.form()),
+            Self::Api3(_) => Protocol::Api3,
             Self::Sns(_) => Protocol::Sns,
         }
     }
 
     fn response(self) -> Response {
         match self {
-            Self::Cmq(answer, status) => {
-                const JSON: HeaderValue = HeaderValue::from_static("application/json");
-                let mut response = Response::new(Full::new(answer.body));
-                *response.status_mut() = status;
-                response.headers_mut().insert(CONTENT_TYPE, JSON);
-                response
-            }
+            Self::Cmq(answer, status) => json(status, answer.body),
+            Self::Api3(answer) => json(StatusCode::OK, answer.body),
             Self::Sqs(answer) | Self::Sts(answer) => answer.response(),
             Self::Sns(answer) => answer.response(),
         }
     }
+}
+
+/// The type has no charset: with one, the Python SDK of API 3.0 takes an error for a success.
+fn json(status: StatusCode, body: Bytes) -> Response {
+    const JSON: HeaderValue = HeaderValue::from_static("application/json");
+    let mut response = Response::new(Full::new(body));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, JSON);
+    response
 }
 
 impl Port {
@@ -276,6 +293,7 @@ impl Port {
     fn record(&self, action: Option<usize>, answer: &Answer, took: Duration) {
         match answer {
             Answer::Cmq(answer, _) => self.0.cmq_calls.record(action, answer.code, took),
+            Answer::Api3(answer) => self.0.api3_calls.record(action, answer.outcome, took),
             Answer::Sqs(answer) => self.0.sqs_calls.record(action, answer.code, took),
             Answer::Sts(answer) => self.0.sts_calls.record(action, answer.code, took),
             Answer::Sns(answer) => self.0.sns_calls.record(action, answer.code(), took),
@@ -293,17 +311,21 @@ impl Port {
             Err(refusal) => return Read::Answered(self.refuse(protocol, refusal)),
         };
         let form = match protocol {
+            Protocol::Sqs(sqs::Form::Query) if route::is_signed_token_exchange(&head.headers, &bytes) => {
+                return self.exchange_token(caller, &bytes);
+            }
             Protocol::Sqs(form) => form,
+            Protocol::Api3 => return self.read_api3(head, &bytes, caller.peer(), in_use),
             Protocol::Sns => return self.read_sns(head, &bytes, in_use),
             Protocol::Cmq | Protocol::Unclear => {
                 let parameters = Parameters::parse(head.uri.query().unwrap_or_default(), &bytes);
                 match (protocol, parameters) {
                     (Protocol::Unclear, Ok(parameters)) if route::is_token_exchange(&parameters) => {
-                        let answer = self.0.tokens.serve(self.0.ids.next(), caller.peer(), &bytes);
-                        return Read::Answered(Answer::Sts(answer));
+                        return self.exchange_token(caller, &bytes);
                     }
                     (Protocol::Unclear, Ok(parameters)) => match route::by_parameters(&parameters) {
                         Protocol::Sqs(form) => form,
+                        Protocol::Api3 => return self.read_api3(head, &bytes, caller.peer(), in_use),
                         Protocol::Sns => return self.read_sns(head, &bytes, in_use),
                         Protocol::Cmq | Protocol::Unclear => return self.read_cmq(head, parameters, in_use),
                     },
@@ -333,9 +355,19 @@ impl Port {
         Read::Sqs(request, in_use)
     }
 
+    fn exchange_token(&self, caller: &Caller, body: &[u8]) -> Read {
+        Read::Answered(Answer::Sts(self.0.tokens.serve(self.0.ids.next(), caller.peer(), body)))
+    }
+
     fn read_sns(&self, head: &Parts, body: &[u8], in_use: Option<Taken>) -> Read {
         let (id, now_s) = (self.0.ids.next(), wall_clock::now().as_secs());
         Read::Sns(sns::Request::read(id, &self.0.access, head, self.0.is_tls, now_s, body), in_use)
+    }
+
+    fn read_api3(&self, head: &Parts, body: &[u8], peer: IpAddr, in_use: Option<Taken>) -> Read {
+        let is_private = self.0.is_tls || pages::is_from_here(peer);
+        let arrival = v3::Arrival { now_s: wall_clock::now().as_secs(), is_private };
+        Read::Api3(v3::Request::read(self.0.ids.next(), &self.0.access, head, arrival, body), in_use)
     }
 
     fn read_cmq(&self, head: &Parts, parameters: Parameters<'_>, in_use: Option<Taken>) -> Read {

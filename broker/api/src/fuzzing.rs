@@ -16,6 +16,8 @@ pub const TARGETS: &[Target] = &[
     cmq::fuzzing::CALL,
     cmq::fuzzing::DEAD_LETTER_POLICY,
     cmq::fuzzing::PERCENT,
+    cmq::v3::fuzzing::FIELDS,
+    cmq::v3::fuzzing::SIGNATURE,
     sns::fuzzing::ATTRIBUTE,
     sns::fuzzing::CALL,
     sqs::fuzzing::CALL,

@@ -18,6 +18,7 @@ mod rules;
 mod scope_tests;
 mod sns;
 mod sqs;
+mod tags;
 #[cfg(test)]
 mod testing;
 

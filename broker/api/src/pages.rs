@@ -9,6 +9,8 @@ use hyper::Method;
 use hyper::header::{HOST, HeaderName, ORIGIN, REFERER, USER_AGENT};
 use hyper::http::request::Parts;
 
+use crate::cmq::v3;
+
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// Ends of names that nobody can register.
 const LOCAL_NAMES: &[&str] = &[".localhost", ".svc", ".local", ".internal", ".test"];
@@ -64,7 +66,11 @@ pub(super) fn check_page(head: &Parts) -> Result<(), Foreign> {
 
 /// Refuses a host that anybody could have pointed here. A request without one is of no browser.
 pub(super) fn check_host(head: &Parts) -> Result<(), Foreign> {
-    match host(head) {
+    check_name(host(head))
+}
+
+fn check_name(host: &str) -> Result<(), Foreign> {
+    match host {
         "" => Ok(()),
         host if is_local(host) => Ok(()),
         host => Err(Foreign::Host(shown(host))),
@@ -75,8 +81,12 @@ pub(super) fn check_host(head: &Parts) -> Result<(), Foreign> {
 /// browser on this machine, or behind a port forward, comes from here; what a service mesh passes on does not.
 pub(super) fn check(head: &Parts, peer: IpAddr) -> Result<(), Foreign> {
     check_page(head)?;
-    let is_from_here = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
-    if is_from_here.contains(&peer.to_canonical()) { check_host(head) } else { Ok(()) }
+    if is_from_here(peer) { check_host(head) } else { Ok(()) }
+}
+
+/// Whether a peer is on this machine. A service mesh passes calls of the network on from other loopback addresses.
+pub(super) fn is_from_here(peer: IpAddr) -> bool {
+    [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)].contains(&peer.to_canonical())
 }
 
 /// [`check`] for a port on which a GET changes things. A page can keep its name out of a GET, and browsers send `Sec-Fetch-Site` only
@@ -88,7 +98,14 @@ pub(super) fn check_call(head: &Parts, peer: IpAddr) -> Result<(), Foreign> {
     if is_browser && ![ORIGIN, REFERER, SEC_FETCH_SITE].iter().any(|name| head.headers.contains_key(name)) {
         return Err(Foreign::Page("an unnamed site".to_owned()));
     }
-    check(head, peer)
+    // tccli sends its whole endpoint as the host.
+    let behind_scheme = ["http://", "https://"].iter().find_map(|scheme| host(head).strip_prefix(scheme));
+    match behind_scheme {
+        Some(host) if head.headers.contains_key(v3::ACTION) && is_from_here(peer) => {
+            check_page(head).and(check_name(host.trim_end_matches('/')))
+        }
+        _ => check(head, peer),
+    }
 }
 
 /// The host as the caller named it, with its port; empty where he named none.

@@ -3,7 +3,7 @@
 use hyper::Uri;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap};
 
-use super::cmq::{self, Parameters};
+use super::cmq::{self, Parameters, v3};
 use super::sns;
 use super::sqs::{self, Form, form};
 
@@ -16,6 +16,8 @@ const SQS_VERSION: &str = "2012-11-05";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Protocol {
     Cmq,
+    /// Tencent Cloud API 3.0.
+    Api3,
     Sqs(Form),
     Sns,
     /// Any of them: who reads only the status of an answer must not take a refusal for a success, which CMQ sends with status 200.
@@ -26,6 +28,9 @@ pub(super) enum Protocol {
 pub(super) fn by_head(headers: &HeaderMap, uri: &Uri) -> Option<Protocol> {
     if headers.contains_key(sqs::TARGET) {
         return Some(Protocol::Sqs(if form::is_urlencoded(headers) { Form::Query } else { Form::Json }));
+    }
+    if headers.contains_key(v3::ACTION) {
+        return Some(Protocol::Api3);
     }
     if sqs::signature::service(headers, uri.query().unwrap_or_default()) == Some(sns::SERVICE) {
         return Some(Protocol::Sns);
@@ -52,6 +57,9 @@ pub(super) fn by_head(headers: &HeaderMap, uri: &Uri) -> Option<Protocol> {
 
 /// Looks at the names of parameters. What fits neither protocol is answered in the words of CMQ.
 pub(super) fn by_parameters(parameters: &Parameters<'_>) -> Protocol {
+    if v3::is_form_call(parameters) {
+        return Protocol::Api3;
+    }
     let is_cmq = ["SecretId", "queueName", "topicName"].iter().any(|name| parameters.has(name));
     if !is_cmq && is_sns(parameters) {
         return Protocol::Sns;
@@ -65,6 +73,13 @@ pub(super) fn by_parameters(parameters: &Parameters<'_>) -> Protocol {
 /// Whether it asks for a temporary key. That call is unsigned, so its head does not tell.
 pub(super) fn is_token_exchange(parameters: &Parameters<'_>) -> bool {
     matches!(parameters.text("Action"), Ok(Some(sqs::assume_role::ACTION)))
+}
+
+/// Whether a request that is signed for STS asks for a temporary key. Some SDKs sign that with a dummy key, which STS ignores.
+pub(super) fn is_signed_token_exchange(headers: &HeaderMap, form: &[u8]) -> bool {
+    sqs::signature::service(headers, "") == Some("sts")
+        && super::percent::pairs(form)
+            .any(|(name, value)| name == b"Action" && value == sqs::assume_role::ACTION.as_bytes())
 }
 
 /// The links in SNS messages have neither a signature nor a version.
@@ -167,6 +182,8 @@ mod tests {
             ("Action=SendMessage&QueueUrl=q&MessageBody=m", SQS_QUERY),
             ("Action=CreateQueue&queueName=q&QueueName=q", CMQ),
             ("Action=ListQueue&SecretId=AKID&Version=2012-11-05", CMQ),
+            ("Action=SendCmqMsg&Version=2020-02-17&SecretId=AKID", Some(Protocol::Api3)),
+            ("Action=CreateQueue&Version=2019-03-04&queueName=q", CMQ),
             ("", CMQ),
         ] {
             let body = Bytes::from_static(form.as_bytes());

@@ -1,6 +1,7 @@
 //! What every action of SQS, SNS and CMQ must state about itself. The protocols' tables of actions do not compile without it.
 
-use std::sync::Once;
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
 
 use cmq_access::Key;
 use cmq_service::Service;
@@ -56,10 +57,22 @@ pub(crate) fn restrict(
     key.and_then(|key| key.scope.clone()).map(|scope| service.for_call(scope, right)).transpose()
 }
 
-/// Warns once, since frameworks set their policies at every start.
+/// Logs each text once, since frameworks set their attributes at every start.
+pub(crate) fn warn_once(text: &'static str) {
+    static LOGGED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+    if LOGGED.lock().unwrap_or_else(PoisonError::into_inner).insert(text) {
+        tracing::warn!("{text}");
+    }
+}
+
 pub(crate) fn warn_of_policy() {
-    static WARNED: Once = Once::new();
-    WARNED.call_once(|| {
-        tracing::warn!("a client sets an AWS access policy, which is stored and not enforced: use spec.grants (docs/access.md)");
-    });
+    warn_once(
+        "a client sets an AWS access policy, which is stored and not enforced: use spec.grants (docs/access.md)",
+    );
+}
+
+pub(crate) fn warn_of_encryption() {
+    warn_once(
+        "a client asks for server-side encryption, but the broker encrypts no stored message: encrypt its volumes",
+    );
 }

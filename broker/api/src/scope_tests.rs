@@ -1,6 +1,7 @@
 //! Access keys that reach only the queues of some namespaces, over a real broker.
 
 mod actions;
+mod api3;
 mod grants;
 mod relations;
 mod tenants;

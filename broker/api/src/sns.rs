@@ -61,6 +61,7 @@ struct Call {
     action: Action,
     parameters: Parameters,
     names: Names,
+    is_signed: bool,
     trace: Option<Box<str>>,
 }
 
@@ -70,6 +71,8 @@ struct Context {
     service: Service,
     /// How the caller addresses the broker, and hence what its ARNs look like.
     origin: Origin,
+    /// Whether the request has a signature. A broker without keys takes any.
+    is_signed: bool,
     /// The header `X-Amzn-Trace-Id`.
     trace: Option<Box<str>>,
 }
@@ -99,6 +102,7 @@ impl Request {
                 action: action.ok_or_else(|| Error::unknown_action(&name))?,
                 parameters,
                 names: Names::new(headers, pages::host(head), is_tls, signature::region(headers, query)),
+                is_signed: key.is_some() || signature::service(headers, query).is_some(),
                 trace: sqs::trace(headers),
             })
         });
@@ -161,7 +165,8 @@ impl Call {
             service.admit_management()?;
         }
         let origin = self.names.in_account(service.account()).into_origin();
-        self.action.serve(&Context { service, origin, trace: self.trace }, self.parameters).await
+        let context = Context { service, origin, is_signed: self.is_signed, trace: self.trace };
+        self.action.serve(&context, self.parameters).await
     }
 }
 

@@ -17,6 +17,7 @@ mod receive;
 mod redrive;
 mod remove;
 mod rewind;
+mod schedules;
 mod send;
 mod status;
 mod test_filter;
@@ -40,6 +41,8 @@ pub(crate) enum Command {
     Queues(queues::Queues),
     /// List topics with the state of each subscription
     Topics(topics::Topics),
+    /// List schedules with their last and next tick
+    Schedules(schedules::Schedules),
     /// Send messages to a queue
     Send(send::SendMessages),
     /// Publish a message to a topic
@@ -110,6 +113,7 @@ impl Command {
             Self::Status(command) => command.run(target, terminal).await,
             Self::Queues(command) => command.run(target, terminal).await,
             Self::Topics(command) => command.run(target, terminal).await,
+            Self::Schedules(command) => command.run(target, terminal).await,
             Self::Send(command) => command.run(target, terminal).await,
             Self::Publish(command) => command.run(target, terminal).await,
             Self::Receive(command) => command.run(target, terminal).await,

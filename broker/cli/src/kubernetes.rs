@@ -2,10 +2,14 @@
 
 mod admin_port;
 mod conditions;
+mod credentials;
 mod discovery;
+mod kubeconfig;
 mod login;
 mod namespace;
 mod objects;
+mod proxy;
+mod session;
 mod tunnel;
 
 use std::path::{Path, PathBuf};
@@ -14,15 +18,15 @@ use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use cmq_crds::console::{KEY, PORT, SECRET};
 use k8s_openapi::api::core::v1::Secret;
-use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Config};
-use tokio::sync::watch;
+use tokio::sync::{OnceCell, watch};
 
 use crate::client::Endpoint;
 use crate::transport::Tls;
 pub(crate) use admin_port::forward_for_backup;
 use discovery::BrokerId;
 pub(crate) use discovery::Subject;
+use kubeconfig::Source;
 use login::Login;
 pub(crate) use namespace::Namespace;
 use namespace::Role;
@@ -49,11 +53,14 @@ pub(crate) struct Options {
     /// User to impersonate
     #[arg(long = "as", global = true, value_name = "USER")]
     impersonate: Option<String>,
+    /// All parts of a command share one login, because a credential plugin may ask the user.
+    #[arg(skip)]
+    connection: OnceCell<(kube::Client, Config)>,
 }
 
 impl Options {
     pub(crate) fn is_any_set(&self) -> bool {
-        let Self { namespace, broker, context, kubeconfig, impersonate } = self;
+        let Self { namespace, broker, context, kubeconfig, impersonate, connection: _ } = self;
         kubeconfig.is_some() || [namespace, broker, context, impersonate].into_iter().any(Option::is_some)
     }
 
@@ -68,16 +75,12 @@ impl Options {
         ]
     }
 
-    async fn client(&self) -> Result<(kube::Client, Config)> {
-        let options = KubeConfigOptions { context: self.context.clone(), ..KubeConfigOptions::default() };
-        let mut config = match (&self.kubeconfig, &self.context) {
-            (Some(file), _) => Config::from_custom_kubeconfig(Kubeconfig::read_from(file)?, &options).await?,
-            (None, Some(_)) => Config::from_kubeconfig(&options).await?,
-            (None, None) => Config::infer().await?,
-        };
+    fn client(&self) -> Result<(kube::Client, Config)> {
+        let mut source = Source::new(self.kubeconfig.clone(), self.context.clone());
+        let mut config = source.load()?;
         config.default_namespace = self.namespace.clone().unwrap_or(config.default_namespace);
         config.auth_info.impersonate = self.impersonate.clone().or(config.auth_info.impersonate);
-        Ok((config.clone().try_into()?, config))
+        Ok((session::start(source, config.clone())?, config))
     }
 }
 
@@ -123,7 +126,8 @@ pub(crate) async fn objects_not_ready(options: &Options) -> Result<Vec<String>> 
 }
 
 async fn connect(options: &Options) -> Result<(kube::Client, Config)> {
-    options.client().await.map_err(|error| anyhow!("cannot use the kubeconfig: {error}"))
+    let connection = options.connection.get_or_try_init(|| async { options.client() }).await;
+    connection.cloned().context("cannot use the kubeconfig")
 }
 
 fn console_key(secret: Option<Secret>, namespace: &str) -> Result<String> {

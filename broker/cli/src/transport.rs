@@ -129,7 +129,7 @@ fn read_pem<T: PemObject>(path: &Path) -> Result<Vec<T>> {
     parse_pem(&pem, &path.to_string_lossy())
 }
 
-fn parse_pem<T: PemObject>(pem: &[u8], name: &str) -> Result<Vec<T>> {
+pub(crate) fn parse_pem<T: PemObject>(pem: &[u8], name: &str) -> Result<Vec<T>> {
     let sections = T::pem_slice_iter(&normalize_pem(pem)).collect::<Result<Vec<_>, _>>().unwrap_or_default();
     ensure!(!sections.is_empty(), "{name} lacks a valid PEM section of the expected type");
     Ok(sections)

@@ -381,3 +381,27 @@ export interface Trace {
 export interface TraceSwitch {
   trace: boolean;
 }
+
+export interface Schedule {
+  name: string;
+  cron: string;
+  timeZone: string;
+  body?: string;
+  startingDeadlineSeconds: number;
+  suspend: boolean;
+  lastTickMs: number | null;
+  nextTickMs: number | null;
+  missed: number;
+  lastMissMs: number | null;
+  problem: string | null;
+}
+
+export interface QueueSchedules {
+  queue: string;
+  schedules: Schedule[];
+}
+
+export interface SchedulePage {
+  queues: QueueSchedules[];
+  cursor: string | null;
+}

@@ -14,6 +14,7 @@ mod placement;
 mod role;
 mod rows;
 mod salvage;
+mod schedules;
 mod shards;
 mod tables;
 mod topics;
@@ -362,7 +363,8 @@ impl Catalogue {
             );
             *policy = DeadLetterPolicy { queue: target?, rule: policy.rule };
         }
-        let labels = match &existing {
+        let declared = labels;
+        let mut labels = match &existing {
             Some(existing) if *mode == PutMode::Declare => {
                 let grants = labels.grants().filter(|_| self.engine.number >= GRANTS_SINCE);
                 let kept =
@@ -372,6 +374,9 @@ impl Catalogue {
             Some(existing) if existing.attributes.kind != attributes.kind => labels.pinned(),
             _ => labels.clone(),
         };
+        if self.engine.has_schedules() && *mode != PutMode::Update {
+            labels = labels.with_schedules_of(declared, self.stamp_ms);
+        }
         self.check_labels(existing.as_deref(), &labels)?;
         let is_same =
             |old: &QueueEntry| old.attributes == attributes && old.labels == labels && old.owner == *owner;
@@ -519,6 +524,9 @@ impl Catalogue {
         let mut entry = QueueEntry::clone(&old);
         // Nobody could end the pause any more.
         entry.attributes.paused = false;
+        if self.engine.has_schedules() {
+            entry.labels = entry.labels.with_schedules(None);
+        }
         match owner.deletion {
             DeletionPolicy::Delete => return self.remove(old),
             DeletionPolicy::Retain if faults::is_active(Fault::RetainDeletes) => return self.remove(old),

@@ -41,7 +41,7 @@ pub struct NewMessage {
     /// Whether the body begins with a [`crate::head::MessageHead`].
     pub has_head: bool,
     /// Up to [`PRIORITY_MAX`]; of a standard queue, higher ones are handed out first. It means nothing in a message group.
-    /// Larger values mark a [transfer](crate::transfer).
+    /// Larger values mark a [transfer](crate::transfer) or a [tick](crate::tick).
     pub priority: u8,
 }
 

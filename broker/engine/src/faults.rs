@@ -162,6 +162,7 @@ faults! {
 thread_local! {
     static ACTIVE: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
     static OMITS_TIMEOUTS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    static ACTIVE_FOR_TICKS: std::cell::Cell<Option<TickFault>> = const { std::cell::Cell::new(None) };
     static IS_SCALED_DOWN: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
@@ -198,6 +199,35 @@ pub(crate) fn omits_timeouts() -> bool {
 #[cfg(not(feature = "test-faults"))]
 pub(crate) const fn omits_timeouts() -> bool {
     false
+}
+
+/// Bugs of schedules, which [`Fault`] cannot name either.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TickFault {
+    /// The ticks before a purge are new again.
+    PurgeForgetsWatermark,
+    /// A tick that its queue refuses counts as stored.
+    RefusalMovesWatermark,
+}
+
+#[cfg(feature = "test-faults")]
+impl TickFault {
+    /// Switches one on for this thread, or all off.
+    pub fn activate(fault: Option<Self>) {
+        ACTIVE_FOR_TICKS.set(fault);
+    }
+
+    pub(crate) fn is_active(self) -> bool {
+        ACTIVE_FOR_TICKS.get() == Some(self)
+    }
+}
+
+#[cfg(not(feature = "test-faults"))]
+impl TickFault {
+    pub(crate) const fn is_active(self) -> bool {
+        false
+    }
 }
 
 /// Makes thresholds so low on this thread that a few messages reach them. All replicas of a shard must have the same setting.

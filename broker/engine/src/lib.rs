@@ -27,6 +27,7 @@ mod queue;
 pub mod row;
 pub mod shard;
 pub mod shared_lanes;
+pub mod tick;
 pub mod trace;
 pub mod transfer;
 pub mod version;

@@ -50,6 +50,8 @@ pub const FOLLOWER_IDS_MAX: usize = DEDUPLICATION_IDS_MAX / 4;
 /// Receives of a FIFO queue that can be repeated, on one shard. Beyond it, an old one cannot be repeated any more. Each takes
 /// about 100 bytes of memory, and 24 for each message.
 pub const ATTEMPTS_MAX: usize = 1_000;
+/// Schedules of a queue whose watermarks a shard keeps, the removed ones included.
+pub const SCHEDULE_WATERMARKS_MAX: usize = 64;
 /// The highest priority of a message; each has a lane of its own.
 pub const PRIORITY_MAX: u8 = 9;
 /// Milliseconds for which a deduplication id is remembered, and a receive can be repeated.

@@ -22,6 +22,7 @@ mod redrive;
 mod remains;
 mod rows;
 mod salvage;
+mod schedules;
 mod send;
 mod stored_bytes;
 mod tables;
@@ -35,7 +36,7 @@ use crate::attributes::{DeadLetterPolicy, QueueAttributes, QueueId, QueueKind};
 use crate::catalogue::{Redrive, Rewind};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::deduplication::Deduplication;
-use crate::faults::{self, Fault};
+use crate::faults::{self, Fault, TickFault};
 use crate::lane::{Head, Lane, ReadyKey};
 use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
 use crate::memory::{DELAY_BYTES, RECORD_BYTES, RECORD_TABLES_BYTES, TIMER_BYTES};
@@ -50,6 +51,7 @@ use attempts::Attempt;
 use lanes::Lanes;
 use redrive::Task;
 pub(crate) use rows::capture_contents;
+use schedules::Schedules;
 pub(crate) use send::Load;
 pub(crate) use tables::relist;
 use watermarks::Watermarks;
@@ -159,6 +161,7 @@ pub(crate) struct Queue {
     redrive: Task,
     deduplication: Deduplication,
     pub(crate) watermarks: Watermarks,
+    pub(crate) schedules: Schedules,
     /// Receives that can be repeated, about the oldest first.
     attempts: VecDeque<Attempt>,
     rewindable: u64,
@@ -201,6 +204,7 @@ impl Queue {
             redrive: Task::default(),
             deduplication: Deduplication::default(),
             watermarks: Watermarks::default(),
+            schedules: Schedules::default(),
             attempts: VecDeque::new(),
             rewindable: 0,
             stored: 0,
@@ -222,6 +226,9 @@ impl Queue {
     pub(crate) fn inherit(&mut self, purged: &Self) {
         (self.totals, self.uncounted, self.redrive) = (purged.totals, purged.uncounted, purged.redrive);
         self.watermarks.clone_from(&purged.watermarks);
+        if !TickFault::PurgeForgetsWatermark.is_active() {
+            self.schedules.clone_from(&purged.schedules);
+        }
     }
 
     /// Takes rewinds and redrives as done: they were of what was there before.

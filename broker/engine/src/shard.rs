@@ -12,6 +12,7 @@ mod queues;
 mod rows;
 mod salvage;
 mod stray;
+mod tick;
 mod transfer;
 mod view;
 
@@ -235,6 +236,11 @@ impl Shard {
     }
 
     fn send(&mut self, id: QueueId, messages: &[NewMessage], first_body: BodyRef) -> Outcome {
+        if let [message] = messages
+            && let Some(tick) = message.tick()
+        {
+            return self.send_tick(id, tick, message, first_body);
+        }
         if let Some(refusal) = self.refusal(id, messages) {
             let bodies = (0..messages.len()).map(|offset| first_body.later(offset));
             self.prepared.effects.dead_bodies.extend(bodies);

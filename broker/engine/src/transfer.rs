@@ -69,12 +69,12 @@ impl NewMessage {
 
     /// The hash for the deduplication window.
     pub(crate) fn deduplication_hash(&self) -> Option<u128> {
-        self.deduplication.filter(|_| !self.is_sequenced())
+        self.deduplication.filter(|_| !self.is_sequenced() && self.tick().is_none())
     }
 
     /// The priority that decides its lane.
     pub(crate) fn lane_priority(&self) -> u8 {
-        if self.transfer().is_some() { 0 } else { self.priority }
+        if self.transfer().is_some() || self.tick().is_some() { 0 } else { self.priority }
     }
 
     fn is_sequenced(&self) -> bool {

@@ -36,6 +36,7 @@ const CONDITIONAL_REMOVE_SINCE: u32 = 3;
 pub const TENANTS_SINCE: u32 = 3;
 
 const DECLARED_TRACE_SINCE: u32 = 3;
+const SCHEDULES_SINCE: u32 = 3;
 
 /// The version that rules a state machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,6 +92,10 @@ impl EngineVersion {
     /// Whether a declaration switches the trace of a queue that exists.
     pub(crate) fn has_declared_trace(&self) -> bool {
         self.number >= DECLARED_TRACE_SINCE
+    }
+
+    pub(crate) fn has_schedules(&self) -> bool {
+        self.number >= SCHEDULES_SINCE
     }
 
     pub(crate) fn has_relays(&self) -> bool {

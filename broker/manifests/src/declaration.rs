@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
-use cmq_service::declare::{Takeover, Traced, WantedQueue};
+use cmq_service::declare::{Extras, Takeover, WantedQueue};
 
 use super::{DeclaredQueue, Existing, ManifestError, Manifests};
 
@@ -27,14 +27,18 @@ impl Manifests {
     /// All that the manifests declare, for a plan.
     pub fn into_wanted(mut self, prune: Prune) -> Wanted {
         let topics = std::mem::take(&mut self.topic_objects);
-        let traced = self.traced();
-        Wanted::new(wanted(self.into_queues()), topics, prune).with_traced(traced)
+        let extras = self.extras();
+        Wanted::new(wanted(self.into_queues()), topics, prune).with_extras(extras)
     }
 
-    /// The Queues that ask for a trace.
-    pub fn traced(&self) -> Traced {
-        let traced = self.objects.iter().filter(|object| object.content.is_traced());
-        traced.map(|object| REALM.object(&object.namespace, &object.name)).collect()
+    /// The traces and schedules of the Queues.
+    pub fn extras(&self) -> Extras {
+        let mut extras = Extras::default();
+        for object in &self.objects {
+            let queue = &object.content;
+            extras.set(REALM.object(&object.namespace, &object.name), queue.is_traced(), queue.schedules());
+        }
+        extras
     }
 
     /// [`Manifests::check_changes`] for the queues of a broker.

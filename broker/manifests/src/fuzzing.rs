@@ -9,10 +9,11 @@ use super::{ManifestError, Texts, parse};
 pub const TARGETS: &[Target] =
     &[Target { name: "manifest", run: manifest, seeds: || texts_as_seeds(&FILES) }];
 
-const FILES: [&str; 3] = [
+const FILES: [&str; 4] = [
     "apiVersion: cmq.dev/v1alpha1\nkind: Queue\nmetadata:\n  name: orders\nspec:\n  visibilityTimeoutSeconds: 30\n",
     include_str!("../../../examples/quickstart.yaml"),
     "{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\", \"metadata\": {\"name\": \"a\"}}\n---\n- &a [1, *a]\n",
+    include_str!("../../../examples/schedules.yaml"),
 ];
 
 fn manifest(input: &[u8]) {

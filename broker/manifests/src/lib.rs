@@ -20,6 +20,7 @@ pub use declaration::wanted;
 pub use error::{ManifestError, Problem, Warning};
 pub use files::{Texts, files, read};
 pub use queue::Queue;
+pub use schedules::Forecast;
 
 use definition::Kind;
 use object::{Broker, Declared, Object};
@@ -39,6 +40,7 @@ pub mod fuzzing;
 mod object;
 mod queue;
 mod resolve;
+mod schedules;
 #[cfg(test)]
 mod tests;
 mod topics;

@@ -40,7 +40,7 @@ pub(super) struct Object<T> {
     /// `metadata.name`.
     pub(super) name: String,
     pub(super) content: T,
-    file: PathBuf,
+    pub(super) file: PathBuf,
     node: Node,
 }
 

@@ -1,6 +1,7 @@
 //! A Queue as a broker reads it, once its definition has nothing against it.
 
 use cmq_admin::access::Grant;
+use cmq_admin::schedules::Schedule;
 use cmq_admin::settings::{QueueSettings, RetryBackoff};
 use cmq_engine::attributes::{self, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
@@ -47,6 +48,8 @@ pub(super) struct QueueSpec {
     fifo: Option<Fifo>,
     #[serde(default)]
     trace: bool,
+    #[serde(default)]
+    schedules: Vec<Schedule>,
     #[serde(flatten)]
     settings: QueueSettings,
 }
@@ -104,6 +107,10 @@ impl Queue {
         let object = Kind::Queue.check(object)?;
         let queue: Self = serde_json::from_value(object)
             .expect("the definition has these fields, and requires or fills in what is no option here");
+        let errors = super::schedules::errors(&queue);
+        if !errors.is_empty() {
+            return Err(errors);
+        }
         Ok(Self { has_placement, own_broker: own_broker_name(&queue.metadata.name), ..queue })
     }
 
@@ -144,6 +151,11 @@ impl Queue {
     /// Whether it asks for a trace.
     pub fn is_traced(&self) -> bool {
         self.spec.trace
+    }
+
+    /// Its schedules, all of them valid.
+    pub fn schedules(&self) -> &[Schedule] {
+        &self.spec.schedules
     }
 
     pub(super) fn is_fifo(&self) -> bool {

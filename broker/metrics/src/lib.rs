@@ -14,6 +14,7 @@ pub mod owners;
 mod process;
 pub mod queues;
 pub mod quotas;
+pub mod schedules;
 mod shards;
 mod storage;
 pub mod topics;

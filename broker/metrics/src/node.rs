@@ -56,12 +56,14 @@ pub struct NodeReport {
     pub delivery: DeliveryFigures,
     /// Whose its queues, topics and subscriptions are.
     pub owners: Owners,
+    /// The progress of its schedules.
+    pub schedules: crate::schedules::ScheduleFigures,
 }
 
 impl NodeReport {
     /// The report with these parts.
     pub fn new(figures: NodeFigures, delivery: DeliveryFigures) -> Self {
-        Self { figures, delivery, owners: Owners::default() }
+        Self { figures, delivery, owners: Owners::default(), schedules: Default::default() }
     }
 }
 
@@ -113,12 +115,15 @@ impl Collector for NodeMetrics {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let latest = self.shared.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(NodeReport { figures, delivery, owners }) = latest.as_deref() else { return Vec::new() };
+        let Some(NodeReport { figures, delivery, owners, schedules }) = latest.as_deref() else {
+            return Vec::new();
+        };
         let families = [
             queues::families(&figures.queues),
             topics::families(&figures.topics),
             delivery.families(),
             owners.families(),
+            schedules.families(),
             quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),
             storage::families(figures),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use cmq_base::{text, wall_clock};
 use cmq_service::topics::{PushMessage, PushSettings};
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::header::RETRY_AFTER;
+use hyper::header::{CONTENT_LENGTH, RETRY_AFTER};
 use hyper::http::response::Parts;
 use hyper::{Method, Request, StatusCode, Uri};
 use hyper_rustls::HttpsConnector;
@@ -119,6 +119,8 @@ impl Client {
         *request.method_mut() = Method::POST;
         *request.uri_mut() = self.url.clone();
         *request.headers_mut() = headers::of_protocol(&self.settings, message);
+        // hyper leaves out the length of an empty body, and some servers refuse a POST without one.
+        request.headers_mut().insert(CONTENT_LENGTH, message.body.len().into());
         self.credentials.add_to(
             request.headers_mut(),
             &message.id.to_string(),

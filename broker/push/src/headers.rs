@@ -25,9 +25,11 @@ pub(super) fn of_protocol(settings: &PushSettings, message: &PushMessage) -> Hea
             set("content-type", content_type.unwrap_or("text/plain; charset=UTF-8"));
             set("x-amz-sns-message-type", message_type);
             set("x-amz-sns-message-id", &message.id.to_string());
-            set("x-amz-sns-topic-arn", &settings.topic_arn);
+            let topic_arn = message.topic_arn().unwrap_or(&settings.topic_arn);
+            set("x-amz-sns-topic-arn", topic_arn);
             if message.kind != MessageKind::SubscriptionConfirmation {
-                set("x-amz-sns-subscription-arn", &settings.subscription_arn);
+                let arn = settings.subscription_arn.replacen(&settings.topic_arn, topic_arn, 1);
+                set("x-amz-sns-subscription-arn", &arn);
             }
             if message.kind == MessageKind::Raw {
                 set("x-amz-sns-rawdelivery", "true");

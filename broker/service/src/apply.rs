@@ -16,7 +16,7 @@ use cmq_admin::{ApplyReport, Loss};
 use cmq_engine::catalogue::Realm;
 
 use crate::Service;
-use crate::declare::{Traced, WantedQueue};
+use crate::declare::{Extras, WantedQueue};
 use crate::types::ServiceError;
 
 pub use compat::Desired;
@@ -30,7 +30,7 @@ pub(crate) const REALM: Realm = Realm::Manifests;
 #[derive(Debug, Default)]
 pub struct Wanted {
     queues: Vec<WantedQueue>,
-    traced: Traced,
+    extras: Extras,
     topics: Declarations,
     prune: Prune,
 }
@@ -62,13 +62,13 @@ pub enum ApplyMode {
 impl Wanted {
     /// The objects must be valid as a set.
     pub fn new(queues: Vec<WantedQueue>, topics: Declarations, prune: Prune) -> Self {
-        Self { queues, traced: Traced::new(), topics, prune }
+        Self { queues, extras: Extras::default(), topics, prune }
     }
 
-    /// The same, with a trace for some of the queues.
+    /// The same, with traces and schedules.
     #[must_use]
-    pub fn with_traced(self, traced: Traced) -> Self {
-        Self { traced, ..self }
+    pub fn with_extras(self, extras: Extras) -> Self {
+        Self { extras, ..self }
     }
 
     /// Gives up all but the declarations of queues, so that a plan removes no object.

@@ -4,6 +4,7 @@
 //! what exists is worked out in `plan`, and asked of the catalogue with many commands to an entry of its log.
 
 mod closing;
+mod extras;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod in_memory;
@@ -22,11 +23,13 @@ use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm}
 use tokio::task::JoinSet;
 
 use super::types::ServiceError;
-use super::{Service, trace, view};
+use super::{Service, view};
 use closing::Asked;
 use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
+pub(crate) use extras::Extra;
+pub use extras::{Extras, NEEDS_UPGRADE};
 
 /// Commands that are on their way at once.
 const COMMANDS_AT_ONCE: usize = 1_024;
@@ -47,9 +50,6 @@ pub struct WantedQueue {
     /// The rights of identities.
     pub grants: Vec<Grant>,
 }
-
-/// The objects whose queues are to be traced, which [`WantedQueue`] cannot say: it is released.
-pub type Traced = HashSet<ObjectRef>;
 
 /// Which queue of the wanted name a declaration takes, beside one that its owner declared before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,15 +150,15 @@ impl Service {
     ///
     /// Calls of one realm must come one after the other: each goes by what it found when it began.
     pub async fn declare(&self, realm: Realm, wanted: &[WantedQueue], leaving: Leaving<'_>) -> Declared {
-        self.declare_traced(realm, wanted, &Traced::new(), leaving).await
+        self.declare_with(realm, wanted, &Extras::default(), leaving).await
     }
 
-    /// As [`Service::declare`], with a trace for some of the queues.
-    pub async fn declare_traced(
+    /// As [`Service::declare`], with traces and schedules.
+    pub async fn declare_with(
         &self,
         realm: Realm,
         wanted: &[WantedQueue],
-        traced: &Traced,
+        extras: &Extras,
         leaving: Leaving<'_>,
     ) -> Declared {
         let mut declared = Declared::default();
@@ -171,7 +171,15 @@ impl Service {
                 }
             }
         }
-        let steps = plan::steps(realm, &present, wanted, traced, leaving);
+        let mut steps = plan::steps(realm, &present, wanted, extras, leaving);
+        if extras.has_schedules() {
+            let now_ms = self.time_of_day_ms().await;
+            for step in steps.stages.iter_mut().flatten() {
+                if let Step::Put { extra, .. } = step {
+                    extra.start_schedules(now_ms);
+                }
+            }
+        }
         declared.problems.extend(steps.refused);
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
@@ -212,11 +220,13 @@ impl Service {
                     (Step::Withdraw { entry: queue, owner, .. }, result, Leaving::Named(_)) => {
                         asked.insert(owner.object, Asked { queue, deletion: owner.deletion, result });
                     }
-                    // An older engine takes all but the switch, so no revocation and no other queue waits for it.
-                    (step @ Step::Put { trace, .. }, Ok(()), _)
-                        if self.any_queue(step.queue()).is_some_and(|it| it.labels.is_traced() != trace) =>
+                    // An older engine takes all but the extras, so no revocation and no other queue waits for it.
+                    (ref step @ Step::Put { ref extra, .. }, Ok(()), _)
+                        if self
+                            .any_queue(step.queue())
+                            .is_some_and(|it| extra.awaits_upgrade(&it.labels)) =>
                     {
-                        declared.problems.push(step.problem(ServiceError::Busy(trace::NEEDS_UPGRADE)));
+                        declared.problems.push(step.problem(ServiceError::Busy(NEEDS_UPGRADE)));
                     }
                     (_, Ok(()), _) => {}
                     (step, Err(error), _) => {
@@ -247,9 +257,9 @@ pub(crate) fn differences(
     realm: Realm,
     present: &[Arc<QueueEntry>],
     wanted: &[WantedQueue],
-    traced: &Traced,
+    extras: &Extras,
 ) -> HashMap<ObjectRef, Result<Option<DeadLetterPolicy>, ServiceError>> {
-    let steps = plan::steps(realm, present, wanted, traced, Leaving::Named(&[]));
+    let steps = plan::steps(realm, present, wanted, extras, Leaving::Named(&[]));
     let puts = steps.stages.into_iter().flatten().filter_map(|step| {
         let Step::Put { owner, bound, .. } = step else { return None };
         Some((owner.object, Ok(bound.map(|(target, rule)| view::dead_letter(rule, Some(target.into()))))))

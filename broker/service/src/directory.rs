@@ -7,8 +7,8 @@ use std::sync::{Arc, PoisonError, RwLock};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Seat};
 use cmq_replication::NodeId;
-use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
+use tokio::sync::{Notify, watch};
 
 use super::Scope;
 use super::handle::Handles;
@@ -28,6 +28,7 @@ pub(super) struct Directory {
 struct Shared {
     queues: RwLock<Queues>,
     rights_changes: Notify,
+    schedule_changes: watch::Sender<()>,
     topics: Index,
     holdings: Holdings,
 }
@@ -43,6 +44,17 @@ struct Queues {
     shards: u16,
     /// None until the cluster is founded.
     handles: Option<Handles>,
+}
+
+impl Queues {
+    fn affects_schedules(&self, event: &CatalogueEvent) -> bool {
+        match event {
+            CatalogueEvent::Put(new) | CatalogueEvent::Removed(new) => {
+                self.by_id.get(&new.id).into_iter().chain([new]).any(|it| it.labels.schedules().is_some())
+            }
+            other => matches!(other, CatalogueEvent::Reloaded(_)),
+        }
+    }
 }
 
 fn folded(entry: &QueueEntry) -> (String, QueueId) {
@@ -85,11 +97,19 @@ impl Directory {
         self.shared.rights_changes.notify_waiters();
     }
 
+    /// Is marked whenever a queue that has or had schedules changes.
+    pub(super) fn schedule_changes(&self) -> watch::Receiver<()> {
+        self.shared.schedule_changes.subscribe()
+    }
+
     /// Takes a change of the catalogue.
     pub(super) fn apply(&self, event: CatalogueEvent) {
         self.shared.holdings.apply(&event);
         let Some(event) = self.shared.topics.apply(event) else { return };
         let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
+        if queues.affects_schedules(&event) {
+            self.shared.schedule_changes.send_replace(());
+        }
         match event {
             CatalogueEvent::Members(seats) => {
                 queues.wanted = seats.iter().filter(|seat| seat.is_wanted).map(Seat::node).collect();

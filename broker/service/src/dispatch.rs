@@ -16,8 +16,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::Service;
 use crate::topics::{FifoTopic, Job, Outbox, PushSettings};
+use crate::{Service, schedules};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
 const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
@@ -34,7 +34,8 @@ const SWEEP_EVERY: Duration = Duration::from_secs(60);
 /// How long dispatchers have to finish or hand back their messages when the broker stops.
 const STOP_WITHIN: Duration = Duration::from_secs(2);
 
-/// Runs the dispatchers until `stop`. `push` makes that of an HTTP subscription, which must end when its outbox is closed.
+/// Runs the dispatchers and the schedules until `stop`. `push` makes the dispatcher of an HTTP subscription, which must end when its
+/// outbox is closed.
 pub async fn run<F: Future<Output = ()> + Send + 'static>(
     service: Service,
     push: impl Fn(Outbox, PushSettings) -> F,
@@ -49,6 +50,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
         () = clean_up(&service) => {}
         () = report(&service) => {}
         () = sweep(&service) => {}
+        () = schedules::run(&service) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
     _ = timeout(STOP_WITHIN, supervisor.stop()).await;

@@ -143,6 +143,11 @@ pub struct Confirmation<'a> {
 impl Confirmation<'_> {
     /// The document, signed if there is a key. Its links begin with `base_url`.
     pub fn render(&self, base_url: &str, signer: &Signer) -> Vec<u8> {
+        self.render_offering(false, base_url, signer)
+    }
+
+    /// `can_restore`: the token undoes an unsubscription.
+    pub(crate) fn render_offering(&self, can_restore: bool, base_url: &str, signer: &Signer) -> Vec<u8> {
         #[derive(Serialize)]
         struct Document<'a> {
             #[serde(flatten)]
@@ -155,6 +160,10 @@ impl Confirmation<'_> {
             ConfirmationKind::Subscribe => format!(
                 "You have chosen to subscribe to the topic {topic_arn}.\n\
                  To confirm the subscription, visit the SubscribeURL included in this message."
+            ),
+            ConfirmationKind::Unsubscribe if can_restore => format!(
+                "You have chosen to deactivate subscription {subscription_arn}.\n\
+                 To cancel this operation and restore the subscription, visit the SubscribeURL included in this message."
             ),
             ConfirmationKind::Unsubscribe => format!(
                 "You have chosen to deactivate subscription {subscription_arn}.\n\

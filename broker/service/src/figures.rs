@@ -97,6 +97,9 @@ impl Service {
         };
         let mut report = NodeReport::new(figures, delivery);
         report.owners = owners;
+        if let Ok(Ok(schedules)) = timeout(HANGS_AFTER, self.schedule_figures(queues_max)).await {
+            report.schedules = schedules;
+        }
         Some(report)
     }
 }

@@ -54,7 +54,8 @@ pub(crate) fn redeclaration(queue: &QueueEntry, queues: &[Arc<QueueEntry>]) -> C
         name: queue.name.clone(),
         mode: PutMode::Declare,
         attributes: queue.attributes.clone(),
-        labels: queue.labels.clone(),
+        // An older engine may have stored schedules that were never in force.
+        labels: queue.labels.with_schedules(queue.labels.schedules()),
         dead_letter_queue: target.map(|target| target.name.clone()),
         sources_max: DEAD_LETTER_SOURCES_MAX,
         owner: queue.owner.clone(),

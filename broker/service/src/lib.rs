@@ -35,6 +35,7 @@ mod rates;
 #[cfg(test)]
 mod receive_tests;
 pub mod reference;
+pub mod schedules;
 mod scope;
 pub mod send;
 pub mod stats;
@@ -149,6 +150,7 @@ struct Inner {
     grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
     is_leaving: AtomicBool,
     topics: topics::Shared,
+    schedules: schedules::Shared,
     recorder: Arc<trace::Recorder>,
 }
 
@@ -172,6 +174,7 @@ impl Service {
             grant_observer: OnceLock::new(),
             is_leaving,
             topics: topics::Shared::default(),
+            schedules: schedules::Shared::default(),
         };
         Self {
             inner: Arc::new(inner),
@@ -225,7 +228,7 @@ impl Service {
     /// # Errors
     /// When this clock cannot be turned, or too much became due.
     pub async fn advance_clock(&self, by: Duration) -> Result<u64, AdvanceError> {
-        self.inner.node.advance(by.as_millis() as u64).await
+        schedules::advance(self, by.as_millis() as u64).await
     }
 
     /// What holds for the calls of clients.

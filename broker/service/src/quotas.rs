@@ -51,7 +51,7 @@ pub enum QuotaExceeded {
 pub(crate) struct Quotas(OnceLock<Mutex<Ledger>>);
 
 impl Quotas {
-    fn set_policy(&self, policy: Policy) {
+    pub(crate) fn set_policy(&self, policy: Policy) {
         lock(self.0.get_or_init(Mutex::default)).set_policy(policy);
     }
 
@@ -81,6 +81,12 @@ impl Service {
         };
         ledger.check_backlog(namespace)?;
         ledger.take_rate(namespace, count, self.directory.wanted(), Instant::now())
+    }
+
+    /// As [`Service::admit_messages`], without the rate.
+    pub(crate) fn check_backlog_quota(&self, target: &QueueEntry) -> Result<(), QuotaExceeded> {
+        let charged = target.namespace().zip(self.inner.quotas.ledger());
+        charged.map_or(Ok(()), |(namespace, mut ledger)| ledger.check_backlog(namespace))
     }
 
     /// Charges a message that completes one of `source`. A pipeline at its backlog quota must still drain, so within a namespace it may

@@ -24,12 +24,16 @@
 //!   namespace owns the target queue. The first is checked at each publish, the second for each copy (`consent.rs`).
 
 mod activity;
+mod address;
+mod annotate;
 mod backlogs;
 mod bounds;
 mod confirm;
 mod consent;
 mod consumer;
 mod copy;
+mod credentials;
+mod deactivate;
 pub(crate) mod declare;
 mod deliver;
 mod entry;
@@ -91,6 +95,7 @@ pub use consumer::LEASE;
 pub(crate) use consumer::TRANSFER_MESSAGES_MAX;
 pub(crate) use copy::origin::take_origin;
 pub use copy::{MessageKind, PushMessage};
+pub use credentials::ENDPOINT_USER;
 pub use declare::{check_declared_subscription, check_declared_topic};
 pub use entry::{BACKLOG_MESSAGES_MAX, BACKLOG_RETENTION, OUTBOX_IN_FLIGHT_MAX, Subscription, Topic};
 pub use error::TopicError;
@@ -123,6 +128,7 @@ pub trait Endpoints: Debug + Send + Sync {
 #[derive(Debug, Default)]
 pub(super) struct Shared {
     signer: Signer,
+    client_url: OnceLock<String>,
     endpoints: OnceLock<Arc<dyn Endpoints>>,
     push_memory: memory::Pool,
     queue_memory: memory::Pool,

@@ -48,8 +48,6 @@ pub(crate) use recorder::Recorder;
 
 /// Events in a response at most.
 pub const EVENTS_MAX: usize = 1_000;
-/// Why the switch of a declared queue has not changed.
-pub const NEEDS_UPGRADE: &str = "a change of spec.trace needs engine version 3; undo it, or finish the upgrade: POST /api/v1/upgrade/finish";
 /// How often notes go to the other brokers and to the log.
 const TICK: Duration = Duration::from_millis(250);
 

@@ -23,7 +23,7 @@ pub struct ConsoleFlags {
     /// What the console and `cmq` call this broker. Default: the host name.
     #[arg(long, env = "CMQ_NAME", value_name = "TEXT")]
     pub name: Option<String>,
-    /// The address that the console shows for SDKs. Default: that of --client-addr.
+    /// The address for SDKs, in the console and in the links of SNS envelopes. Default: that of --client-addr.
     #[arg(long, env = "CMQ_CLIENT_URL", value_name = "URL", value_parser = url)]
     pub client_url: Option<String>,
 }

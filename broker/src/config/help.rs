@@ -11,7 +11,18 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("TLS", &["client-tls", "peer-tls", "admin-tls"]),
     (
         "Access",
-        &["access", "identity", "deny", "audit", "account", "clock-skew", "replay", "strict", "admin-bodies"],
+        &[
+            "access",
+            "identity",
+            "deny",
+            "audit",
+            "account",
+            "clock-skew",
+            "replay",
+            "strict",
+            "api3",
+            "admin-bodies",
+        ],
     ),
     ("Cluster", &["peers", "join", "cluster", "upgrade", "force-new-cluster"]),
     (

@@ -19,6 +19,10 @@ pub struct Options {
     /// Write the events of traced queues and topics to standard output as JSON lines.
     #[arg(long, env = "CMQ_TRACE_LOG")]
     pub trace_log: bool,
+    /// Take signed changes by Tencent Cloud API 3.0 from other machines without TLS. Only for a network that encrypts, such as a service mesh.
+    /// --identity-allow-plain-http implies it.
+    #[arg(long, env = "CMQ_API3_ALLOW_PLAIN_HTTP")]
+    pub api3_allow_plain_http: bool,
     /// Public networks that pushes treat as private.
     #[command(flatten)]
     pub private_networks: cmq_push::PrivateNetworks,

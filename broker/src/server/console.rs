@@ -28,13 +28,14 @@ pub(super) fn options(config: &Config, ports: &Ports, access: Access) -> Console
         is_read_only: flags.console_changes == Switch::Off,
         assets: cmq_console::file,
         name: flags.name.clone().unwrap_or_else(host_name),
-        client_url: flags
-            .client_url
-            .clone()
-            .or_else(|| local_url(&ports.client, config.client_tls.is_some()))
-            .unwrap_or_default(),
+        client_url: client_url(config, &ports.client).unwrap_or_default(),
         access,
     }
+}
+
+/// Where SDKs find the client port.
+pub(super) fn client_url(config: &Config, client: &TcpListener) -> Option<String> {
+    config.console.client_url.clone().or_else(|| local_url(client, config.client_tls.is_some()))
 }
 
 /// Where a browser finds the console. None: the admin port takes only certificates.

@@ -175,6 +175,9 @@ impl Parts {
             Tracer::start(service.clone(), trace_bytes, log, self.stop.subscribe(), self.is_over.subscribe());
         self.tasks
             .push(tokio::spawn(tracing.map_err(|error| Failure::System("start the trace log", error))?));
+        if let Some(url) = super::console::client_url(config, client) {
+            service.set_client_url(&url);
+        }
         service.set_endpoints(Arc::new(self.pusher.clone()));
         if DiskStore::has_aside(&config.data_dir) {
             let forget = node::forget_replaced(node.handle(), config.data_dir.clone());

@@ -508,3 +508,15 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: no-binding}
 spec: {bindingCredentials: ServiceAccount}
+---
+# spec.schedules[1]: each item once
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: schedule-twice}
+spec: {schedules: [{name: a, cron: "@daily", body: a}, {name: a, cron: "@hourly", body: b}]}
+---
+# spec.schedules[0].startingDeadlineSeconds: from 60 to 86400
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: short-deadline}
+spec: {schedules: [{name: a, cron: "@daily", body: a, startingDeadlineSeconds: 59}]}

@@ -290,3 +290,9 @@ kind: Queue
 metadata: {name: granted}
 spec: {bindingSecretName: a, bindingCredentials: ServiceAccount,
   grants: [{serviceAccount: web, rights: [send]}, {serviceAccount: "*", namespace: billing, rights: [receive, manage]}]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: scheduled}
+spec: {schedules: [{name: least, cron: "@daily", body: a},
+  {name: most, cron: 0 2 * * MON, timeZone: Asia/Tokyo, body: "${time}", startingDeadlineSeconds: 86400, suspend: true}]}

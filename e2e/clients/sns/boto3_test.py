@@ -214,7 +214,20 @@ class Endpoints(Case):
         self.assertEqual(verified(body)["Message"], '"你好"\n')
         self.assertRaisesRegex(HTTPError, "403", fetch, json.loads(body)["UnsubscribeURL"])
         sns.unsubscribe(SubscriptionArn=arn)
-        self.assertEqual(verified(endpoint.next()[1])["Type"], "UnsubscribeConfirmation")
+        notice = verified(endpoint.next()[1])
+        self.assertEqual(notice["Type"], "UnsubscribeConfirmation")
+        self.assertRaisesRegex(HTTPError, "400", fetch, notice["SubscribeURL"])
+
+    def test_password_and_authenticated_confirmation(self):
+        endpoint = Endpoint()
+        self.subscribe(endpoint.url.replace("//", "//me:sesame@"))
+        headers, body = endpoint.next()
+        self.assertEqual(headers["authorization"], "Basic bWU6c2VzYW1l")
+        token = verified(body)["Token"]
+        confirmed = sns.confirm_subscription(TopicArn=self.topic, Token=token, AuthenticateOnUnsubscribe="true")
+        shown = sns.get_subscription_attributes(SubscriptionArn=confirmed["SubscriptionArn"])["Attributes"]
+        self.assertEqual(shown["Endpoint"], endpoint.url.replace("//", "//me:****@"))
+        self.assertEqual(shown["ConfirmationWasAuthenticated"], "true")
 
     def test_delivery_policy_and_dead_letter(self):
         endpoint, dead = Endpoint(), Queue(self)

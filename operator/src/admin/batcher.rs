@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cmq_admin::names::DeclareReport;
 use cmq_crds::current;
+use cmq_crds::queue::QueueSpec;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -98,7 +99,7 @@ impl Batcher {
     /// # Errors
     /// When no pod answers, or the call as a whole is refused.
     pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
-        Ok(self.declare_named(pods, queue, false).await?.0)
+        Ok(self.declare_named(pods, queue, Into::into).await?.0)
     }
 
     /// As [`declare`](Self::declare), with the queue's name on the broker if that is not the one of its spec.
@@ -106,11 +107,9 @@ impl Batcher {
         &self,
         pods: &[PodAddress],
         DeclaredQueue { namespace, name, adopt, spec }: DeclaredQueue,
-        trace: bool,
+        complete: impl FnOnce(QueueSpec) -> current::QueueSpec,
     ) -> Result<(Declared, Option<String>), CallError> {
-        let mut queue =
-            cmq_admin::DeclaredQueue { namespace, name, adopt, spec: current::QueueSpec::from(spec) };
-        queue.spec.trace = trace;
+        let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec: complete(spec) };
         match self.request(pods, Item::Declare(Box::new(queue))).await? {
             Answer::Declared(declared, name) => Ok((declared, name)),
             Answer::Withdrawn(_) => Err(mixed_up(pods)),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_admin::names::DeclareReport;
+use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{ErrorAnswer, GrantsRequest, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -51,6 +52,10 @@ const BYTES_PER_QUEUE: usize = 4 << 10;
 const QUEUES_PER_SUBSCRIPTION: usize = 16;
 /// Subscriptions of one page.
 const SUBSCRIPTIONS_PAGE: usize = 100;
+/// Queues of one page of schedules.
+const SCHEDULES_PAGE: usize = 100;
+/// The schedules of a queue may be as large as so many rows of queues.
+const QUEUES_PER_SCHEDULE_LIST: usize = 8;
 /// Time for declaring one topic or subscription; after it, the next pod is tried.
 const DECLARE_TOPIC_TIME: Duration = Duration::from_secs(10);
 /// Bytes of an error that are shown at most.
@@ -201,6 +206,16 @@ where
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("queues", format!("/api/v1/queues?limit={QUEUES_PAGE_MAX}{cursor}"));
         self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
+    }
+
+    fn schedules<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        cursor: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<SchedulePage, CallError>> {
+        let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
+        let call = read("schedules", format!("/api/v1/schedules?limit={SCHEDULES_PAGE}{cursor}"));
+        self.call(pod, Call { queues: SCHEDULES_PAGE * QUEUES_PER_SCHEDULE_LIST, ..call }).boxed()
     }
 
     fn declare_topics<'a>(

@@ -38,6 +38,7 @@ const HARMLESS: &[(&str, &str)] = &[
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
          http/maxConcurrency",
     ),
+    ("future ticks end or move, as those of a CronJob do, and stored messages stay", "schedules/*"),
     (
         "no caller and no message is affected",
         "podMonitor/* service/loadBalancerClass tls/internalIssuerRef/group tls/internalIssuerRef/kind trace",

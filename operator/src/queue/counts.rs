@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_admin::{QueueRow, Realm};
+use cmq_crds::queue::schedule::ScheduleStatus;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::coarse::Coarse;
-use super::declare;
 use super::status::late_consumers;
+use super::{carried, declare, schedules};
 use crate::admin::{CallError, PodAddress};
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
@@ -23,7 +24,7 @@ const TICK: Duration = Duration::from_secs(5);
 /// Brokers that are walked at once.
 const BROKERS_AT_ONCE: usize = 4;
 /// Pages of one walk at most: ten times the queues that a broker is made for.
-const PAGES_MAX: usize = 1_000;
+pub(super) const PAGES_MAX: usize = 1_000;
 /// Time of one walk at most: the next walks of all Brokers wait for it.
 const WALK_TIME_MAX: Duration = Duration::from_secs(30);
 
@@ -35,12 +36,23 @@ pub struct Counts(Mutex<HashMap<Key, Walk>>);
 struct Walk {
     due: Instant,
     queues: HashMap<Key, Coarse>,
+    schedules: schedules::Statuses,
 }
 
 impl Counts {
     /// What was in the queue that an object declares at the last walk over its Broker.
     pub(super) fn get(&self, broker: &Key, queue: &Key) -> Option<Coarse> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(broker)?.queues.get(queue).cloned()
+    }
+
+    /// The schedules of a Queue at the last walk over its Broker.
+    pub(super) fn schedules(&self, broker: &Key, queue: &Key) -> Option<Vec<ScheduleStatus>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(broker)?.schedules.get(queue).cloned()
+    }
+
+    /// Makes the next walk over a Broker due now.
+    pub(super) fn hasten(&self, broker: &Key) {
+        self.update(broker, |walk| walk.due = Instant::now());
     }
 
     /// The Brokers whose walk is due; those not named any more are forgotten.
@@ -50,8 +62,11 @@ impl Counts {
         let mut due = Vec::new();
         for broker in brokers {
             // A first walk at a random moment spreads those of many Brokers, and comes soon.
-            let first =
-                || Walk { due: now + INTERVAL.mul_f64(fastrand::f64() / 6.0), queues: HashMap::new() };
+            let first = || Walk {
+                due: now + INTERVAL.mul_f64(fastrand::f64() / 6.0),
+                queues: HashMap::new(),
+                schedules: HashMap::new(),
+            };
             let walk = walks.entry(broker.clone()).or_insert_with(first);
             if walk.due <= now {
                 walk.due = now + INTERVAL;
@@ -61,9 +76,9 @@ impl Counts {
         due
     }
 
-    fn found(&self, broker: &Key, queues: HashMap<Key, Coarse>) {
+    fn update(&self, broker: &Key, change: impl FnOnce(&mut Walk)) {
         if let Some(walk) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(broker) {
-            walk.queues = queues;
+            change(walk);
         }
     }
 }
@@ -113,11 +128,25 @@ async fn walk(context: &Context, broker: &Key) {
         match read(context, pod, &known).await {
             Ok(queues) => {
                 let changed = changed(context, broker, &queues);
-                context.counts.found(broker, queues);
+                context.counts.update(broker, |walk| walk.queues = queues);
                 changed.into_iter().for_each(|queue| context.wake_queue(queue));
-                return;
+                return walk_schedules(context, broker, pod, &known).await;
             }
             Err(error) => tracing::debug!(%broker, %error, "cannot read the counts of the queues"),
+        }
+    }
+}
+
+/// Reads the schedules of a Broker, and wakes the Queues whose status shows others.
+async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known: &HashSet<Key>) {
+    let found = match schedules::read(context, pod, known).await {
+        Ok(found) => found,
+        Err(error) => return tracing::debug!(%broker, %error, "cannot read the schedules"),
+    };
+    context.counts.update(broker, |walk| walk.schedules.clone_from(&found));
+    for (key, statuses) in found {
+        if context.queues.get(&key).is_some_and(|queue| carried::schedule_statuses(&queue) != statuses) {
+            context.wake_queue(key);
         }
     }
 }

@@ -8,12 +8,12 @@ use kube::ResourceExt;
 
 use super::neighbours::broker_of;
 use super::validate::DeadLetters;
-use super::{status, trace};
-use crate::admin::{Change, Declared, DeclaredQueue, Problem, ProblemCode};
+use super::{carried, status, successor};
+use crate::admin::{CallError, Change, Declared, DeclaredQueue, PodAddress, Problem, ProblemCode};
 use crate::context::Context;
 use crate::naming::Claim;
-use crate::reason::Reason;
-use crate::verdict::Verdict;
+use crate::reason::{AnyReason, Reason};
+use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{finalizer, grants, labels};
 
@@ -66,14 +66,19 @@ pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict
     Claim { name, broker, is_taken, conditions, reason: Reason::OtherQueueDeclares }.check(context, queue)
 }
 
-/// Declares only the grants of a queue that drains, or whose spec is refused.
+/// Declares only the grants of a queue that drains, or whose spec is refused. Schedules end if the Queue is deleted or shut out.
 pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &mut Verdict) {
     let (key, broker) = (Key::of(queue), broker_of(queue));
+    // The successor of a renamed Queue carries its schedules on.
+    let is_ending = queue.metadata.deletion_timestamp.is_some() && successor::find(context, queue).is_none();
+    let end_schedules =
+        carried::has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
     if status::was_declared(queue)
-        && context.brokers.get(&broker).is_some_and(|broker| broker.spec.access.is_some())
+        && (end_schedules || context.brokers.get(&broker).is_some_and(|broker| broker.spec.access.is_some()))
     {
-        let request =
+        let mut request =
             GrantsRequest::new(HandoverKind::Queue, &key.namespace, &key.name, queue.spec.grants.clone());
+        request.end_schedules = end_schedules;
         grants::enforce(context, &broker, &request, verdict).await;
     }
 }
@@ -150,26 +155,65 @@ pub(super) async fn declare(
     };
     let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
     let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
-    let mut answer = context.batcher.declare_named(&pods, first, trace::of(queue)).await;
+    let mut waiting = None;
+    let mut answer = declare_supported(context, &pods, queue, first, &mut waiting).await;
     if missing.is_none()
         && let Ok((Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }), _)) =
             &answer
     {
         missing = Some(message.clone());
-        answer = context.batcher.declare_named(&pods, fallback(&whole, in_force), trace::of(queue)).await;
+        answer = declare_supported(context, &pods, queue, fallback(&whole, in_force), &mut waiting).await;
     }
     match answer {
         Ok((declared, name)) => {
             if !matches!(declared, Declared::Refused(_)) {
                 *stored_name = name.unwrap_or_else(|| queue.wire_name().to_owned());
             }
-            outcome(queue, may_adopt, missing, &declared)
+            if matches!(declared, Declared::Changed(_)) && carried::has_schedules(queue) {
+                context.counts.hasten(&broker_of(queue));
+            }
+            let Outcome { verdict, news } = outcome(queue, may_adopt, missing, &declared);
+            Outcome { verdict: waiting.filter(|_| verdict.kind == Kind::Settled).unwrap_or(verdict), news }
         }
         Err(error) => {
             context.call_failed(&broker_of(queue), &error);
             Outcome { verdict: Verdict::of_call(&error), news: None }
         }
     }
+}
+
+/// Fields that need an upgrade of the broker hold up no other change, such as a revocation. `waiting` says why they were left out.
+async fn declare_supported(
+    context: &Context,
+    pods: &[PodAddress],
+    queue: &Queue,
+    request: DeclaredQueue,
+    waiting: &mut Option<Verdict>,
+) -> Result<(Declared, Option<String>), CallError> {
+    let answer =
+        context.batcher.declare_named(pods, request.clone(), |spec| carried::complete(spec, queue)).await?;
+    let Declared::Refused(Problem { code, message, .. }) = &answer.0 else { return Ok(answer) };
+    let reason = match code {
+        ProblemCode::Invalid if message.contains(": unknown field") => AnyReason::BrokerTooOld,
+        ProblemCode::EngineWaits if carried::has_schedules(queue) => AnyReason::EngineWaits,
+        _ => return Ok(answer),
+    };
+    *waiting = Some(Verdict { reachable: Some(true), ..Verdict::waiting(reason, message) });
+    let supported = |spec| {
+        let mut spec = carried::complete(spec, queue);
+        spec.schedules.clear();
+        spec.trace &= reason == AnyReason::EngineWaits;
+        spec
+    };
+    context.batcher.declare_named(pods, request, supported).await
+}
+
+/// Whether the broker has taken the spec, at most without the fields that wait for its upgrade.
+pub(super) fn is_applied(verdict: &Verdict) -> bool {
+    matches!(
+        (verdict.kind, verdict.reason),
+        (Kind::Settled, _) | (Kind::Waiting, AnyReason::BrokerTooOld | AnyReason::EngineWaits)
+    ) && verdict.reachable == Some(true)
 }
 
 /// What the broker's word means. Pure.

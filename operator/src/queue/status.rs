@@ -103,7 +103,7 @@ pub(super) fn late_consumers(queue: &Queue, coarse: &Coarse) -> Option<String> {
 /// The attributes that the broker has just taken, if it took any.
 fn attributes(queue: &Queue, verdict: &Verdict) -> Option<EffectiveAttributes> {
     match (verdict.kind, verdict.reason) {
-        (Kind::Settled, _) => Some(EffectiveAttributes::of(&queue.spec, true)),
+        _ if declare::is_applied(verdict) => Some(EffectiveAttributes::of(&queue.spec, true)),
         (_, AnyReason::DeadLetterQueueMissing) if verdict.reachable == Some(true) => {
             let dead_letter_queue = dead_letter_queue(queue).map(str::to_owned);
             Some(EffectiveAttributes { dead_letter_queue, ..EffectiveAttributes::of(&queue.spec, false) })

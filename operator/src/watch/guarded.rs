@@ -66,7 +66,7 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Guarded<K> {
         if let (Some(kind), Some(object)) = (kind, &mut whole.0) {
             consent::review(&kind, object, &managed_fields);
             sharing::carry(object);
-            queue::trace::carry(&kind, object);
+            queue::carried::carry(&kind, object);
         }
         let why = match whole.0.map(K::deserialize) {
             Some(Ok(object)) => return Ok(Self::Read(object)),

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_admin::EngineInfo;
 use cmq_admin::names::{DeclareReport, Naming};
+use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
+use cmq_broker::service::schedules::statuses_without_ticks;
 use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueuePage};
 use serde_json::{Map, Value};
 
@@ -64,6 +66,10 @@ pub(crate) struct Brokers {
     pub(crate) queues_max: Option<usize>,
     /// The Broker whose list of queues is slow, and has no end.
     pub(crate) endless: Option<String>,
+    /// Ticks that each schedule has missed, because its queue is still full.
+    pub(crate) missed_ticks: u64,
+    /// The code and message by which pods refuse a spec with schedules.
+    pub(crate) schedule_refusal: Option<(&'static str, &'static str)>,
 }
 
 /// What a volume knows of its cluster.
@@ -298,9 +304,32 @@ impl Brokers {
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
         let before = queues.0.catalogue.revision();
         queues.0.queues_max = self.queues_max;
-        let answer = queues.declare(request, process.naming(), &mut self.lost);
+        let mut request: cmq_admin::DeclareRequest<Value> =
+            serde_json::from_value(serde_json::json!(request)).unwrap();
+        let mut refused = Vec::new();
+        if let Some((code, message)) = self.schedule_refusal {
+            for it in request.queues.extract_if(.., |it| it.spec["schedules"].is_array()) {
+                let problem = serde_json::json!({ "namespace": it.namespace, "name": it.name, "code": code, "message": message });
+                refused.push(serde_json::from_value(problem).unwrap());
+            }
+        }
+        let mut answer = queues.declare(&request, process.naming(), &mut self.lost);
+        answer.base.problems.append(&mut refused);
         self.revision += u64::from(queues.0.catalogue.revision() != before);
         Ok(answer)
+    }
+
+    pub(crate) fn schedules(&mut self, address: &PodAddress) -> Result<SchedulePage, CallError> {
+        let (_, id) = self.serving(address)?;
+        let queues =
+            self.clusters[&id].queues.0.catalogue.queues().map(|queue| statuses_without_ticks(queue));
+        let mut page = SchedulePage::default();
+        page.queues.extend(queues.filter(|queue| !queue.schedules.is_empty()));
+        for status in page.queues.iter_mut().flat_map(|queue| &mut queue.schedules) {
+            status.missed = self.missed_ticks;
+            status.problem = (self.missed_ticks > 0).then(|| "the queue is full".into());
+        }
+        Ok(page)
     }
 
     pub(crate) fn set_grants(

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_admin::names::DeclareReport;
+use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
 use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress,
@@ -336,6 +337,14 @@ impl BrokerConnector for Life {
             return tokio::time::sleep(Duration::from_secs(4)).map(|()| Ok(page)).boxed();
         }
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queues(pod, cursor)).boxed()
+    }
+
+    fn schedules<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        _cursor: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<SchedulePage, CallError>> {
+        self.clone().broker_call(pod.clone(), None, move |brokers| brokers.schedules(pod)).boxed()
     }
 
     fn declare_topic_objects<'a>(

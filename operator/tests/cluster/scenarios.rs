@@ -24,6 +24,7 @@ mod queues;
 pub(crate) mod refused;
 mod renames;
 mod rolls;
+mod schedules;
 mod shape;
 mod slips;
 mod specs;
@@ -60,6 +61,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         slips::SCENARIOS,
         renames::SCENARIOS,
         lost_ca::SCENARIOS,
+        schedules::SCENARIOS,
     ]
     .concat()
 }

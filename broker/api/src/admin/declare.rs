@@ -12,7 +12,7 @@ use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, Takeover, Traced, WantedQueue, Withdrawal};
+use cmq_service::declare::{Extras, Leaving, Takeover, WantedQueue, Withdrawal};
 use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
@@ -71,7 +71,7 @@ pub(super) async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiEr
 #[derive(Debug, Default)]
 pub(super) struct Declaration {
     wanted: Vec<WantedQueue>,
-    traced: Traced,
+    extras: Extras,
     withdrawals: Vec<Withdrawal>,
     /// What is known already.
     answer: DeclareAnswer,
@@ -200,7 +200,7 @@ impl Declaration {
         if !changes.is_empty() {
             return self.refuse_fields(object, ProblemCode::Immutable, &changes);
         }
-        self.traced.extend(queue.is_traced().then(|| object.clone()));
+        self.extras.set(object.clone(), queue.is_traced(), queue.schedules());
         self.wanted.push(WantedQueue {
             name: queue.wire_name().into(),
             owner: Owner { object, deletion: queue.deletion() },
@@ -223,9 +223,8 @@ impl Declaration {
 
     /// Makes the queues what is declared. It must not be cut off in the middle, nor may two run at once.
     pub(super) async fn carry_out(mut self, service: &Service) -> DeclareReport {
-        let declared = service
-            .declare_traced(REALM, &self.wanted, &self.traced, Leaving::Named(&self.withdrawals))
-            .await;
+        let declared =
+            service.declare_with(REALM, &self.wanted, &self.extras, Leaving::Named(&self.withdrawals)).await;
         self.add_outcome(declared);
         if !self.answer.problems.is_empty() {
             service.note_refusal();
@@ -254,10 +253,10 @@ pub fn declare_in_memory_with(
 ) -> DeclareReport {
     let present = broker.catalogue.queues().map(AsRef::as_ref);
     let mut declaration = Declaration::read_with(body, present, naming).expect("the body is a valid request");
-    declaration.add_outcome(broker.declare_traced(
+    declaration.add_outcome(broker.declare_with(
         REALM,
         &declaration.wanted,
-        &declaration.traced,
+        &declaration.extras,
         &declaration.withdrawals,
     ));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);

@@ -9,14 +9,14 @@ use cmq_admin::{
     RedriveRequest, RewindRequest, SendBatch,
 };
 
-use super::query::LIMIT;
+use super::query::{CURSOR, LIMIT};
 use super::queues::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::topics::manage;
 use super::{
     access, apply, backup, broker, clock, copies, declare, declare_topics, handover, members, messages,
-    openapi, operations, queues, quotas, topics, trace, traffic, triage, upgrade,
+    openapi, operations, queues, quotas, schedules, topics, trace, traffic, triage, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -84,6 +84,14 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         .walks()
         .query(copies::TARGET_AND_SELECTION)
         .about("Send chosen dead letters back. Repeat the call as for `redriveParked`."),
+        // Schedules
+        Route::new("GET /schedules", "listSchedules", Read, schedules::list)
+            .for_teams()
+            .query(&[CURSOR, LIMIT])
+            .about("List the schedules of all queues, without bodies. The list needs no quorum."),
+        Route::new("GET /queues/{queue}/schedules", "getSchedules", Read, schedules::get)
+            .for_teams()
+            .about("Get the schedules of a queue, with their last and next ticks."),
         // Messages
         Route::new("GET /queues/{queue}/messages", "listMessages", Read, messages::list)
             .for_teams()

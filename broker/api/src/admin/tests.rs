@@ -5,6 +5,7 @@ mod apply;
 mod copies;
 mod lists;
 pub(super) mod openapi;
+mod schedules;
 mod teams;
 mod traffic;
 mod triage;

@@ -23,6 +23,7 @@ impl Audited {
         let CallSummary { api, request_id, action, key } = match read {
             _ if !audit.is_on() => return None,
             Read::Cmq(request, _) => request.summary(),
+            Read::Api3(request, _) => request.summary(),
             Read::Sqs(request, _) => request.summary(),
             Read::Sns(request, _) => request.summary(),
             Read::Answered(_) | Read::Certificate(_) | Read::Nowhere => return None,
@@ -50,11 +51,12 @@ impl Audited {
     pub(super) fn finish(&mut self, answer: &Answer) {
         match answer {
             // CMQ reports an empty queue as an error.
-            Answer::Cmq(answer, _) if [0, cmq::Error::NO_MESSAGE.code].contains(&answer.code) => {
+            Answer::Cmq(answer, _) if [0, cmq::CallError::NO_MESSAGE.code].contains(&answer.code) => {
                 self.record.set_result(None)
             }
             Answer::Cmq(answer, _) => self.record.set_result(Some(&answer.code.to_string())),
             Answer::Sqs(answer) | Answer::Sts(answer) => self.record.set_result(answer.error_code()),
+            Answer::Api3(answer) => self.record.set_result(answer.error.map(cmq::v3::Code::name)),
             Answer::Sns(answer) => self.record.set_result(answer.error_code()),
         }
     }

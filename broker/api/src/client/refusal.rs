@@ -29,6 +29,7 @@ impl Refusal<'_> {
     pub(super) fn answer(self, protocol: Protocol, id: u64) -> Answer {
         match protocol {
             Protocol::Cmq => Answer::Cmq(cmq::refuse(id, &self.into_cmq()), StatusCode::OK),
+            Protocol::Api3 => Answer::Api3(cmq::v3::Answer::refusal(id, self.into_cmq())),
             Protocol::Unclear => {
                 let status = match self {
                     Self::Foreign(_) | Self::Body(body::Error::TooLarge(_)) | Self::Method(_) => {
@@ -44,15 +45,15 @@ impl Refusal<'_> {
         }
     }
 
-    fn into_cmq(self) -> cmq::Error {
+    fn into_cmq(self) -> cmq::CallError {
         match self {
-            Self::Busy(reason) => cmq::Error::retry(reason),
-            Self::Internal => cmq::Error::INTERNAL,
-            Self::Foreign(foreign) => cmq::Error::foreign_page(&foreign),
-            Self::Body(body::Error::Busy) => cmq::Error::retry(&body::Error::Busy),
-            Self::Body(body::Error::TooLarge(_)) => cmq::Error::unreadable("body"),
-            Self::Body(error) => cmq::Error::unreadable("body").because(&error),
-            Self::Method(method) => cmq::Error::method(method.as_str()),
+            Self::Busy(reason) => cmq::CallError::retry(reason),
+            Self::Internal => cmq::CallError::INTERNAL,
+            Self::Foreign(foreign) => cmq::CallError::foreign_page(&foreign),
+            Self::Body(body::Error::Busy) => cmq::CallError::retry(&body::Error::Busy),
+            Self::Body(body::Error::TooLarge(_)) => cmq::CallError::unreadable("body"),
+            Self::Body(error) => cmq::CallError::unreadable("body").because(&error),
+            Self::Method(method) => cmq::CallError::method(method.as_str()),
         }
     }
 

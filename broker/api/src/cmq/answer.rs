@@ -1,6 +1,6 @@
 //! Answers of the protocol: one JSON object, written in one go into one buffer.
 
-mod fields;
+pub(super) mod fields;
 mod message;
 
 use bytes::Bytes;

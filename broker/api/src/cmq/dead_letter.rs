@@ -12,9 +12,9 @@ pub(super) const SOURCES_MAX: u16 = 6;
 /// Bytes of a policy at most: JSON takes many times its size as a tree, and the name in it goes into the log.
 const POLICY_BYTES_MAX: usize = 1_024;
 /// What `policy` calls a rule by the number of receives.
-const BY_RECEIVES: u32 = 0;
+pub(super) const BY_RECEIVES: u32 = 0;
 /// What `policy` calls a rule by age.
-const BY_AGE: u32 = 1;
+pub(super) const BY_AGE: u32 = 1;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]

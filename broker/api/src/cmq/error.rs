@@ -16,6 +16,7 @@ use cmq_service::quotas::QuotaExceeded;
 use cmq_service::topics::TopicError;
 use cmq_service::types::{BATCH_MESSAGES_MAX, ServiceError};
 
+use super::v3::Code;
 use crate::pages::Foreign;
 
 #[cfg(test)]
@@ -28,19 +29,26 @@ const ECHO_CHARS_MAX: usize = 64;
 /// Why a call was not done, as the protocol says it: a row of its table.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{code} ({module}){text}")]
-pub struct Error {
+pub(crate) struct Error {
     /// The `code` of the answer.
-    pub code: u32,
+    pub(crate) code: u32,
     /// The number in the prefix of the answer's `message`.
-    pub module: u32,
+    pub(crate) module: u32,
     /// What `message` says after the prefix.
-    pub text: Cow<'static, str>,
+    pub(crate) text: Cow<'static, str>,
+    /// What API 3.0 calls it. Some rows have causes that it tells apart.
+    pub(crate) api3: Code,
 }
 
 impl Error {
     /// A row that speaks of something of the caller's.
     fn about(self, name: &str) -> Self {
         Self { text: Cow::Owned(self.text.replace("%s", &echo(name))), ..self }
+    }
+
+    /// The same with another code in API 3.0.
+    pub(super) fn in_api3(self, api3: Code) -> Self {
+        Self { api3, ..self }
     }
 
     /// Says more than the row does.
@@ -188,7 +196,7 @@ impl Error {
 
     /// A bound of the broker is reached.
     pub(crate) fn retry(reason: &dyn Display) -> Self {
-        Self::INTERNAL.because(reason)
+        Self::INTERNAL.because(reason).in_api3(Code::RequestLimitExceeded)
     }
 }
 
@@ -221,7 +229,7 @@ impl From<ServiceError> for Error {
             | R::GrantsNeedUpgrade
             | R::NoMemberStays
             | R::NoMajorityStays
-            | R::RewindFifo(_) => Self::REFUSED.because(&refusal),
+            | R::RewindFifo(_) => Self::REFUSED.because(&refusal).in_api3(Code::FailedOperation),
             R::OutOfScope(_) | R::AccessDenied(_) => Self::AUTHENTICATION_FAILED.because(&refusal),
             R::RewindOff(_) => Self::REWIND_OFF.because(&"its rewindSeconds is 0"),
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),
@@ -240,7 +248,8 @@ impl From<ServiceError> for Error {
             R::Quota(QuotaExceeded::Backlog(..)) => Self::HEAP_FULL.because(&refusal),
             R::ManageRate => Self::MANAGE_RATE,
             R::HandleInvalid | R::HandleStale | R::MessageGone | R::HiddenTooLong => Self::HANDLE,
-            R::Busy(_) | R::Unknown | R::DiskFull | R::Stopping => Self::retry(&refusal),
+            R::Unknown => Self::INTERNAL.because(&refusal),
+            R::Busy(_) | R::DiskFull | R::Stopping => Self::retry(&refusal),
             R::Internal(_) => Self::INTERNAL,
         }
     }
@@ -253,18 +262,24 @@ impl From<TopicError> for Error {
             T::Service(error) => error.into(),
             T::Filter(error) => error.into(),
             // Brokers of the previous release give this code too.
-            T::EngineWaits => Self::action_unknown("CreateTopic").because(&error),
+            T::EngineWaits => {
+                Self::action_unknown("CreateTopic").because(&error).in_api3(Code::FailedOperation)
+            }
             T::TopicMissing(_) => Self::TOPIC_MISSING,
             T::TopicExists(_) => Self::TOPIC_EXISTS,
             T::TopicInUse(_) => Self::TOPIC_IN_USE,
             T::TooManyTopics => Self::TOPICS,
             T::TooManySubscriptions => Self::SUBSCRIPTIONS.because(&error),
+            // No key could do what this flag forbids.
+            T::Forbidden(reason) if reason.contains("--api-queues") => {
+                Self::AUTHENTICATION_FAILED.because(&error).in_api3(Code::FailedOperation)
+            }
             T::Forbidden(_) => Self::AUTHENTICATION_FAILED.because(&error),
             T::Endpoint(_) => Self::ENDPOINT_FORMAT.because(&error),
             T::MessageTooLarge { .. } => Self::MESSAGE_TOO_LARGE.because(&error),
-            T::SubscriptionMissing | T::Declared(_) | T::Immutable(_) | T::Invalid(_) | T::TokenInvalid => {
-                Self::REFUSED.because(&error)
-            }
+            T::SubscriptionMissing => Self::REFUSED.because(&error).in_api3(Code::ResourceNotFound),
+            T::Declared(_) => Self::REFUSED.because(&error).in_api3(Code::FailedOperation),
+            T::Immutable(_) | T::Invalid(_) | T::TokenInvalid => Self::REFUSED.because(&error),
         }
     }
 }

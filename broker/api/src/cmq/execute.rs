@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cmq_base::answers::AnswerShare;
 use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, QueueId};
-use cmq_engine::catalogue::Labels;
+use cmq_engine::catalogue::{LabelChange, Labels};
 use cmq_engine::command::StaleHandle;
 use cmq_service::Service;
 use cmq_service::types::{IfInUse, QueueDescription, ReceivedMessage, ServiceError};
@@ -15,18 +15,20 @@ use super::dead_letter::SOURCES_MAX;
 use super::error::Error;
 use crate::rules::Right;
 
-/// Does what a call asks.
+/// Does what a call asks. `labels` go to the queue or topic that it creates or changes.
 ///
 /// # Errors
 /// What the service refuses, in the words of the protocol; no message within the waiting time is one of them.
 pub(super) async fn execute(
     call: Call,
+    labels: &[LabelChange],
     service: &Service,
     share: &mut AnswerShare,
 ) -> Result<Outcome, Error> {
     Ok(match call {
         Call::CreateQueue { queue, attributes, dead_letter_queue } => {
-            let (service, labels) = (service.with_dead_letter_sources(SOURCES_MAX), Labels::default());
+            let (service, labels) =
+                (service.with_dead_letter_sources(SOURCES_MAX), Labels::default().with(labels));
             service.check_cmq_creation(&queue, dead_letter_queue.as_deref()).await?;
             let id = service.create_queue(&queue, attributes, labels, dead_letter_queue.as_deref()).await?;
             Outcome::QueueCreated(id)
@@ -43,14 +45,14 @@ pub(super) async fn execute(
         }
         Call::SetQueueAttributes { queue, changes } => {
             // Boxed, so that a long poll does not hold the memory of this future.
-            if let Some(id) = Box::pin(declared_like(service, &queue, &changes)).await? {
+            if let Some(id) = Box::pin(declared_like(service, &queue, &changes, labels)).await? {
                 return Ok(Outcome::QueueChanged(id, Box::new(changes)));
             }
             let service = service.with_dead_letter_sources(SOURCES_MAX);
             if let DeadLetterChange::Bind { queue: target, .. } = &changes.dead_letter {
                 service.check_cmq_binding(&queue, target).await?;
             }
-            let id = service.change_queue(&queue, changes.clone(), Vec::new()).await?;
+            let id = service.change_queue(&queue, changes.clone(), labels.to_vec()).await?;
             Outcome::QueueChanged(id, Box::new(changes))
         }
         Call::UnbindDeadLetterQueue { queue } => {
@@ -102,7 +104,7 @@ pub(super) async fn execute(
         }
         Call::BatchDeleteMessage { queue, handles } => delete_batch(service, &queue, handles).await?,
         // Boxed, so that a long poll does not hold the memory of this future.
-        Call::Topic(call) => Box::pin(call.execute(service)).await?,
+        Call::Topic(call) => Box::pin(call.execute(labels, service)).await?,
     })
 }
 
@@ -111,6 +113,7 @@ async fn declared_like(
     service: &Service,
     queue: &str,
     changes: &AttributesPatch,
+    labels: &[LabelChange],
 ) -> Result<Option<QueueId>, ServiceError> {
     let service = service.needing(Right::View);
     if service.find_latest(queue).await?.owner.is_none() {
@@ -128,7 +131,8 @@ async fn declared_like(
                 == Some((&*service.stored_queue_name(target), *rule))
         }
     };
-    Ok((keeps_policy && attributes == queue.attributes).then_some(queue.id))
+    let keeps_labels = queue.labels.with(labels) == queue.labels;
+    Ok((keeps_policy && keeps_labels && attributes == queue.attributes).then_some(queue.id))
 }
 
 async fn receive(

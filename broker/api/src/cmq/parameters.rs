@@ -10,7 +10,7 @@ use super::error::Error;
 use crate::percent;
 
 /// Parameters of one request at most. The largest call of the protocol has about forty.
-const PARAMETERS_MAX: usize = 256;
+pub(super) const PARAMETERS_MAX: usize = 256;
 /// Parameters that fit without a second allocation; a send has about ten.
 const PARAMETERS_USUAL: usize = 16;
 
@@ -59,6 +59,26 @@ impl<'a> Parameters<'a> {
             list.push(Parameter { name: percent::decode(name), value: percent::decode(value) });
         }
         Ok(Self { list, body })
+    }
+
+    /// None yet, for a request that is no form.
+    pub(super) fn empty() -> Self {
+        static NO_BODY: Bytes = Bytes::new();
+        Self { list: Vec::new(), body: &NO_BODY }
+    }
+
+    pub(super) fn push(&mut self, name: &str, value: &[u8]) {
+        self.list.push(Parameter { name: name.as_bytes().to_vec().into(), value: value.to_vec().into() });
+    }
+
+    /// Removes a parameter, or all elements of an array.
+    pub(super) fn remove(&mut self, name: &str) {
+        self.list.retain(|parameter| parameter.after(name).is_none());
+    }
+
+    pub(super) fn replace(&mut self, name: &str, value: impl ToString) {
+        self.remove(name);
+        self.push(name, value.to_string().as_bytes());
     }
 
     /// All parameters in the order in which they were sent.

@@ -321,7 +321,7 @@ fn joined(sorted: &[&Parameter<'_>]) -> Vec<u8> {
 }
 
 /// The host without a port behind it. An address of IP version 6 stands in brackets.
-fn without_port(host: &str) -> &str {
+pub(super) fn without_port(host: &str) -> &str {
     match host.rsplit_once(':') {
         Some((name, port)) if !port.is_empty() && port.bytes().all(|c| c.is_ascii_digit()) => name,
         _ => host,

@@ -1,12 +1,12 @@
 //! The actions on topics.
 
 mod publish;
-mod subscriptions;
+pub(super) mod subscriptions;
 
 use std::ops::RangeInclusive;
 
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
-use cmq_engine::catalogue::Labels;
+use cmq_engine::catalogue::{LabelChange, Labels};
 use cmq_service::Service;
 use cmq_service::topics::{FilterType, IfSubscribed, Topic, TopicSettings};
 use cmq_service::types::LIST_PAGE_MAX;
@@ -85,10 +85,10 @@ impl TopicCall {
         matches!(self, Self::Publish { .. })
     }
 
-    pub(super) async fn execute(self, service: &Service) -> Result<Outcome, Error> {
+    pub(super) async fn execute(self, labels: &[LabelChange], service: &Service) -> Result<Outcome, Error> {
         Ok(match self {
             Self::Create { topic, settings } => {
-                let topic = service.create_topic(&topic, settings, Labels::default()).await?;
+                let topic = service.create_topic(&topic, settings, Labels::default().with(labels)).await?;
                 Outcome::Fields(json!({"topicId": id(&topic)}))
             }
             Self::List { page } => {
@@ -106,7 +106,8 @@ impl TopicCall {
                 Outcome::Fields(describe(service, &topic, service.topic_backlog(&topic).await?))
             }
             Self::SetAttributes { topic, max_message_bytes } => {
-                let update = service.update_topic(&topic, |settings, _| {
+                let update = service.update_topic(&topic, |settings, present| {
+                    *present = present.with(labels);
                     settings.max_message_bytes = max_message_bytes.unwrap_or(settings.max_message_bytes);
                     Ok::<_, Error>(())
                 });
@@ -166,7 +167,7 @@ fn id(topic: &Topic) -> String {
     format!("topic-{:08x}", topic.id.0)
 }
 
-fn describe(service: &Service, topic: &Topic, backlog: u64) -> Value {
+pub(super) fn describe(service: &Service, topic: &Topic, backlog: u64) -> Value {
     json!({
         "topicId": id(topic),
         "topicName": service.local_topic_name(&topic.name),

@@ -1,5 +1,6 @@
 //! The key `web`, which stands for `shop/web`, and has only what is granted.
 
+mod api3;
 mod table;
 
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! The teams `prod` and `staging` on one broker, declared as the operator does it.
 
+mod api3;
 mod consent;
 mod console;
 mod isolation;

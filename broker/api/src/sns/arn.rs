@@ -4,6 +4,9 @@ use cmq_service::topics::{Subscription, SubscriptionKey};
 use uuid::Uuid;
 
 use super::{Context, Error, Parameters, SERVICE};
+use crate::sqs::value::is_word;
+
+const REGION_CHARS_MAX: usize = 64;
 
 /// A parsed `SubscriptionArn`.
 pub(super) struct SubscriptionArn {
@@ -62,4 +65,9 @@ pub(super) fn resource<'a>(parameter: &str, arn: &'a str) -> Result<&'a str, Err
             elements.len()
         ))),
     }
+}
+
+/// None: the ARN has nothing there that could be the name of a region.
+pub(super) fn region(arn: &str) -> Option<&str> {
+    arn.split(':').nth(3).filter(|region| is_word(region, REGION_CHARS_MAX))
 }

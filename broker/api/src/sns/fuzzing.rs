@@ -6,6 +6,7 @@ use cmq_service::topics::{self as service, Dialect, Origin, SubscriptionSettings
 
 use super::publish::message::Message;
 use super::subscriptions::attributes::Editor;
+use super::subscriptions::endpoint;
 use super::{Error, Parameters, delivery_policy, page, tags, topics, xml};
 
 pub(crate) const CALL: Target = Target { name: "sns_call", run: call, seeds: || texts_as_seeds(&CALLS) };
@@ -49,6 +50,7 @@ fn attribute(input: &[u8]) {
     let mut subscription =
         SubscriptionSettings::new(Dialect::Sns, origin, service::Target::Queue("q".into()));
     let (mut topic, mut labels) = (TopicSettings::default(), Labels::default());
+    check(endpoint::parse(&value, &mut labels));
     check(topics::attributes::set(&name, &value, &mut topic, &mut labels));
     check(Editor { topic: "t", settings: &mut subscription, labels: &mut labels }.set(&name, &value));
     delivery_policy::parse(&delivery_policy::effective(&topic, &subscription))

@@ -23,14 +23,21 @@ pub(super) async fn single(context: &Context, mut parameters: Parameters) -> Res
         ["TopicArn", "TargetArn"].into_iter().find_map(|name| Some((name, parameters.optional(name)?)));
     let (parameter, target) = target.ok_or_else(|| missing("TopicArn or TargetArn"))?;
     let topic = arn::resource(parameter, &target)?;
+    if topic.starts_with("endpoint/") {
+        return Err(Error::unsupported_target(format_args!("{parameter} Reason: mobile push")));
+    }
     let message = Message::read(&mut parameters, "")?;
-    let mut outcomes = publish(context, topic, vec![message], || Error::invalid("Message too long")).await?;
+    let mut outcomes =
+        publish(context, topic, arn::region(&target), vec![message], || Error::invalid("Message too long"))
+            .await?;
     outcomes.pop().expect("every message has an outcome")
 }
 
 /// Unlike in SQS, one invalid entry fails the whole batch. `Failed` lists only entries that could not be stored.
 pub(super) async fn batch(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
-    let (topic, mut entries) = (parameters.topic("TopicArn")?, parameters.list("PublishBatchRequestEntries"));
+    let target = parameters.required("TopicArn")?;
+    let (topic, mut entries) =
+        (arn::resource("TopicArn", &target)?, parameters.list("PublishBatchRequestEntries"));
     let ids: Vec<String> = entries.iter_mut().map(|entry| entry.take("Id").unwrap_or_default()).collect();
     check_ids(&ids)?;
     let mut messages = Vec::with_capacity(entries.len());
@@ -43,7 +50,7 @@ pub(super) async fn batch(context: &Context, mut parameters: Parameters) -> Resu
             "The length of all the messages put together is more than the limit.",
         )
     };
-    let outcomes = publish(context, &topic, messages, too_long).await?;
+    let outcomes = publish(context, topic, arn::region(&target), messages, too_long).await?;
     if outcomes.iter().any(Result::is_err) {
         context.service.note_refusal();
     }
@@ -101,10 +108,12 @@ fn check_ids(ids: &[String]) -> Result<(), Error> {
 async fn publish(
     context: &Context,
     topic: &str,
+    region: Option<&str>,
     messages: Vec<Message>,
     too_long: fn() -> Error,
 ) -> Result<Vec<Result<Value, Error>>, Error> {
-    let publisher = context.service.publisher(topic).await?;
+    let region = region.unwrap_or(&context.origin.region);
+    let publisher = context.service.publisher(topic).await?.in_region(region);
     let settings = &publisher.topic().settings;
     if messages.iter().map(Message::size).sum::<usize>() > settings.max_message_bytes as usize {
         return Err(too_long());

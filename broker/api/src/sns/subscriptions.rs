@@ -1,17 +1,20 @@
 //! The actions on subscriptions.
 
 pub(super) mod attributes;
+pub(super) mod endpoint;
 
+use cmq_admin::access::Right;
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{
-    Dialect, Format, HttpTarget, Subscribed, SubscriptionSettings, Target, TopicError,
-};
+use cmq_service::topics::{Dialect, Format, Subscribed, SubscriptionSettings, Target, TopicError};
 use serde_json::{Value, json};
 
 use super::labels::ATTRIBUTES;
 use super::parameters::boolean;
-use super::{Context, Error, Parameters, arn, page};
+use super::{Code, Context, Error, Parameters, arn, page};
 use crate::sqs::names::of_arn as queue_of_arn;
+
+const WAS_AUTHENTICATED: &str = "ConfirmationWasAuthenticated";
+const AUTHENTICATE_ON_UNSUBSCRIBE: &str = "AuthenticateOnUnsubscribe";
 
 pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     const RETURN_ARN: &str = "ReturnSubscriptionArn";
@@ -19,14 +22,19 @@ pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> 
     let returns_arn =
         parameters.optional(RETURN_ARN).map_or(Ok(false), |value| boolean(RETURN_ARN, &value))?;
     let endpoint = parameters.take("Endpoint").unwrap_or_default();
-    let target = target(&topic, &parameters.required("Protocol")?, &endpoint)?;
+    let mut labels = Labels::default();
+    let target = target(&topic, &parameters.required("Protocol")?, &endpoint, &mut labels);
+    if target.is_err() {
+        // SNS reports a missing topic first.
+        context.service.needing(Right::View).topic(&topic).await?;
+    }
+    let target = target?;
     let is_queue = matches!(target, Target::Queue(_));
     let mut settings = SubscriptionSettings {
         format: Format::Sns,
         is_pending: !is_queue,
         ..SubscriptionSettings::new(Dialect::Sns, context.origin.clone(), target)
     };
-    let mut labels = Labels::default();
     ATTRIBUTES.set(&mut labels, "Endpoint", is_queue.then_some(&endpoint));
     attributes::Editor { topic: &topic, settings: &mut settings, labels: &mut labels }.set_all(&given)?;
 
@@ -43,7 +51,7 @@ pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> 
     Ok(json!({"SubscriptionArn": context.subscription_arn(&subscription)}))
 }
 
-fn target(topic: &str, protocol: &str, endpoint: &str) -> Result<Target, Error> {
+fn target(topic: &str, protocol: &str, endpoint: &str, labels: &mut Labels) -> Result<Target, Error> {
     match protocol.to_ascii_lowercase().as_str() {
         "sqs" => match queue_of_arn(endpoint) {
             None => Err(Error::invalid("SQS endpoint ARN")),
@@ -54,7 +62,7 @@ fn target(topic: &str, protocol: &str, endpoint: &str) -> Result<Target, Error> 
             Some(queue) => Ok(Target::Queue(queue.to_owned())),
         },
         scheme @ ("http" | "https") if endpoint.starts_with(&format!("{scheme}://")) => {
-            Ok(Target::Http(HttpTarget { url: endpoint.to_owned(), ..HttpTarget::default() }))
+            endpoint::parse(endpoint, labels).map(Target::Http)
         }
         "http" | "https" => Err(Error::invalid("Endpoint must match the specified protocol")),
         "sms" | "email" | "email-json" | "application" | "lambda" | "firehose" => {
@@ -72,7 +80,18 @@ fn is_fifo(name: &str) -> bool {
 
 pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic_arn, token) = (parameters.required("TopicArn")?, parameters.required("Token")?);
-    match context.service.confirm_subscription(arn::resource("TopicArn", &topic_arn)?, &token).await {
+    let protects = parameters.optional(AUTHENTICATE_ON_UNSUBSCRIBE);
+    let protects = protects.map_or(Ok(false), |value| boolean(AUTHENTICATE_ON_UNSUBSCRIBE, &value))?;
+    // Neither is ever cleared, or fetching the link again would end the protection.
+    let label = |labels: &mut Labels| {
+        for (name, holds) in [(WAS_AUTHENTICATED, context.is_signed), (AUTHENTICATE_ON_UNSUBSCRIBE, protects)]
+        {
+            if holds {
+                ATTRIBUTES.set(labels, name, Some("true"));
+            }
+        }
+    };
+    match context.service.confirm_and_label(arn::resource("TopicArn", &topic_arn)?, &token, label).await {
         // An unsigned request names its region only in this ARN.
         Ok(subscription) => Ok(json!({"SubscriptionArn": format!("{topic_arn}:{}", subscription.uuid)})),
         // The caller may have no key, and must not learn which topics exist.
@@ -82,8 +101,17 @@ pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Re
 }
 
 pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
-    let arn = parameters.subscription()?;
-    match context.service.unsubscribe(&arn.topic, arn.key()).await {
+    let (service, arn) = (&context.service, parameters.subscription()?);
+    let outcome = match service.subscription(&arn.topic, arn.key()).await {
+        Ok(_) if context.is_signed => service.unsubscribe(&arn.topic, arn.key()).await,
+        Ok(found) if ATTRIBUTES.get(&found.labels, AUTHENTICATE_ON_UNSUBSCRIBE).is_some() => {
+            let text = "The subscription was confirmed with AuthenticateOnUnsubscribe; sign the request";
+            return Err(Error::new(Code::AuthorizationError, text));
+        }
+        Ok(_) => service.unsubscribe_by_link(&arn.topic, arn.key()).await,
+        Err(error) => Err(error),
+    };
+    match outcome {
         Ok(()) | Err(TopicError::TopicMissing(_) | TopicError::SubscriptionMissing) => Ok(Value::Null),
         Err(error) => Err(error.into()),
     }
@@ -98,7 +126,8 @@ pub(super) async fn list_by_topic(context: &Context, mut parameters: Parameters)
 }
 
 async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters) -> Result<Value, Error> {
-    let all = context.service.subscriptions(topic).await?;
+    let mut all = context.service.subscriptions(topic).await?;
+    all.retain(|subscription| !subscription.is_deactivated());
     let (page, next_token) =
         page::select(&all, |one| vec![one.topic_name.clone(), one.name.clone()], &mut parameters)?;
     let rows = page.iter().map(|subscription| {
@@ -114,10 +143,10 @@ async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters
 pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (service, arn) = (&context.service, parameters.subscription()?);
     match tokio::try_join!(service.topic(&arn.topic), service.subscription(&arn.topic, arn.key())) {
-        Ok((topic, subscription)) => {
+        Ok((topic, subscription)) if !subscription.is_deactivated() => {
             Ok(json!({"Attributes": attributes::show(context, &topic, &subscription)}))
         }
-        Err(TopicError::TopicMissing(_)) => Err(TopicError::SubscriptionMissing.into()),
+        Ok(_) | Err(TopicError::TopicMissing(_)) => Err(TopicError::SubscriptionMissing.into()),
         Err(error) => Err(error.into()),
     }
 }

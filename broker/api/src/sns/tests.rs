@@ -202,3 +202,15 @@ async fn the_backlog_policy_reads_back_only_when_it_is_set() {
     }
     assert_refused(&broker, &set("Topic", TOPIC, "WhenBacklogFull", "Drop"), "Refuse or Suspend").await;
 }
+
+#[tokio::test]
+async fn a_missing_topic_goes_before_a_bad_endpoint_and_a_device_is_no_topic() {
+    let broker = Broker::open().await;
+    assert_refused(&broker, &format!("Subscribe&{TOPIC}&Protocol=sqs&Endpoint=q"), "NotFound").await;
+    assert_refused(
+        &broker,
+        "Publish&TargetArn=arn:aws:sns:r:0:endpoint/GCM/a/b&Message=m",
+        "InvalidParameter",
+    )
+    .await;
+}

@@ -32,14 +32,24 @@ pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Res
     match context.service.create_topic(&name, settings, labels).await {
         Ok(_) => {}
         Err(TopicError::TopicExists(_)) => {
-            check_same(context, &*context.service.topic(&name).await?, &given, &tags)?
+            let (topic, mut rest) = (context.service.topic(&name).await?, given.clone());
+            // No declaration can state this attribute. Version 1 is the default, and asks for nothing.
+            let version = topic.owner.as_ref().and_then(|_| rest.remove_entry("SignatureVersion"));
+            check_same(context, &topic, &rest, &tags)?;
+            if let Some((key, value)) = version.filter(|(_, value)| value == "2") {
+                context
+                    .service
+                    .update_topic(&name, |settings, labels| attributes::set(&key, &value, settings, labels))
+                    .await?;
+            }
         }
         Err(error) => return Err(error.into()),
     }
+    given.iter().for_each(|(name, value)| attributes::warn_if_ignored(context, name, value));
     Ok(json!({"TopicArn": context.origin.topic_arn(&name)}))
 }
 
-/// `CreateTopic` is idempotent. A declared topic has no tags, and the frameworks that always send some must still start.
+/// `CreateTopic` is idempotent. A declaration has no tags, and the frameworks that always send some must still start.
 fn check_same(context: &Context, topic: &Topic, given: &Attributes, tags: &Labels) -> Result<(), Error> {
     if !attributes::are_in_force(context, topic, given) {
         return Err(Error::invalid("Attributes Reason: Topic already exists with different attributes"));
@@ -80,6 +90,7 @@ pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters)
         .service
         .update_topic(&topic, |settings, labels| attributes::set(&name, &value, settings, labels))
         .await?;
+    attributes::warn_if_ignored(context, &name, &value);
     Ok(Value::Null)
 }
 

@@ -1,23 +1,17 @@
 //! Tags of queues.
 
 use cmq_engine::attributes::AttributesPatch;
-use cmq_engine::catalogue::{LabelChange, Labels};
+use cmq_engine::catalogue::LabelChange;
 use serde::{Deserialize, Serialize};
 
 use super::Context;
 use super::attributes::Texts;
 use super::error::Error;
 use super::few::{Few, FewByName};
+use crate::tags::{PREFIX, TAGS_MAX, label, of};
 
-/// Tags of a queue at most.
-const TAGS_MAX: usize = 50;
-const KEY_CHARS_MAX: usize = 128;
-const VALUE_CHARS_MAX: usize = 256;
 /// Tags as callers send them.
 pub(super) type GivenTags = FewByName<String, TAGS_MAX>;
-
-/// What tells the labels of a queue that are tags.
-const PREFIX: &str = "tag:";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -91,26 +85,5 @@ fn too_many() -> Error {
 /// A key or a value that is too long or has other characters.
 pub(super) fn labels(tags: GivenTags) -> Result<Vec<LabelChange>, Error> {
     let tags = tags.all().map_err(|_| too_many())?;
-    let is_allowed = |text: &str| {
-        text.chars().all(|character| {
-            character.is_alphanumeric() || character.is_whitespace() || "_.:/=+-@".contains(character)
-        })
-    };
-    let label = |(key, value): (String, String)| {
-        let is_key = (1..=KEY_CHARS_MAX).contains(&key.chars().count()) && !key.starts_with("aws:");
-        if is_key && value.chars().count() <= VALUE_CHARS_MAX && is_allowed(&key) && is_allowed(&value) {
-            return Ok((format!("{PREFIX}{key}").into(), Some(value.into())));
-        }
-        let text = format!(
-            "Tag {key:.128} is invalid. Allowed are letters, digits, spaces and _.:/=+-@, in keys 1 to {KEY_CHARS_MAX} that do \
-             not begin with aws:, in values up to {VALUE_CHARS_MAX}."
-        );
-        Err(Error::invalid_parameter(text))
-    };
-    tags.into_iter().map(label).collect()
-}
-
-/// The tags among the labels of a queue.
-fn of(labels: &Labels) -> impl Iterator<Item = (&str, &str)> {
-    labels.iter().filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value)))
+    tags.iter().map(|(key, value)| label(key, value).map_err(Error::invalid_parameter)).collect()
 }

@@ -10,7 +10,7 @@ use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QueueList, Totals};
 use indicatif::HumanBytes;
 use serde::Serialize;
 
-use super::{Outcome, blocked};
+use super::{Outcome, blocked, schedules};
 use crate::client::{Client, Path};
 use crate::kubernetes;
 use crate::target::Target;
@@ -23,7 +23,7 @@ const PROBLEMS_SHOWN_MAX: usize = 20;
 
 #[derive(Args)]
 pub(crate) struct Status {
-    /// Also exit with 3 if the brokers are healthy, but a FIFO group, a subscription or a Kubernetes object needs attention
+    /// Also exit with 3 if the brokers are healthy, but a FIFO group, a schedule, a subscription or a Kubernetes object needs attention
     #[arg(long)]
     strict: bool,
 }
@@ -80,6 +80,7 @@ impl Report {
                 Ok(all) => problems.extend(all.iter().flat_map(subscription_problems)),
                 Err(error) => problems.push(format!("Subscriptions are not checked: {error:#}")),
             }
+            problems.extend(schedules::problems(&client, broker.now_ms).await);
             match blocked_queues(&client).await {
                 Ok(queues) => {
                     blocked = queues.values().map(|groups| groups.blocked_messages).sum();

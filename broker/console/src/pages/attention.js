@@ -1,12 +1,13 @@
 // What an operator should look at first, among all queues and subscriptions.
 
-/** @import { BlockedGroups, QueueList, QueueSummary, Subscription, SubscriptionPage } from "../types.js" */
+/** @import { BlockedGroups, QueueList, QueueSummary, SchedulePage, Subscription, SubscriptionPage } from "../types.js" */
 /** @typedef {{ tone: "bad" | "warning", name: string, href: string, text: string }} Finding */
 import { getCached, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
 import { parkedHref, queueHref, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
+import { scheduleProblems } from "../queue/schedules.js";
 import { icon } from "../ui/icons.js";
 import { card } from "../ui/widgets.js";
 
@@ -14,19 +15,24 @@ const STUCK_AFTER_MS = 15 * 60_000;
 const SHOWN_PER_KIND = 3;
 /** Each FIFO queue costs a call, so only those with the oldest messages are examined. */
 const FIFO_QUEUES_EXAMINED = 10;
+const SCHEDULE_PAGES_EXAMINED = 10;
 const CACHE_SECONDS = 10;
 
-/** @returns {Promise<Finding[]>} */
-export async function loadFindings() {
+/**
+ * @param {number} nowMs
+ * @returns {Promise<Finding[]>}
+ */
+export async function loadFindings(nowMs) {
   // One more than is shown reveals that there are others.
   const limit = SHOWN_PER_KIND + 1;
-  /** @type {[QueueList, QueueList, SubscriptionPage, SubscriptionPage, SubscriptionPage]} */
-  const [dead, oldest, failing, suspended, parked] = await Promise.all([
+  /** @type {[QueueList, QueueList, SubscriptionPage, SubscriptionPage, SubscriptionPage, Finding[]]} */
+  const [dead, oldest, failing, suspended, parked, ticks] = await Promise.all([
     getCached(CACHE_SECONDS, "queues", { sort: "backlog", dead_letters: true, history: true, limit }),
     getCached(CACHE_SECONDS, "queues", { sort: "age", limit: 100 }),
     getCached(CACHE_SECONDS, "subscriptions", { failing: true, limit }),
     getCached(CACHE_SECONDS, "subscriptions", { suspended: true, limit }),
     getCached(CACHE_SECONDS, "subscriptions", { parked: true, limit }),
+    scheduleFindings(nowMs),
   ]);
   /** @type {Finding[]} */
   const failures = failing.subscriptions.map(({ topic, name, failure }) => ({
@@ -51,6 +57,7 @@ export async function loadFindings() {
       "#/queues?sort=backlog&dead_letters=true",
     ),
     ...shorten(failures, "Other subscriptions fail too", "#/topics"),
+    ...shorten(ticks, "Other schedules have problems too; cmq schedules lists all", ticks[SHOWN_PER_KIND]?.href),
     ...shorten(others.flatMap(slowConsumers), "Other queues are behind too", "#/queues?sort=age"),
   ];
 }
@@ -119,6 +126,21 @@ async function stuckGroups({ name }) {
   const waiting = blocked.blockedMessages ? `; ${plural(blocked.blockedMessages, "message")} blocked` : "";
   const text = `${plural(blocked.stuckGroups, "group")} stuck${waiting}`;
   return [{ tone: "bad", name, href: queueHref(name), text }];
+}
+
+/**
+ * @param {number} nowMs
+ * @returns {Promise<Finding[]>}
+ */
+async function scheduleFindings(nowMs) {
+  /** @type {SchedulePage[]} */
+  const pages = [];
+  do pages.push(await getCached(CACHE_SECONDS, "schedules", { limit: 100, cursor: pages.at(-1)?.cursor }));
+  while (pages.at(-1)?.cursor && pages.length < SCHEDULE_PAGES_EXAMINED);
+  const queues = pages.flatMap((page) => page.queues);
+  return queues.flatMap(({ queue, schedules }) =>
+    scheduleProblems(schedules, nowMs).map((text) => ({ tone: "warning", name: queue, href: queueHref(queue), text })),
+  );
 }
 
 /** @param {Finding[]} findings */

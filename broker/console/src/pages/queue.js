@@ -1,4 +1,4 @@
-/** @import { Access, BlockedGroups, Broker, Consumers, History, Queue, TraceSwitch } from "../types.js" */
+/** @import { Access, BlockedGroups, Broker, Consumers, History, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
 import { get, getCached, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
@@ -14,6 +14,7 @@ import { blockedGroupsCard, stuckGroupsCard } from "../queue/groups.js";
 import { Guide } from "../queue/guide.js";
 import { queueManifest } from "../queue/manifest.js";
 import { RedriveBar } from "../queue/redrive.js";
+import { schedulesView } from "../queue/schedules.js";
 import { LatestEvents } from "../trace/events.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
@@ -27,6 +28,7 @@ import { grantsCard } from "./grants.js";
  * @property {Queue} [deadLetterQueue]
  * @property {BlockedGroups} [blocked]
  * @property {Consumers} [consumers]
+ * @property {QueueSchedules} [scheduled]
  * @property {Access} [access]
  * @property {TraceSwitch} [tracing]
  */
@@ -72,7 +74,7 @@ export class QueuePage {
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#data) return nothing;
-    const { queue, history, blocked, consumers } = this.#data;
+    const { queue, history, blocked, consumers, scheduled } = this.#data;
     const scope = { broker, queue, onChange: this.#onChange };
     const title = [queue.name, when(queue.kind === "fifo", () => badge("FIFO"))];
     return [
@@ -83,6 +85,7 @@ export class QueuePage {
       this.#redrive.view(broker, queue),
       when(this.#redrive.isShown, () => this.#causes.view(scope)),
       historyPanel(this.#traffic, history, broker.nowMs),
+      scheduled?.schedules.length ? schedulesView(scheduled.schedules, broker.nowMs) : nothing,
       tabs("Queue", {
         "": "Messages",
         ...(blocked && { groups: "Blocked groups" }),
@@ -144,6 +147,7 @@ async function loadData(name, tab) {
   const data = { queue, history };
   const target = data.queue.deadLetter?.queue;
   if (target) data.deadLetterQueue = await getCached(10, path`queues/${target}`);
+  if (data.queue.declaredBy) data.scheduled = await get(`${resource}/schedules`);
   if (data.queue.kind === "fifo") data.blocked = await get(`${resource}/blocked-groups`, { limit: 100 });
   if (tab === "consumers" || tab === "groups" || data.blocked?.stuckGroups)
     data.consumers = await get(`${resource}/consumers`);
@@ -181,15 +185,17 @@ function warnings({ attributes, counts }) {
 }
 
 /** @param {Data} data */
-function settings({ queue, deadLetterQueue, tracing }) {
+function settings({ queue, deadLetterQueue, tracing, scheduled }) {
+  const schedules = scheduled?.schedules ?? [];
+  const hidden = schedules.some(({ body }) => !body) ? "This broker hides the bodies of schedules." : "";
   const advice = queue.declaredBy
     ? "To change a setting, edit the manifest that declares this queue."
     : "A client created this queue. You can declare it with this manifest.";
   return card(
     "Settings",
     html`<div class="stack padded">
-      <p class="muted">${advice} Placement and deletion policy are not shown.</p>
-      ${codeBlock("Manifest", queueManifest(queue, tracing?.trace ?? false, deadLetterQueue))}
+      <p class="muted">${advice} Placement and deletion policy are not shown. ${hidden}</p>
+      ${codeBlock("Manifest", queueManifest(queue, tracing?.trace ?? false, schedules, deadLetterQueue))}
     </div>`,
   );
 }

@@ -48,7 +48,8 @@ export class QueuesPage {
   /** @type {{ totals: Totals, history: History, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
   #data;
 
-  async load() {
+  /** @param {Broker} broker */
+  async load(broker) {
     const { search, sort, cursor, dead_letters } = route().params;
     const query = { search: search?.trim(), sort, cursor, dead_letters, limit: PAGE_SIZE };
     /** @type {[Totals, History, QueueList, QueueList, Finding[]]} */
@@ -57,7 +58,7 @@ export class QueuesPage {
       loadHistory(),
       get("queues", query),
       getCached(60, "queues", { ...query, history: true }),
-      loadFindings(),
+      loadFindings(broker.nowMs),
     ]);
     const rows = list.queues.map((queue) => {
       const traffic = this.#data?.rows.find(({ name }) => name === queue.name)?.traffic ?? new Traffic();

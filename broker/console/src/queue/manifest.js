@@ -1,6 +1,6 @@
 // Manifests as YAML, for people to copy into their files.
 
-/** @import { Declared, Queue } from "../types.js" */
+/** @import { Declared, Queue, Schedule } from "../types.js" */
 
 /**
  * @param {string} kind
@@ -14,9 +14,10 @@ export function manifest(kind, metadata, spec) {
 /**
  * @param {Queue} queue
  * @param {boolean} isTraced
+ * @param {Schedule[]} schedules
  * @param {Declared} [deadLetterQueue]
  */
-export function queueManifest(queue, isTraced, deadLetterQueue) {
+export function queueManifest(queue, isTraced, schedules, deadLetterQueue) {
   const { contentBasedDeduplication, deduplicationScope, ...settings } = queue.attributes;
   const name = objectName(queue);
   const spec = {
@@ -33,8 +34,14 @@ export function queueManifest(queue, isTraced, deadLetterQueue) {
       queue: null,
     },
     grants: queue.grants?.length ? queue.grants : null,
+    schedules: schedules.length ? schedules.map(scheduleSpec) : null,
   };
   return manifest("Queue", { name, namespace: queue.declaredBy?.namespace }, spec);
+}
+
+/** @param {Schedule} schedule */
+function scheduleSpec({ name, cron, timeZone, body, startingDeadlineSeconds, suspend }) {
+  return { name, cron, timeZone, body, startingDeadlineSeconds, suspend: suspend || null };
 }
 
 /**

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::attempts::Attempt;
 use super::redrive::Task;
-use super::{Lanes, Queue, Watermarks};
+use super::{Lanes, Queue, Schedules, Watermarks};
 use crate::attributes::QueueAttributes;
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
@@ -18,12 +18,17 @@ const FORMAT: u8 = 2;
 const EXTENDED_FORMAT: u8 = 3;
 /// Begins with the watermarks, which a row of another format follows. Only engine version 3 has any.
 const WATERMARKS_FORMAT: u8 = 4;
+/// Likewise for the watermarks of schedules.
+const SCHEDULES_FORMAT: u8 = 5;
 
 impl Queue {
     pub(crate) fn encode(&self, is_removed: bool) -> Vec<u8> {
         let mut out = Writer::default();
         if !self.watermarks.is_empty() {
             self.watermarks.encode(out.u8(WATERMARKS_FORMAT));
+        }
+        if !self.schedules.is_empty() {
+            self.schedules.encode(out.u8(SCHEDULES_FORMAT));
         }
         match (self.stored_bytes, self.redrive.unmarked) {
             (0, (0, 0)) => out.u8(FORMAT),
@@ -47,6 +52,10 @@ impl Queue {
             WATERMARKS_FORMAT => (Watermarks::decode(&mut from)?, from.u8()?),
             format => (Watermarks::default(), format),
         };
+        let (schedules, format) = match format {
+            SCHEDULES_FORMAT => (Schedules::decode(&mut from)?, from.u8()?),
+            format => (Schedules::default(), format),
+        };
         let (stored_bytes, unmarked) = match format {
             FORMAT => (0, (0, 0)),
             EXTENDED_FORMAT => (from.int()?, (from.int()?, from.int()?)),
@@ -56,7 +65,7 @@ impl Queue {
         let (next_lane, next_ticket, rewinds_done) = (from.int()?, from.int()?, from.int()?);
         let redrive = Task::decode(&mut from)?;
         let mut queue = Self::new(epoch, QueueAttributes::decode(&mut from)?);
-        (queue.redrive, queue.watermarks) = (redrive, watermarks);
+        (queue.redrive, queue.watermarks, queue.schedules) = (redrive, watermarks, schedules);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();

@@ -13,6 +13,11 @@ impl Shard {
         target: QueueId,
         messages: &'a [NewMessage],
     ) -> Option<&'a [NewMessage]> {
+        if let [message] = messages
+            && message.tick().is_some_and(|tick| !self.may_store_tick(target, tick))
+        {
+            return Some(&[]);
+        }
         let Some(first) = messages.first().and_then(NewMessage::sequence) else { return Some(messages) };
         let watermarks = &self.queues.get(&first.source)?.watermarks;
         let sequences = messages.iter().map_while(NewMessage::sequence);

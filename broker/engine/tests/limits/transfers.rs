@@ -37,11 +37,11 @@ impl Bench {
         });
     }
 
-    fn redefine(&mut self, queue: QueueId, epoch: u32, attributes: QueueAttributes) {
+    pub(super) fn redefine(&mut self, queue: QueueId, epoch: u32, attributes: QueueAttributes) {
         self.take_change(Change::Put { queue, epoch, rewinds: Vec::new(), redrive: None, attributes });
     }
 
-    fn reopen(&mut self) {
+    pub(super) fn reopen(&mut self) {
         let rows = std::mem::take(&mut self.shard).export();
         rows.iter().for_each(|(key, row)| self.shard.restore(key, row).expect("it was just written"));
         self.shard.finish_restore();

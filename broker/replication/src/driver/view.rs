@@ -244,6 +244,17 @@ impl<T: Token> Driver<T> {
         self.groups.get(usize::from(group.0)).is_some_and(Group::is_serving)
     }
 
+    /// The time of day at the last turn, by the clocks of most brokers.
+    pub fn time_of_day_ms(&self) -> u64 {
+        self.shared.health.pulses().agreed_ms(self.shared.world, self.shared.newest_stamp_ms)
+    }
+
+    /// How far the timestamps of a group are ahead of that. They follow no jump of a system clock. Only the group's leader knows.
+    pub fn drift_ms(&self, group: GroupId) -> Option<i64> {
+        let stamp_ms = self.groups.get(usize::from(group.0))?.term_clock_ms(&self.shared)?;
+        Some(stamp_ms.wrapping_sub(self.time_of_day_ms()).cast_signed())
+    }
+
     /// Applied index, state hash and all rows but closed chunks of a group, for comparing replicas.
     pub fn state(&self, group: GroupId) -> Option<GroupState> {
         let group = self.groups.get(usize::from(group.0))?;

@@ -97,6 +97,11 @@ impl<T: Token> Group<T> {
         self.proposer.stamp_ms(floor_ms, shared.world, shared.health.pulses())
     }
 
+    /// What the leader's clock shows. None: this node does not lead.
+    pub(crate) fn term_clock_ms(&self, shared: &Shared<T>) -> Option<u64> {
+        self.is_serving().then(|| self.proposer.term_clock_ms(shared.world))
+    }
+
     /// Makes entries of the waiting requests and of the leader's own commands. A shard is told what it lacks of the `catalogue`.
     pub(crate) fn propose(
         &mut self,

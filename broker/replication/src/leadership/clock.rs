@@ -26,9 +26,13 @@ impl TermClock {
 
     /// The stamp for now. The clock goes on from `floor_ms`, if that is later.
     pub(crate) fn stamp_ms(&mut self, monotonic_ms: u64, floor_ms: u64) -> u64 {
-        self.shown_ms = floor_ms.max(self.shown_ms + (monotonic_ms - self.set_ms));
+        self.shown_ms = floor_ms.max(self.read_ms(monotonic_ms));
         self.set_ms = monotonic_ms;
         self.shown_ms
+    }
+
+    pub(crate) fn read_ms(&self, monotonic_ms: u64) -> u64 {
+        self.shown_ms + (monotonic_ms - self.set_ms)
     }
 
     /// Looks whether it is behind. The next term would make all messages older by that time, also those that are sent until then.

@@ -254,12 +254,18 @@ impl Pulses {
 
     /// The time with which a leader begins: its own, unless that is far from the median of all clocks. Of two in the middle the earlier
     /// one counts, because what has expired is gone; except when the group's newest stamp shows that it is wrong.
-    pub(crate) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
+    pub(crate) fn agreed_ms(&self, world: World, stamp_ms: u64) -> u64 {
         let MiddleClocks { earlier_ms, later_ms } = self.middle_clocks(world);
         let median_ms =
             if earlier_ms < stamp_ms.saturating_sub(CLOCK_ERROR_MS_MAX) { later_ms } else { earlier_ms };
-        if median_ms.abs_diff(world.wall_ms) <= CLOCK_ERROR_MS_MAX {
-            return world.wall_ms;
+        if median_ms.abs_diff(world.wall_ms) <= CLOCK_ERROR_MS_MAX { world.wall_ms } else { median_ms }
+    }
+
+    /// As [`Self::agreed_ms`], with a warning if this node is outvoted.
+    pub(crate) fn wall_ms(&self, world: World, stamp_ms: u64) -> u64 {
+        let median_ms = self.agreed_ms(world, stamp_ms);
+        if median_ms == world.wall_ms {
+            return median_ms;
         }
         tracing::warn!(
             own_ms = world.wall_ms,

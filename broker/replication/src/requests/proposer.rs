@@ -158,6 +158,10 @@ impl<T: Token> Proposer<T> {
         clock.stamp_ms(world.monotonic_ms, floor_ms)
     }
 
+    pub(crate) fn term_clock_ms(&self, world: World) -> u64 {
+        self.tenure.clock.as_ref().map_or(world.wall_ms, |clock| clock.read_ms(world.monotonic_ms))
+    }
+
     pub(crate) fn check_clock(&mut self, group: GroupId, world: World, pulses: &Pulses) {
         if let Some(clock) = &mut self.tenure.clock {
             clock.compare(group, world, pulses);

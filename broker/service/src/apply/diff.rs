@@ -37,10 +37,11 @@ fn flatten(path: String, value: Value, leaves: &mut BTreeMap<String, Value>) {
     }
 }
 
-/// Every text of an HTTP target counts as a credential, except its URL up to the query.
+/// Every text of an HTTP target counts as a credential, except its URL up to the query. The body of a schedule is a message.
 fn show(field: &str, value: Option<&Value>) -> String {
     match (value, field.strip_prefix("target.http.")) {
         (None, _) => "none".into(),
+        _ if field.starts_with("schedules.") && field.ends_with(".body") => "(hidden)".into(),
         (Some(Value::String(text)), None) => text.clone(),
         (Some(Value::String(url)), Some("url")) => {
             url.split_once('?').map_or_else(|| url.clone(), |(path, _)| format!("{path}?(hidden)"))

@@ -16,7 +16,6 @@ use crate::Service;
 use crate::declare::{self, Leaving};
 use crate::topics::Subscription;
 use crate::topics::declare::{Declaration, ITEMS_AT_ONCE, Withdrawn};
-use crate::trace::NEEDS_UPGRADE;
 use crate::types::ServiceError;
 
 /// How often a prune checks whether all shards have learned that an empty queue is closed.
@@ -45,7 +44,7 @@ impl Service {
         let mut run = Run { service: self, steps: &mut plan.steps, outcome: Executed::Done };
         let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
         let mut problems =
-            self.declare_traced(REALM, &queues, &work.traced, Leaving::Named(&[])).await.problems;
+            self.declare_with(REALM, &queues, &work.extras, Leaving::Named(&[])).await.problems;
         // Declaring a queue relabels the subscriptions that clients made for it, which is no conflict with their adoption.
         for old in work.subscriptions.iter_mut().filter_map(|(_, (_, old))| old.as_mut()) {
             if let Some(current) = self.directory.topics().subscription(old.id)
@@ -61,7 +60,7 @@ impl Service {
             // A removed queue may have had the name or the quota that a new one needs.
             if !problems.is_empty() {
                 problems =
-                    self.declare_traced(REALM, &queues, &work.traced, Leaving::Named(&[])).await.problems;
+                    self.declare_with(REALM, &queues, &work.extras, Leaving::Named(&[])).await.problems;
             }
         }
         run.fail_queues(&queues.into_iter().map(|queue| queue.name).zip(steps).collect(), problems);
@@ -222,7 +221,7 @@ impl Run<'_> {
 
     fn fail_queues(&mut self, steps: &HashMap<Box<str>, StepId>, problems: Vec<declare::Problem>) {
         for declare::Problem { queue, error, .. } in problems {
-            let is_busy = matches!(error, ServiceError::Busy(why) if why != NEEDS_UPGRADE);
+            let is_busy = matches!(error, ServiceError::Busy(why) if why != declare::NEEDS_UPGRADE);
             self.fail(steps[&queue], error.to_string(), is_busy);
         }
     }

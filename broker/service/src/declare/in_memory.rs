@@ -7,7 +7,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy, QueueEntry, Realm};
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
 
-use super::{Change, Declared, Leaving, State, Step, Traced, WantedQueue, Withdrawal, Withdrawn, plan};
+use super::{Change, Declared, Extras, Leaving, State, Step, WantedQueue, Withdrawal, Withdrawn, plan};
 use crate::Waits;
 use crate::queues::catalogue_error;
 use crate::types::ServiceError;
@@ -48,18 +48,18 @@ impl InMemory {
 
     /// The synchronous counterpart of [`crate::Service::declare`].
     pub fn declare(&mut self, realm: Realm, wanted: &[WantedQueue], withdrawals: &[Withdrawal]) -> Declared {
-        self.declare_traced(realm, wanted, &Traced::new(), withdrawals)
+        self.declare_with(realm, wanted, &Extras::default(), withdrawals)
     }
 
-    pub fn declare_traced(
+    pub fn declare_with(
         &mut self,
         realm: Realm,
         wanted: &[WantedQueue],
-        traced: &Traced,
+        extras: &Extras,
         withdrawals: &[Withdrawal],
     ) -> Declared {
         let present = Vec::from_iter(self.catalogue.queues().cloned());
-        let steps = plan::steps(realm, &present, wanted, traced, Leaving::Named(withdrawals));
+        let steps = plan::steps(realm, &present, wanted, extras, Leaving::Named(withdrawals));
         let mut declared = Declared { problems: steps.refused, ..Declared::default() };
         let (mut failed, mut leaving) = (HashMap::new(), HashMap::new());
         for step in steps.stages.iter().flatten() {

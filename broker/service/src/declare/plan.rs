@@ -14,7 +14,7 @@ use cmq_base::chains;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 
-use super::{Change, Leaving, Problem, Takeover, Traced, WantedQueue};
+use super::{Change, Extra, Extras, Leaving, Problem, Takeover, WantedQueue};
 use crate::grants;
 use crate::types::ServiceError;
 use step::Bound;
@@ -97,7 +97,7 @@ pub(super) fn steps(
     realm: Realm,
     present: &[Arc<QueueEntry>],
     wanted: &[WantedQueue],
-    traced: &Traced,
+    extras: &Extras,
     leaving: Leaving<'_>,
 ) -> Steps {
     let mut steps = Steps::default();
@@ -160,11 +160,11 @@ pub(super) fn steps(
         let entry = present.by_name.get(&*queue.name);
         let had = entry.and_then(|entry| present.bound(entry));
         let grants = grants::encode(&queue.grants, &queue.owner.object.namespace);
-        let trace = traced.contains(&queue.owner.object);
+        let extra = extras.of(&queue.owner.object);
         if entry.is_some_and(|entry| {
             is_as_wanted(entry, queue, &had, &bound)
                 && entry.labels.grants() == grants.as_deref()
-                && entry.labels.is_traced() == trace
+                && Extra::in_force(&entry.labels) == extra
         }) {
             continue;
         }
@@ -178,7 +178,7 @@ pub(super) fn steps(
             owner: queue.owner.clone(),
             attributes: queue.attributes.clone(),
             grants: grants.clone(),
-            trace,
+            extra: extra.clone(),
             bound,
             change,
         };

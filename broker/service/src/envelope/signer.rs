@@ -62,6 +62,11 @@ impl Signer {
         known.find(|certificate| certificate.path == path).map(|certificate| certificate.pem.clone())
     }
 
+    /// Whether it signs anything.
+    pub fn has_key(&self) -> bool {
+        self.0.borrow().key.is_some()
+    }
+
     /// Signs those of `members` that have a value. They must be sorted by name.
     pub(super) fn sign(&self, members: &[(&str, Option<&str>)]) -> Option<Signature> {
         let key = self.0.borrow().key.clone()?;

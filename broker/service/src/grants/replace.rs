@@ -18,16 +18,18 @@ pub fn queue_command(queues: &[Arc<QueueEntry>], request: &GrantsRequest) -> Opt
     let object = Realm::Cluster.object(&request.namespace, &request.name);
     let queue =
         queues.iter().find(|queue| queue.owner.as_ref().is_some_and(|owner| owner.object == object))?;
-    with_grants(queue, encode(&request.grants, &request.namespace).as_deref(), queues)
+    with_grants(queue, encode(&request.grants, &request.namespace).as_deref(), request.end_schedules, queues)
 }
 
 fn with_grants(
     queue: &QueueEntry,
     grants: Option<&str>,
+    ends_schedules: bool,
     queues: &[Arc<QueueEntry>],
 ) -> Option<CatalogueCommand> {
-    let changed = QueueEntry { labels: queue.labels.with_grants(grants), ..queue.clone() };
-    (queue.labels.grants() != grants).then(|| redeclaration(&changed, queues))
+    let kept = if ends_schedules { &queue.labels.with_schedules(None) } else { &queue.labels };
+    let changed = QueueEntry { labels: kept.with_grants(grants), ..queue.clone() };
+    (changed.labels != queue.labels).then(|| redeclaration(&changed, queues))
 }
 
 impl Service {
@@ -64,7 +66,7 @@ impl Service {
         let outcome = self.change_catalogue(command).await;
         if let (Err(ServiceError::LabelsTooLarge(_)), Some(old)) = (&outcome, &before)
             && let Some(revocation) =
-                with_grants(old, narrowed(old.labels.grants(), grants).as_deref(), &self.queues())
+                with_grants(old, narrowed(old.labels.grants(), grants).as_deref(), false, &self.queues())
         {
             self.change_catalogue(revocation).await?;
         }

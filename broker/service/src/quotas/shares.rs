@@ -36,7 +36,8 @@ impl Service {
         let (tenant, labels) = match (command, old.as_ref().and_then(|old| old.namespace())) {
             (CatalogueCommand::IfOwned { command, .. }, _) => return self.reserve_for_queue(command),
             (CatalogueCommand::Put { owner: Some(owner), labels, .. }, _) => {
-                (&*owner.object.namespace, kept.with_grants(labels.grants()).with_trace(labels.is_traced()))
+                let kept = kept.with_grants(labels.grants()).with_trace(labels.is_traced());
+                (&*owner.object.namespace, kept.with_schedules_of(labels, self.clock().0))
             }
             (CatalogueCommand::Patch { labels, .. }, Some(namespace)) => (namespace, kept.with(labels)),
             _ => return Ok(None),

@@ -6,16 +6,18 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_admin::topics::SubscriptionDeletion;
 use cmq_base::hex;
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::Labels;
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
 use super::copy::MessageCopy;
 use super::{
-    Dialect, IfSubscribed, MessageKind, PublishId, PushMessage, PushSettings, Subscription, SubscriptionKey,
-    Topic, TopicError,
+    Dialect, MessageKind, PublishId, PushMessage, PushSettings, Subscription, SubscriptionKey, Topic,
+    TopicError, deactivate,
 };
 use crate::Service;
 use crate::envelope::{Confirmation, ConfirmationKind};
@@ -56,7 +58,7 @@ impl Tokens {
 }
 
 impl Service {
-    /// Confirms the subscription that a token names. It may be confirmed already.
+    /// Confirms or restores the subscription that a token names. It may be confirmed already.
     ///
     /// # Errors
     /// Topic missing, token not valid, or the broker cannot take the call now.
@@ -65,25 +67,40 @@ impl Service {
         topic: &str,
         token: &str,
     ) -> Result<Arc<Subscription>, TopicError> {
+        self.confirm_and_label(topic, token, |_| ()).await
+    }
+
+    /// [`Service::confirm_subscription`], with a change of the labels in the same step.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn confirm_and_label(
+        &self,
+        topic: &str,
+        token: &str,
+        edit: impl Fn(&mut Labels),
+    ) -> Result<Arc<Subscription>, TopicError> {
         let stored = self.topic(topic).await?;
         let named = self.tokens()?.verify(token, self.clock().0).and_then(|id| self.index().subscription(id));
         let named = named.filter(|named| named.topic_name == stored.name).ok_or(TopicError::TokenInvalid)?;
         let key = SubscriptionKey::Uuid(&named.uuid);
-        self.update_subscription::<TopicError>(topic, key, |settings, _| {
+        self.update_subscription::<TopicError>(topic, key, |settings, labels| {
             settings.is_pending = false;
+            *labels = deactivate::restored(labels);
+            edit(labels);
             Ok(())
         })
         .await?;
         self.subscription(topic, key).await
     }
 
-    /// Deletes the subscriptions that were not confirmed in time.
+    /// Deletes the subscriptions that were not confirmed or restored in time.
     pub(crate) async fn expire_pending_subscriptions(&self) -> Result<(), TopicError> {
         let expired_before_ms = self.clock().0.saturating_sub(CONFIRM_WITHIN.as_millis() as u64);
         for subscription in self.index().subscriptions() {
             if subscription.settings.is_pending && subscription.modified_ms < expired_before_ms {
                 // In a conflict it was confirmed, or another broker was faster.
-                _ = self.delete_entry(&subscription.entry, IfSubscribed::Refuse).await?;
+                _ = self.remove_subscription(&subscription, SubscriptionDeletion::Delete).await?;
             }
         }
         Ok(())
@@ -96,8 +113,13 @@ impl Service {
 
     /// Tells a confirmed SNS endpoint that its subscription is gone.
     pub(super) fn announce_unsubscription(&self, topic: &Topic, subscription: &Subscription) {
+        if !subscription.settings.is_pending {
+            self.push_unsubscription(topic, subscription);
+        }
+    }
+
+    pub(super) fn push_unsubscription(&self, topic: &Topic, subscription: &Subscription) {
         if subscription.settings.dialect == Dialect::Sns
-            && !subscription.settings.is_pending
             && let Some(endpoints) = self.inner.topics.endpoints.get()
             && let Some(settings) = PushSettings::of(self, topic, subscription)
             && let Ok(message) = self.confirmation(subscription, ConfirmationKind::Unsubscribe)
@@ -120,7 +142,8 @@ impl Service {
             subscription_arn: &subscription.arn(),
             timestamp_ms: now_ms,
         };
-        let body = confirmation.render(&subscription.settings.origin.base_url, self.signer()).into();
+        let (can_restore, base_url) = (subscription.is_deactivated(), self.base_url(subscription));
+        let body = confirmation.render_offering(can_restore, base_url, self.signer()).into();
         let kind = match kind {
             ConfirmationKind::Subscribe => MessageKind::SubscriptionConfirmation,
             ConfirmationKind::Unsubscribe => MessageKind::UnsubscribeConfirmation,

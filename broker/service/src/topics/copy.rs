@@ -24,7 +24,7 @@ pub struct PushMessage {
     pub kind: MessageKind,
     /// In the format that the subscription had at the publish.
     pub body: Bytes,
-    /// Tags of CMQ.
+    /// Tags of CMQ, or the one for [`PushMessage::topic_arn`].
     pub tags: Vec<Box<str>>,
 }
 
@@ -161,7 +161,8 @@ impl MessageCopy {
             // As in SNS, only a standard topic passes groups on to a standard queue.
             head.group.take_if(|_| subscription.is_fifo());
         }
-        let head = (head != MessageHead::default()).then(|| Box::new(head));
+        // A head keeps an empty body from having the size 0, which receives take for no message.
+        let head = (head != MessageHead::default() || self.message.body.is_empty()).then(|| Box::new(head));
         Outgoing { head, ..Outgoing::text(self.message.body.clone()) }
     }
 

@@ -17,7 +17,7 @@ use futures_util::future::join_all;
 
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit};
-use super::{Subscription, Topic, TopicError, policy, validate};
+use super::{Subscription, Topic, TopicError, address, policy, validate};
 use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
 use crate::types::ServiceError;
@@ -148,7 +148,7 @@ impl<'a> Declaration<'a> {
             let new = declared_settings(&item.base, Some(old), self.service.account());
             validate::require(
                 old.has_filter_of(&item.base) && lost_protections(&old.settings, &new).is_empty(),
-                "a client has subscribed this target; to adopt that, declare its filter, format and deadLetter, or unsubscribe it",
+                "a client has subscribed this target; to adopt that, declare its filter, format and deadLetter, and its password by authorizationSecretRef, or unsubscribe it",
             )?;
         }
         self.put_subscription(item, old).await
@@ -186,8 +186,8 @@ impl<'a> Declaration<'a> {
         let name = old.as_ref().map_or_else(|| self.free_name(&topic, &owner), |old| old.name.clone());
         let mut settings = declared_settings(wanted, old.as_deref(), self.service.account());
         let mut labels = policy::with_deletion_policy(&Labels::default(), item.deletion_policy);
-        if old.as_ref().is_some_and(|old| old.was_made_by_client()) {
-            labels = policy::adopted(&labels);
+        if let Some(old) = old.as_ref().filter(|old| old.was_made_by_client()) {
+            labels = address::with_topic_name(&policy::adopted(&labels), &topic, old.topic_alias());
         }
         if item.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());

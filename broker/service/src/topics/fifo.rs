@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueId};
-use cmq_engine::head::BESIDE_BYTES_MAX;
+use cmq_engine::head::{BESIDE_BYTES_MAX, MessageHead};
 use cmq_replication::Received;
 use futures_util::future::join_all;
 use futures_util::{StreamExt, stream};
@@ -45,7 +45,9 @@ impl Service {
             if body.len() > RECORD_BYTES_MAX as usize {
                 return Err(TopicError::MessageTooLarge { size: body.len(), limit: RECORD_BYTES_MAX });
             }
-            let record = Outgoing { head: Some(Box::new(original.message.head())), ..Outgoing::text(body) };
+            // The sender holds the region, because a broker of 0.2.0 could not read a longer record.
+            let head = MessageHead { sender: original.region.clone(), ..original.message.head() };
+            let record = Outgoing { head: Some(Box::new(head)), ..Outgoing::text(body) };
             let (positions, records) = by_home.entry(send::home(&topic.entry, &record)).or_default();
             positions.push(at);
             records.push(record);
@@ -121,8 +123,14 @@ impl FifoTopic {
                 .inspect_err(|error| tracing::error!(%error, "a message group of a FIFO topic is held up"))
                 .ok()?;
             let source = Source::of(received);
-            let original =
-                Original::new(publish_id(&uuids, source.id()), message, delivery.sent_ms, Some(source));
+            let region = MessageHead::decode(head).ok()?.sender;
+            let original = Original::new(
+                publish_id(&uuids, source.id()),
+                message,
+                region,
+                delivery.sent_ms,
+                Some(source),
+            );
             messages.push(Routed { original, subscriptions });
         }
         let matched =
@@ -157,7 +165,7 @@ impl FifoTopic {
         let Some(topic) = service.index().topic_of(&subscription) else { return messages.len() };
         let copy = |routed: &Routed| MessageCopy {
             is_in_doubt,
-            ..routed.original.copy_for(&topic, &subscription, service.signer())
+            ..routed.original.copy_for(&topic, &subscription, service)
         };
         let copies = |run: &[Routed]| {
             Vec::from_iter(run.iter().filter(|routed| routed.is_for(&subscription)).map(copy))

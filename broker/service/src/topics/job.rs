@@ -86,6 +86,7 @@ impl Service {
     pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {
         if subscription.is_fifo() && !subscription.has_relays()
             || subscription.settings.is_paused
+            || subscription.is_deactivated()
             || self.is_denied(subscription)
         {
             return None;

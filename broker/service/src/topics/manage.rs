@@ -109,7 +109,7 @@ impl Service {
     /// Changes a topic. `edit` is called again if somebody else changed it meanwhile.
     ///
     /// # Errors
-    /// That of `edit`; topic missing, declared and not as edited, not valid, or the broker cannot take the call now.
+    /// That of `edit`; topic missing, declared otherwise, not valid, or the broker cannot take the call now.
     pub async fn update_topic<E: From<TopicError>>(
         &self,
         name: &str,
@@ -119,11 +119,12 @@ impl Service {
             let topic = self.topic_to_repeat(name).await?;
             let mut draft = topic.draft();
             edit(&mut draft.settings, &mut draft.labels)?;
-            if topic.owner.is_some() && draft == topic.draft() {
-                return Ok(());
+            if topic.owner.is_some() {
+                let Some(annotated) = self.annotated(&topic, draft)? else { return Ok(()) };
+                draft = annotated;
+            } else {
+                self.authorize(&topic.entry).map_err(TopicError::from)?;
             }
-            self.authorize(&topic.entry).map_err(TopicError::from)?;
-            check_undeclared("Topic", topic.owner.as_ref())?;
             if self.put_topic(&topic.name, Some(&topic), draft).await? == Commit::Done {
                 return Ok(());
             }

@@ -10,7 +10,9 @@ use uuid::{Builder, Uuid};
 
 use super::copy::{MessageCopy, Source};
 use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
+use crate::Service;
 use crate::envelope::{CmqNotification, Notification, Signature, Signer};
+use crate::send::content_id;
 use crate::types::MessageId;
 
 /// Bytes of a message up to which its envelope is surely small enough, however much of it JSON escapes.
@@ -19,7 +21,7 @@ const SURELY_FITS_BYTES: usize = 64 << 10;
 /// A message to publish.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Publication {
-    /// Not empty. Filters read this one.
+    /// Not empty, unless another body is given. Filters read this one.
     pub body: Bytes,
     /// Replaces the body for queues.
     pub queue_body: Option<Bytes>,
@@ -49,6 +51,20 @@ impl Publication {
         let others = [&self.queue_body, &self.http_body, &self.https_body].into_iter().flatten();
         let body = others.map(Bytes::len).fold(self.body.len(), usize::max);
         body + self.attributes.iter().map(Attribute::size).sum::<usize>()
+    }
+
+    pub(super) fn has_body(&self) -> bool {
+        !self.body.is_empty()
+            || [&self.queue_body, &self.http_body, &self.https_body].iter().any(|own| own.is_some())
+    }
+
+    /// The content-based deduplication id. Messages that differ only in what queues get are no duplicates.
+    pub(super) fn content_id(&self) -> String {
+        let id = content_id(&self.body);
+        match self.queue_body.as_ref().filter(|own| !own.is_empty() && **own != self.body) {
+            Some(own) => content_id(&[id.as_bytes(), own].concat()),
+            None => id,
+        }
     }
 
     /// What every copy carries beside its body and attributes.
@@ -124,6 +140,8 @@ impl fmt::Display for PublishId {
 pub(super) struct Original {
     pub(super) id: PublishId,
     pub(super) message: Publication,
+    /// That of the ARN which its publisher named, if any.
+    pub(super) region: Option<Box<str>>,
     timestamp_ms: u64,
     /// The message in the queue of a FIFO topic.
     source: Option<Source>,
@@ -135,23 +153,24 @@ impl Original {
     pub(super) fn new(
         id: PublishId,
         message: Publication,
+        region: Option<Box<str>>,
         timestamp_ms: u64,
         source: Option<Source>,
     ) -> Self {
-        Self { id, message, timestamp_ms, source, signatures: Mutex::default() }
+        Self { id, message, region, timestamp_ms, source, signatures: Mutex::default() }
     }
 
     pub(super) fn copy_for(
         &self,
         topic: &Topic,
         subscription: &Subscription,
-        signer: &Signer,
+        service: &Service,
     ) -> MessageCopy {
-        let copy = self.render(topic, subscription, subscription.settings.format, signer);
+        let copy = self.render(topic, subscription, subscription.settings.format, service);
         if copy.size() <= *MAX_MESSAGE_BYTES.end() as usize || !self.can_park_raw(subscription) {
             return copy;
         }
-        MessageCopy { lacks_envelope: true, ..self.render(topic, subscription, Format::Raw, signer) }
+        MessageCopy { lacks_envelope: true, ..self.render(topic, subscription, Format::Raw, service) }
     }
 
     /// Whether a parked copy without an envelope would keep all attributes.
@@ -164,7 +183,7 @@ impl Original {
         topic: &Topic,
         subscription: &Subscription,
         format: Format,
-        signer: &Signer,
+        service: &Service,
     ) -> MessageCopy {
         let (message, settings) = (&self.message, &subscription.settings);
         let body = message.body_for(&settings.target);
@@ -181,13 +200,15 @@ impl Original {
             }
             // Only an envelope can keep all attributes of an unfit message until it is given up.
             Format::Raw | Format::Sns => {
-                let is_signed =
-                    topic.settings.fifo.is_none() && (!is_for_queue || topic.settings.signs_for_queues);
-                (MessageKind::Envelope, self.sns_envelope(subscription, body, is_signed.then_some(signer)))
+                let is_signed = topic.settings.fifo.is_none() && (!is_for_queue || topic.signs_for_queues());
+                (MessageKind::Envelope, self.sns_envelope(topic, subscription, body, is_signed, service))
             }
             Format::Cmq => (MessageKind::Envelope, self.cmq_notification(subscription, body)),
         };
-        let message = PushMessage { id: self.id, kind, body, tags: message.tags.clone() };
+        let region = self.region.as_deref().filter(|_| !is_for_queue);
+        let arn_tag = region.and_then(|region| subscription.arn_tag(region));
+        let tags = arn_tag.map_or_else(|| message.tags.clone(), |tag| vec![tag]);
+        let message = PushMessage { id: self.id, kind, body, tags };
         MessageCopy { head, source: self.source, ..MessageCopy::new(message) }
     }
 
@@ -196,31 +217,46 @@ impl Original {
         &self,
         topic: &Topic,
         subscription: &Subscription,
-        signer: &Signer,
+        service: &Service,
     ) -> Result<(), TopicError> {
+        let settings = &subscription.settings;
+        if settings.format == Format::Raw
+            && self.message.body_for(&settings.target).is_empty()
+            && settings.queues().next().is_some()
+        {
+            return Err(TopicError::Invalid("raw delivery could put an empty message into a queue; give a text for default, or for each protocol".into()));
+        }
         if self.message.size() <= SURELY_FITS_BYTES {
             return Ok(());
         }
-        let copy = self.render(topic, subscription, subscription.settings.format, signer);
+        let copy = self.render(topic, subscription, subscription.settings.format, service);
         let (size, limit) = (copy.size(), *MAX_MESSAGE_BYTES.end());
         if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
     }
 
-    fn sns_envelope(&self, subscription: &Subscription, body: &Bytes, signer: Option<&Signer>) -> Bytes {
+    fn sns_envelope(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+        body: &Bytes,
+        is_signed: bool,
+        service: &Service,
+    ) -> Bytes {
+        let name = if is_signed { &topic.name } else { subscription.topic_alias() };
+        let topic_arn = subscription.topic_arn_in_copy(name, self.region.as_deref());
         let sequence_number = self.source.map(|source| sequence_number(source.id()));
         let notification = Notification {
             message_id: &self.id.to_string(),
             sequence_number: sequence_number.as_deref(),
-            topic_arn: &subscription.topic_arn(),
+            topic_arn: &topic_arn,
             subject: self.message.subject.as_deref(),
             message: &String::from_utf8_lossy(body),
             timestamp_ms: self.timestamp_ms,
             attributes: &self.message.attributes,
         };
-        let signature = signer.and_then(|signer| self.signature(&notification, body, signer));
-        notification
-            .render(&subscription.settings.origin.base_url, &subscription.arn(), signature.as_ref())
-            .into()
+        let signature = if is_signed { self.signature(&notification, body, service.signer()) } else { None };
+        let arn = format!("{topic_arn}:{}", subscription.uuid);
+        notification.render(service.base_url(subscription), &arn, signature.as_ref()).into()
     }
 
     fn signature(&self, notification: &Notification<'_>, body: &Bytes, signer: &Signer) -> Option<Signature> {

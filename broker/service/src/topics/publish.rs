@@ -15,7 +15,6 @@ use super::validate::require;
 use super::{Publication, PublishId, Published, Subscription, Topic, TopicError, traced};
 use crate::Service;
 use crate::filter::Candidate;
-use crate::send::content_id;
 use crate::trace::Notes;
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, ServiceError};
 
@@ -34,6 +33,7 @@ pub struct Publisher {
     /// Without a scope: topic and subscriber have both agreed to each copy.
     service: Service,
     topic: Arc<Topic>,
+    region: Option<Box<str>>,
     subscriptions: Vec<Arc<Subscription>>,
     /// These get nothing, and count what they miss.
     revoked: Vec<Arc<Subscription>>,
@@ -81,7 +81,7 @@ impl Service {
         let revoked =
             subscriptions.extract_if(.., |subscription| self.is_revoked(&topic, subscription)).collect();
         let service = Self { directory: self.directory.unscoped(), ..self.clone() };
-        Ok(Publisher { service, topic, subscriptions, revoked })
+        Ok(Publisher { service, topic, region: None, subscriptions, revoked })
     }
 }
 
@@ -89,6 +89,12 @@ impl Publisher {
     /// The topic.
     pub fn topic(&self) -> &Topic {
         &self.topic
+    }
+
+    /// The same, for a publisher that gave this region in the topic's ARN. It goes into links without escaping.
+    #[must_use]
+    pub fn in_region(self, region: &str) -> Self {
+        Self { region: Some(region.into()), ..self }
     }
 
     /// Whether any subscription is in force.
@@ -153,12 +159,12 @@ impl Publisher {
 
     fn original(&self, mut message: Publication) -> Result<Original, TopicError> {
         if self.topic.settings.content_based_deduplication && message.deduplication_id.is_none() {
-            message.deduplication_id = Some(content_id(&message.body).into());
+            message.deduplication_id = Some(message.content_id().into());
         }
         self.check(&message)?;
         // A FIFO message has no number yet. Any other makes an envelope of the same size.
         let source = self.topic.settings.fifo.map(|_| Source::unordered(self.topic.id, MessageId(0)));
-        Ok(Original::new(PublishId::random(), message, self.service.clock().0, source))
+        Ok(Original::new(PublishId::random(), message, self.region.clone(), self.service.clock().0, source))
     }
 
     /// The subscriptions that get a message. `miss` is told of the revoked ones that match it.
@@ -172,7 +178,7 @@ impl Publisher {
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            if let Err(too_large) = original.check_size(&self.topic, subscription, self.service.signer())
+            if let Err(too_large) = original.check_size(&self.topic, subscription, &self.service)
                 && !(self.service.yields_to_publisher(&self.topic, subscription)
                     && original.can_park_raw(subscription))
             {
@@ -190,7 +196,7 @@ impl Publisher {
         if size > limit as usize {
             return Err(TopicError::MessageTooLarge { size, limit });
         }
-        require(!message.body.is_empty(), "the message is empty")?;
+        require(message.has_body(), "the message is empty")?;
         require(message.tags.len() <= TAGS_MAX, "the message has too many tags")?;
         require(message.head().beside_bytes() <= BESIDE_BYTES_MAX, "the trace header is too long")?;
         require(
@@ -211,8 +217,7 @@ impl Publisher {
             }
         }
         let send = |(subscription, matched): (Arc<Subscription>, Vec<usize>)| async move {
-            let copy =
-                |at: &usize| routed[*at].original.copy_for(&self.topic, &subscription, self.service.signer());
+            let copy = |at: &usize| routed[*at].original.copy_for(&self.topic, &subscription, &self.service);
             let copies = matched.iter().map(copy).collect();
             (self.service.deliver(&subscription, copies).await, matched)
         };

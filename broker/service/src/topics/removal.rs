@@ -212,7 +212,7 @@ fn count_dropped(subscription: &Subscription, backlogs: &Backlogs) -> u64 {
     let (backlog, parked) =
         (stored(&backlogs.waiting_for(subscription)), stored(&backlogs.parked_by(subscription)));
     // A pending subscription holds only requests to confirm it.
-    if backlog + parked == 0 || subscription.settings.is_pending {
+    if backlog + parked == 0 || !subscription.was_confirmed() {
         return 0;
     }
     tracing::warn!(

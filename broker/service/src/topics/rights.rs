@@ -9,7 +9,7 @@ use crate::{Service, grants};
 
 impl Service {
     /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.
-    fn has_namespace(&self, namespace: Option<&str>) -> bool {
+    pub(super) fn has_namespace(&self, namespace: Option<&str>) -> bool {
         let scope = self.directory.scope();
         scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(own.as_str()) == namespace))
     }

@@ -9,6 +9,9 @@ use super::{FilterType, Format, MessageFilter, Retry, Target};
 use crate::AccountId;
 use crate::account::partition;
 
+/// Stands for the broker's own address in an [`Origin`] that was given none.
+pub(super) const DEFAULT_BASE_URL: &str = "http://localhost:9324";
+
 /// The settings of a topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -153,11 +156,7 @@ pub struct Origin {
 impl Origin {
     /// With the region and the address that a broker has by default.
     pub(super) fn of_account(account: AccountId) -> Self {
-        Self {
-            region: "us-east-1".into(),
-            account: account.to_string(),
-            base_url: "http://localhost:9324".into(),
-        }
+        Self { region: "us-east-1".into(), account: account.to_string(), base_url: DEFAULT_BASE_URL.into() }
     }
 
     /// The ARN of a topic.

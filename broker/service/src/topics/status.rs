@@ -119,6 +119,7 @@ impl Service {
         for ListedMessage { message, .. } in &mut page.messages {
             // An outbox keeps the publish id and the kind of a message in these two fields.
             (message.metadata.deduplication_id, message.metadata.sender) = (None, None);
+            message.metadata.tags.retain(|tag| !tag.starts_with(super::address::ARN_TAG));
         }
         Ok(page)
     }

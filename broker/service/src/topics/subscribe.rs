@@ -11,7 +11,7 @@ use super::consent::subscriber_namespace;
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
 use super::removal::Removal;
-use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
+use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, address, validate};
 use crate::Service;
 
 /// How a caller names a subscription of a topic.
@@ -77,14 +77,18 @@ impl Service {
                 subscription.name == name
             }
             // Unless it was adopted, a declared subscription has no name that a client could choose.
-            _ => !subscription.is_draining() && self.leads_to(subscription, settings.target.endpoint()),
+            _ => {
+                !subscription.is_draining()
+                    && self.leads_to(subscription, settings.target.endpoint())
+                    && subscription.has_credentials_of(&settings.target)
+            }
         };
-        let name = name.map_or_else(|| settings.default_name(), str::to_owned);
-        validate::name("subscription", &name)?;
-        let mut is_new = false;
+        name.map_or(Ok(()), |name| validate::name("subscription", name))?;
+        let (topic_name, mut is_new) = (topic, false);
         for _ in 0..TRIES_MAX {
-            let topic = self.topic_to_repeat(topic).await?;
+            let topic = self.topic_to_repeat(topic_name).await?;
             topic.check_not_draining()?;
+            let name = name.map_or_else(|| self.default_name(&topic, &settings, &labels), str::to_owned);
             if self.restore_credentials(&topic, &name, &settings.target).await? == Commit::Conflict {
                 continue;
             }
@@ -97,6 +101,11 @@ impl Service {
                 self.authorize(&topic.entry)?;
             }
             if let Some(subscription) = found {
+                if subscription.is_deactivated() {
+                    is_new =
+                        self.resubscribe(&topic, &subscription, &settings, &labels).await? == Commit::Done;
+                    continue;
+                }
                 if self.leads_to(&subscription, settings.target.endpoint())
                     && self.renew(&topic, &subscription).await? == Commit::Conflict
                 {
@@ -111,31 +120,11 @@ impl Service {
                 Some(_) => self.check_calls_may_create()?,
                 None => self.check_may_create()?,
             }
-            let draft =
-                Draft { settings: settings.clone(), labels: self.subscribed_by_caller(&labels), owner: None };
+            let labels = address::with_topic_name(&self.subscribed_by_caller(&labels), &topic, topic_name);
+            let draft = Draft { settings: settings.clone(), labels, owner: None };
             is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
         }
         Err(CONTENDED)
-    }
-
-    /// Completes a client's subscription from a backup that omitted the credentials of this target.
-    async fn restore_credentials(
-        &self,
-        topic: &Topic,
-        name: &str,
-        target: &Target,
-    ) -> Result<Commit, TopicError> {
-        if let Target::Http(http) = target
-            && let Ok(old) = self.known_subscription(topic, SubscriptionKey::Name(name))
-            && old.owner.is_none()
-            && http.without_credentials().map(Target::Http).as_ref() == Some(&old.settings.target)
-        {
-            self.authorize(&topic.entry)?;
-            let mut draft = old.draft();
-            draft.settings.target = target.clone();
-            return self.put_subscription(topic, name, Some(&old), draft).await;
-        }
-        Ok(Commit::Done)
     }
 
     /// The subscription that an identity's namespace declares for a target. Whoever names a URL may learn that it is subscribed.
@@ -306,7 +295,7 @@ impl Service {
         }
     }
 
-    fn known_subscription(
+    pub(super) fn known_subscription(
         &self,
         topic: &Topic,
         key: SubscriptionKey<'_>,

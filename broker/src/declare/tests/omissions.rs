@@ -15,6 +15,7 @@ const FULL: &[&str] = &[
      maxMessages: 1000000, pollingWaitSeconds: 9, retryBackoff: {minSeconds: 1, maxSeconds: 9}, \
      visibilityTimeoutSeconds: 900, grants: [{serviceAccount: web, namespace: b, rights: [send]}]",
     "Queue dead paused: true, trace: true, delaySeconds: 1, groups: {maxInFlight: 1}",
+    "Queue timed schedules: [{name: a, cron: '0 0 29 2 *', timeZone: Asia/Tokyo, body: b, startingDeadlineSeconds: 60, suspend: true}]",
     "Queue slow deadLetter: {queueRef: {name: dead}, maxTimeToLiveSeconds: 300}",
     "Queue f.fifo fifo: {deduplicationScope: MessageGroup, contentBasedDeduplication: true}",
     "Topic t topicName: events, filter: RoutingKey, deletionPolicy: Delete, whenBacklogFull: Refuse, publishers: [b], \
@@ -45,7 +46,12 @@ const VERDICTS: &[(&str, Verdict, &str)] = &[
     ("Queue", Verdict::Refused, "queueName fifo fifo/deduplicationScope"),
     ("Queue", Verdict::Refused, "deadLetter/maxReceiveCount deadLetter/maxTimeToLiveSeconds"),
     ("Queue", Verdict::Waits, "deadLetter deletionPolicy retentionSeconds rewindSeconds"),
-    ("Queue", Verdict::Revokes, "grants grants/0/namespace"),
+    ("Queue", Verdict::Revokes, "grants grants/0/namespace schedules"),
+    (
+        "Queue",
+        Verdict::Harmless,
+        "schedules/0/startingDeadlineSeconds schedules/0/suspend schedules/0/timeZone",
+    ),
     ("Queue", Verdict::Harmless, "delaySeconds fifo/contentBasedDeduplication groups paused trace"),
     ("Queue", Verdict::Harmless, "maxDelayed maxInFlight maxMessageBytes maxMessages pollingWaitSeconds"),
     ("Queue", Verdict::Harmless, "retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds"),

@@ -31,6 +31,12 @@ impl Broker {
         self.server.client
     }
 
+    /// The address of the admin port.
+    #[must_use]
+    pub fn admin_address(&self) -> std::net::SocketAddr {
+        self.server.admin.expect("a broker has an admin port")
+    }
+
     /// Makes a CMQ call from its form.
     #[must_use]
     pub fn call(&self, form: &str) -> Value {
@@ -48,8 +54,7 @@ impl Broker {
     /// Gets a page of the admin port: its status and text.
     #[must_use]
     pub fn admin(&self, path: &str) -> (u16, String) {
-        let admin = self.server.admin.as_ref().expect("a broker has an admin port");
-        self.exchange(admin, &http::get(path))
+        self.exchange(&self.admin_address(), &http::get(path))
     }
 
     /// Makes a call of the admin API that changes something and has no body: its status and text.
@@ -61,9 +66,11 @@ impl Broker {
     /// The same with a body.
     #[must_use]
     pub fn post(&self, path: &str, body: &str) -> (u16, String) {
-        let admin = self.server.admin.as_ref().expect("a broker has an admin port");
         let head = format!("Host: localhost\r\nX-Requested-By: test\r\nContent-Length: {}", body.len());
-        self.exchange(admin, format!("POST {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").as_bytes())
+        self.exchange(
+            &self.admin_address(),
+            format!("POST {path} HTTP/1.1\r\n{head}\r\n\r\n{body}").as_bytes(),
+        )
     }
 
     /// The status with which it ended, if it did.

@@ -2443,6 +2443,58 @@ spec:
                 maximum: 1296000
                 minimum: 0
                 type: integer
+              schedules:
+                description: "Messages that the queue sends itself at fixed times, exactly one for each tick. If the broker refuses an expression, the previous spec stays in force. CMQ and SQS: no call sets them."
+                items:
+                  description: One message for each tick of a cron expression.
+                  properties:
+                    body:
+                      description: >-
+                        The message. `${time}` becomes the time of the tick, in RFC 3339 and UTC. All
+                        bodies together have at most 16 KiB.
+                      maxLength: 16384
+                      minLength: 1
+                      type: string
+                    cron:
+                      description: "Minute, hour, day of month, month and weekday, as in a CronJob: `0 2 * * *`."
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    name:
+                      description: Unique in this queue. In a FIFO queue, it is the message group.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    startingDeadlineSeconds:
+                      default: 3600
+                      description: >-
+                        How late a tick may be sent, after an outage or while the queue is full. After
+                        that it counts as missed.
+                      format: int32
+                      maximum: 86400
+                      minimum: 60
+                      type: integer
+                    suspend:
+                      default: false
+                      description: While this is true, there are no ticks. They are not sent later either.
+                      type: boolean
+                    timeZone:
+                      default: UTC
+                      description: The IANA time zone of `cron`, such as `Europe/Berlin`.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                  required:
+                  - body
+                  - cron
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               trace:
                 description: "While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it. CMQ and SQS: no call sets it."
                 type: boolean
@@ -2678,6 +2730,38 @@ spec:
                 description: Number of pods, if the queue has a Broker of its own. For the scale subresource.
                 format: int32
                 type: integer
+              schedules:
+                description: >-
+                  The schedules that are in force, with their last and next tick. Up to a minute
+                  old.
+                items:
+                  description: The progress of a schedule.
+                  properties:
+                    lastTick:
+                      description: The last tick that was stored.
+                      format: date-time
+                      maxLength: 1024
+                      type: string
+                    missed:
+                      description: Ticks that were not stored before their deadline. Left out if there are none.
+                      format: int64
+                      type: integer
+                    name:
+                      description: Its name in the spec.
+                      maxLength: 1024
+                      type: string
+                    nextTick:
+                      description: The next tick. Left out while the schedule is suspended.
+                      format: date-time
+                      maxLength: 1024
+                      type: string
+                    problem:
+                      description: Why the queue does not take the tick that is due.
+                      maxLength: 1024
+                      type: string
+                  type: object
+                maxItems: 16
+                type: array
               selector:
                 description: Label selector of these pods. For the scale subresource.
                 maxLength: 1024

@@ -204,6 +204,19 @@ groups:
             ({{ $labels.job }}) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
           runbook_url: docs/metrics.md#cmqmessagesexpired
 
+      - alert: CmqScheduleMissed
+        expr: |-
+          time() - max by (namespace, job, queue, schedule, tenant) (cmq_schedule_last_miss_timestamp_seconds > 0) < 3600
+          or on (namespace, job) time() - max by (namespace, job) (cmq_schedules_last_miss_timestamp_seconds > 0) < 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: A schedule{{ with $labels.queue }} of queue {{ . }}{{ end }} missed a tick.
+          description: >-
+            A tick of {{ with $labels.schedule }}schedule {{ . }} of queue {{ $labels.queue }}{{ else }}a schedule{{ end }}
+            ({{ $labels.job }}) was not stored before its deadline, and will not be sent.
+          runbook_url: docs/metrics.md#cmqschedulemissed
+
       - alert: CmqSubscriptionFailing
         expr: |-
           max by (namespace, job, topic, subscription) (cmq_subscription_failing)

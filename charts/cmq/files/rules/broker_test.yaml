@@ -1145,3 +1145,28 @@ tests:
           - {labels: '{alertname="CmqSubscriptionParked", tenant="shop"}', value: 1}
           - {labels: '{alertname="CmqSubscriptionParkedAtRisk", tenant="shop"}', value: 1}
           - {labels: '{alertname="CmqSubscriptionSuspended", tenant="shop"}', value: 1}
+
+  - name: a missed tick alerts its owner for an hour, also if no earlier sample exists
+    interval: 1m
+    input_series:
+      - series: cmq_schedule_last_miss_timestamp_seconds{job="cmq", queue="reports", schedule="nightly", tenant="shop", instance="a"}
+        values: _x10 600x70
+      - series: cmq_schedule_last_miss_timestamp_seconds{job="cmq", queue="reports", schedule="nightly", tenant="shop", instance="b"}
+        values: _x10 600x70
+      - series: cmq_schedule_last_miss_timestamp_seconds{job="cmq", queue="reports", schedule="healthy", tenant="shop", instance="a"}
+        values: 0x80
+      - series: cmq_schedules_last_miss_timestamp_seconds{job="cmq", instance="a"}
+        values: _x10 600x70
+      - series: cmq_schedules_last_miss_timestamp_seconds{job="without-series", instance="c"}
+        values: 0x9 600x70
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CmqScheduleMissed
+      - eval_time: 71m
+        alertname: CmqScheduleMissed
+    promql_expr_test:
+      - expr: count by (job, schedule, tenant) (ALERTS{alertname="CmqScheduleMissed", alertstate="firing"})
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{job="cmq", schedule="nightly", tenant="shop"}', value: 1}
+          - {labels: '{job="without-series"}', value: 1}

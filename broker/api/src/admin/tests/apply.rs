@@ -38,6 +38,20 @@ async fn queues(broker: &Broker) -> Vec<Value> {
 }
 
 #[tokio::test]
+async fn a_plan_names_changed_and_lost_schedules_without_their_bodies() {
+    let broker = start().await;
+    let with = |schedules: &[&str]| object("Queue", "q", &format!("schedules: [{}]", schedules.join(", ")));
+    let [a, b] = ["{name: a, cron: '@daily', body: secret}", "{name: b, cron: '@daily', body: secret}"];
+    apply(&broker, &with(&[a, b]), &[], true).await;
+    assert_eq!(apply(&broker, &with(&[b, a]), &[], true).await[0]["action"], "unchanged");
+    let report = broker.call("POST apply", request(&with(&[&a.replace("secret", "secrets")]), &[])).await;
+    assert_eq!(report["objects"][0]["changes"][0]["field"], "schedules.a.body");
+    assert_eq!(each(&report["losses"], "/effect"), ["loses its schedule b"]);
+    assert!(!report.to_string().contains("secret"), "{report}");
+    broker.end().await;
+}
+
+#[tokio::test]
 async fn a_dry_run_says_what_the_real_one_does() {
     let broker = start().await;
     broker.queue("dead", |_| ()).await;

@@ -35,7 +35,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
     listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters \
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster \
-    getTrace listConsumers getQueueTrace getTopicTrace getOpenApi";
+    getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
 /// A broker with an open admin port for the operator, and a second one that takes the key and tokens.
 struct Teams {
@@ -91,7 +91,8 @@ impl Teams {
     /// A queue, a topic and a subscription with the name of the team, a dead letter in `TEAM-dead`, and a parked copy.
     async fn declare(&self, team: &str) {
         let (broker, dead) = (&self.broker, format!("{team}-dead"));
-        let spec = json!({"trace": true, "maxMessageBytes": 1024, "deadLetter": {"queueRef": {"name": dead}, "maxReceiveCount": 1}});
+        let mut spec = json!({"trace": true, "maxMessageBytes": 1024, "deadLetter": {"queueRef": {"name": dead}, "maxReceiveCount": 1}});
+        spec["schedules"] = json!([{"name": team, "cron": "@daily", "body": team, "suspend": true}]);
         let queue = |name: &str, spec| json!({"namespace": team, "name": name, "spec": spec});
         broker.call("POST declare", json!({"queues": [queue(&dead, json!({})), queue(team, spec)]})).await;
         let object = json!({"namespace": team, "name": team});

@@ -77,8 +77,8 @@ pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus
 
 pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
     let (service, subscription) = (call.service()?, super::named(&call).await?);
-    // A pending subscription holds only requests to confirm it.
-    let may_drop = call.query.flag("force") || subscription.settings.is_pending;
+    // A subscription that was never confirmed holds only requests to confirm it.
+    let may_drop = call.query.flag("force") || !subscription.was_confirmed();
     if subscription.owner.is_none() && !may_drop {
         let status = service.subscription_statuses(&[subscription]).await?.remove(0);
         let copies = status.row.backlog + status.parked;

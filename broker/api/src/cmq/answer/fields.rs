@@ -42,7 +42,7 @@ pub(super) struct Nothing {}
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct QueueCreated {
+pub(in crate::cmq) struct QueueCreated {
     #[serde(serialize_with = "queue_id")]
     queue_id: QueueId,
 }
@@ -102,16 +102,21 @@ pub(super) struct Queues<'a> {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct QueueRow<'a> {
+pub(in crate::cmq) struct QueueRow<'a> {
     #[serde(serialize_with = "queue_id")]
     queue_id: QueueId,
     queue_name: &'a str,
 }
 
+impl<'a> From<&'a QueueSummary> for QueueRow<'a> {
+    fn from(queue: &'a QueueSummary) -> Self {
+        Self { queue_id: queue.id, queue_name: &queue.name }
+    }
+}
+
 impl<'a> From<&'a QueuePage> for Queues<'a> {
     fn from(page: &'a QueuePage) -> Self {
-        let row = |queue: &'a QueueSummary| QueueRow { queue_id: queue.id, queue_name: &queue.name };
-        Self { total_count: page.total, queue_list: page.queues.iter().map(row).collect() }
+        Self { total_count: page.total, queue_list: page.queues.iter().map(QueueRow::from).collect() }
     }
 }
 
@@ -119,7 +124,7 @@ impl<'a> From<&'a QueuePage> for Queues<'a> {
 /// out where there is none.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Queue<'a> {
+pub(in crate::cmq) struct Queue<'a> {
     #[serde(serialize_with = "queue_id")]
     queue_id: QueueId,
     queue_name: &'a str,

@@ -3,7 +3,7 @@
 
 use std::borrow::Cow;
 
-use super::Error;
+use super::{Code, Error};
 
 /// Makes a constant of each row, and the lists of all rows and of their outer codes.
 macro_rules! rows {
@@ -12,7 +12,7 @@ macro_rules! rows {
             $(
                 $(#[$doc])*
                 pub(crate) const $name: Self =
-                    Self { code: $code, module: $module, text: Cow::Borrowed($text) };
+                    Self { code: $code, module: $module, text: Cow::Borrowed($text), api3: Code::of_row($code, $module) };
             )*
         }
 

@@ -6,7 +6,8 @@ use cmq_service::topics::{FilterType, Publication, Publisher};
 use cmq_service::types::{MessageId, ServiceError};
 
 use crate::cmq::answer::Outcome;
-use crate::cmq::{Action, Error, Parameters, call};
+use crate::cmq::error::Error;
+use crate::cmq::{Action, Parameters, call};
 
 /// Messages that share their tags and routing key.
 #[derive(Debug)]
@@ -50,7 +51,7 @@ impl Publish {
         let published = published.map_err(|error| match error {
             ServiceError::Internal(_) => Error::INTERNAL,
             // Whatever kept a copy from being stored, even a full queue, the publisher has to retry.
-            other => Error::retry(&other),
+            other => Error::INTERNAL.because(&other),
         })?;
         if published.iter().all(|message| message.matched == 0) {
             return Err(unmatched);

@@ -9,9 +9,10 @@ use cmq_service::topics::{
 use hyper::Uri;
 use serde_json::{Value, json};
 
+use crate::cmq::Parameters;
 use crate::cmq::answer::Outcome;
 use crate::cmq::call::{NAME_CHARS_MAX, is_name, is_name_or_qualified};
-use crate::cmq::{Error, Parameters};
+use crate::cmq::error::Error;
 use crate::rules::Right;
 
 const URL_CHARS_MAX: usize = 500;
@@ -171,7 +172,7 @@ fn protocol(target: &Target) -> &'static str {
     }
 }
 
-pub(super) fn summary(service: &Service, subscription: &Subscription) -> Value {
+pub(in crate::cmq) fn summary(service: &Service, subscription: &Subscription) -> Value {
     json!({
         "subscriptionId": id(subscription),
         "subscriptionName": subscription.name,
@@ -180,7 +181,7 @@ pub(super) fn summary(service: &Service, subscription: &Subscription) -> Value {
     })
 }
 
-fn describe(service: &Service, subscription: &Subscription, backlog: u64) -> Value {
+pub(in crate::cmq) fn describe(service: &Service, subscription: &Subscription, backlog: u64) -> Value {
     let settings = &subscription.settings;
     let (tags, binding_keys): (&[String], &[String]) = match &settings.filter {
         MessageFilter::Tags(tags) => (tags, &[]),

@@ -35,8 +35,7 @@ const TABLE: &[(Right, Option<&str>, &str)] = &[
     (View, Some("TCP"), "QueryQueueRoute QueryTopicRoute"),
     (Manage, None, "PurgeQueue ClearQueue RewindQueue StartMessageMoveTask"),
     (Manage, None, "Subscribe Unsubscribe SetSubscriptionAttributes ClearSubscriptionFilterTags"),
-    // The declared topic has no such tag, so the call changes nothing.
-    (View, None, "sns:UntagResource"),
+    (Manage, None, "TagResource UntagResource sns:SetTopicAttributes sns:AddPermission sns:RemovePermission"),
     (Manage, Some("Task does not exist"), "CancelMessageMoveTask"),
     (Manage, Some("token is invalid"), "ConfirmSubscription"),
     (Manage, Some("can't find label"), "sqs:RemovePermission"),
@@ -45,7 +44,7 @@ const TABLE: &[(Right, Option<&str>, &str)] = &[
         Some("is declared by"),
         "SetQueueAttributes DeleteQueue TagQueue UntagQueue UnbindDeadLetterQueue AddPermission",
     ),
-    (Manage, Some("is declared by"), "SetTopicAttributes DeleteTopic TagResource sns:RemovePermission"),
+    (Manage, Some("is declared by"), "SetTopicAttributes DeleteTopic"),
 ];
 
 /// `call` asks for the action on the named object, after it has granted these rights on `object`.

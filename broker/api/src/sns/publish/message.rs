@@ -87,11 +87,11 @@ fn fifo_id(parameters: &mut Parameters, name: &str) -> Result<Option<Box<str>>, 
 fn split_by_protocol(publication: Publication) -> Result<Publication, Error> {
     let members: BTreeMap<String, &RawValue> = serde_json::from_slice(&publication.body)
         .map_err(|_| Error::invalid("Message Structure - JSON message body failed to parse"))?;
-    let [default, queue_body, http_body, https_body] = ["default", "sqs", "http", "https"].map(|protocol| {
-        let text: String = serde_json::from_str(members.get(protocol)?.get()).ok()?;
-        (!text.is_empty()).then(|| Bytes::from(text))
-    });
+    let [default, queue_body, http_body, https_body] = ["default", "sqs", "http", "https"]
+        .map(|protocol| serde_json::from_str::<String>(members.get(protocol)?.get()).ok().map(Bytes::from));
     let body =
         default.ok_or_else(|| Error::invalid("Message Structure - No default entry in JSON message body"))?;
+    // The default may be empty, even if all other texts are for protocols that this broker lacks.
+    let queue_body = queue_body.or_else(|| Some(body.clone()));
     Ok(Publication { body, queue_body, http_body, https_body, ..publication })
 }

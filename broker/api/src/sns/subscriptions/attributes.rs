@@ -6,7 +6,7 @@ use cmq_service::topics::{Format, MessageFilter, Subscription, SubscriptionSetti
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{is_fifo, queue_of_arn};
+use super::{WAS_AUTHENTICATED, endpoint, is_fifo, queue_of_arn};
 use crate::sns::labels::ATTRIBUTES;
 use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
 use crate::sns::topics::attributes::refuse_archive;
@@ -141,9 +141,10 @@ pub(super) fn summary(context: &Context, subscription: &Subscription) -> Value {
                 .filter(|arn| queue_of_arn(arn) == Some(queue));
             ("sqs", given.map_or_else(|| context.queue_arn(queue), str::to_owned))
         }
-        Target::Http(http) => {
-            (if http.url.starts_with("https:") { "https" } else { "http" }, http.url.clone())
-        }
+        Target::Http(http) => (
+            if http.url.starts_with("https:") { "https" } else { "http" },
+            endpoint::show(http, &subscription.labels),
+        ),
     };
     json!({
         "SubscriptionArn": context.subscription_arn(subscription),
@@ -160,7 +161,7 @@ pub(super) fn show(context: &Context, topic: &Topic, subscription: &Subscription
     let mut shown = summary(context, subscription);
     shown["SubscriptionPrincipal"] = context.principal_arn(&context.origin.account).into();
     shown["PendingConfirmation"] = settings.is_pending.into();
-    shown["ConfirmationWasAuthenticated"] = is_queue.into();
+    shown[WAS_AUTHENTICATED] = (is_queue || ATTRIBUTES.get(labels, WAS_AUTHENTICATED).is_some()).into();
     shown["RawMessageDelivery"] = (settings.format == Format::Raw).into();
     for name in ["DeliveryPolicy", "SubscriptionRoleArn"] {
         shown[name] = ATTRIBUTES.get(labels, name).into();

@@ -9,6 +9,7 @@ use cmq_engine::catalogue::Labels;
 use cmq_service::topics::{Subscription, Topic, TopicSettings, with_backlog_policy};
 use serde_json::{Map, Value, json};
 
+use crate::rules::{warn_of_encryption, warn_once};
 use crate::sns::labels::ATTRIBUTES;
 use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
 use crate::sns::{Context, Error, delivery_policy, permissions};
@@ -81,6 +82,32 @@ pub(in crate::sns) fn set(
     Ok(())
 }
 
+/// Logs that an accepted attribute does not do what it does in AWS.
+pub(super) fn warn_if_ignored(context: &Context, name: &str, value: &str) {
+    match (name, value) {
+        (_, "") => {}
+        ("KmsMasterKeyId", _) => warn_of_encryption(),
+        ("SignatureVersion", version) => {
+            if version == "1" {
+                warn_once(
+                    "a client sets SignatureVersion 1, but signatures have version 2: use a validator that knows it",
+                );
+            }
+            if !context.service.signer().has_key() {
+                warn_once(
+                    "a client sets SignatureVersion, but nothing is signed: set --sns-signing-key (docs/sns.md)",
+                );
+            }
+        }
+        _ if name.ends_with("FeedbackRoleArn") || (name, value) == ("TracingConfig", "Active") => {
+            warn_once(
+                "a client asks for delivery logs or X-Ray, which only AWS has: use the trace (docs/trace.md)",
+            );
+        }
+        _ => {}
+    }
+}
+
 fn backlog_policy(value: &str) -> Result<Option<WhenBacklogFull>, Error> {
     match value {
         "" => Ok(None),
@@ -133,6 +160,7 @@ pub(super) fn are_in_force(context: &Context, topic: &Topic, given: &Attributes)
 
 pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscription>]) -> Value {
     let Topic { name, settings, labels, .. } = topic;
+    let deleted = subscriptions.iter().filter(|subscription| subscription.is_deactivated()).count();
     let pending = subscriptions.iter().filter(|subscription| subscription.settings.is_pending).count();
     let mut shown = json!({
         "TopicArn": context.topic_arn(name),
@@ -141,8 +169,8 @@ pub(super) fn show(context: &Context, topic: &Topic, subscriptions: &[Arc<Subscr
         "Policy": permissions::policy(context, name, labels),
         "EffectiveDeliveryPolicy": delivery_policy::effective_of_topic(settings),
         "SubscriptionsConfirmed": subscriptions.len() - pending,
-        "SubscriptionsPending": pending,
-        "SubscriptionsDeleted": 0,
+        "SubscriptionsPending": pending - deleted,
+        "SubscriptionsDeleted": deleted,
         "FifoTopic": settings.fifo.map(|_| true),
         "ContentBasedDeduplication": settings.fifo.map(|_| settings.content_based_deduplication),
         "FifoThroughputScope": (settings.fifo == Some(DeduplicationScope::MessageGroup)).then_some("MessageGroup"),

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
-use crate::declare::{WantedQueue, differences};
+use crate::declare::{Extra, WantedQueue, differences};
 use crate::stats::backlog;
 use crate::{grants, view};
 
@@ -19,8 +19,8 @@ impl Planner<'_> {
         let by_name: HashMap<_, _> = present.iter().map(|queue| (&queue.name, &**queue)).collect();
         let by_id: HashMap<_, _> = present.iter().map(|queue| (queue.id, &**queue)).collect();
         let owners: HashMap<_, _> = wanted.iter().map(|queue| (&queue.name, &queue.owner.object)).collect();
-        let mut differences = differences(REALM, present, wanted, &self.wanted.traced);
-        self.plan.work.traced.clone_from(&self.wanted.traced);
+        let mut differences = differences(REALM, present, wanted, &self.wanted.extras);
+        self.plan.work.extras.clone_from(&self.wanted.extras);
         for queue in wanted {
             let step = self.add_queue_step(&queue.owner.object, &queue.name);
             let old = by_name.get(&queue.name).copied();
@@ -61,19 +61,19 @@ impl Planner<'_> {
     ) {
         let old_target = old_target.map(|target| target.name.to_string());
         let old_policy = old.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, old_target));
+        let (old_extra, new_extra) = (Extra::in_force(&old.labels), self.wanted.extras.of(&new.owner.object));
         let mut changes = changes(
-            &compared(&old.attributes, old.owner.as_ref(), old_policy, old.labels.is_traced()),
-            &compared(
-                &new.attributes,
-                Some(&new.owner),
-                new_policy,
-                self.wanted.traced.contains(&new.owner.object),
-            ),
+            &compared(&old.attributes, old.owner.as_ref(), old_policy, &old_extra),
+            &compared(&new.attributes, Some(&new.owner), new_policy, &new_extra),
         );
         let grants = grants::encode(&new.grants, &new.owner.object.namespace);
         changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
         self.set_changes(step, object(old), changes);
         self.list_revoked(step, &grants::revoked(old.labels.grants(), grants.as_deref()));
+        let kept = new_extra.schedules();
+        for gone in old_extra.schedules().iter().filter(|old| kept.iter().all(|new| new.name != old.name)) {
+            self.list_minor(step, format!("loses its schedule {}", gone.name));
+        }
     }
 
     /// Keeps the old times where shorter ones are not accepted.
@@ -141,11 +141,12 @@ fn compared(
     attributes: &QueueAttributes,
     owner: Option<&Owner>,
     policy: Option<DeadLetterPolicy>,
-    trace: bool,
+    extra: &Extra,
 ) -> Value {
     let mut fields = json!(view::attributes(attributes));
     fields["closed"] = json!(attributes.closed);
-    fields["trace"] = json!(trace);
+    fields["trace"] = json!(extra.trace);
+    fields["schedules"] = extra.schedules().iter().map(|it| (it.name.clone(), json!(it))).collect();
     fields["deadLetter"] = json!(policy);
     fields["declaredBy"] = json!(owner.map(|owner| path(&owner.object)));
     fields["deletionPolicy"] = json!(owner.map(|owner| format!("{:?}", owner.deletion)));

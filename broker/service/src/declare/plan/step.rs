@@ -6,9 +6,9 @@ use std::sync::Arc;
 use cmq_engine::attributes::{
     DEAD_LETTER_SOURCES_MAX, DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId,
 };
-use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
+use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, QueueEntry};
 
-use crate::declare::{Change, Changed, Problem};
+use crate::declare::{Change, Changed, Extra, Problem};
 use crate::types::ServiceError;
 
 /// A dead-letter queue by its name on the wire, and when messages move there.
@@ -23,7 +23,7 @@ pub(in super::super) enum Step {
         owner: Owner,
         attributes: QueueAttributes,
         grants: Option<String>,
-        trace: bool,
+        extra: Extra,
         bound: Option<Bound>,
         change: Change,
     },
@@ -70,7 +70,7 @@ impl Step {
     /// What is asked of the catalogue.
     pub(in super::super) fn command(&self, recreate_wait_ms: u64) -> CatalogueCommand {
         match self {
-            Self::Put { queue, owner, attributes, grants, trace, bound, change } => {
+            Self::Put { queue, owner, attributes, grants, extra, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
                 let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
                 // The catalogue puts in the number that belongs to the name.
@@ -80,7 +80,7 @@ impl Step {
                     name: queue.clone(),
                     mode,
                     attributes: QueueAttributes { dead_letter, ..attributes.clone() },
-                    labels: Labels::default().with_grants(grants.as_deref()).with_trace(*trace),
+                    labels: extra.labels().with_grants(grants.as_deref()),
                     dead_letter_queue: bound.as_ref().map(|(target, _)| target.clone()),
                     sources_max: DEAD_LETTER_SOURCES_MAX,
                     owner: Some(owner.clone()),

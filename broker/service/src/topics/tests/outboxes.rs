@@ -143,3 +143,54 @@ async fn what_is_too_old_is_given_up_and_counted() {
     }
     node.end().await;
 }
+
+#[tokio::test]
+async fn a_deactivated_subscription_holds_its_backlog_until_it_is_restored_or_expires() {
+    let (service, _node) = start_with_clock("t").await;
+    for name in ["kept", "lost"] {
+        subscribe(&service, "t", name, |it| (it.target, it.dialect) = (endpoint(name), Dialect::Sns)).await;
+    }
+    publish(&service, "t", message("m")).await.unwrap();
+    for name in ["kept", "kept", "lost"] {
+        service.unsubscribe_by_link("t", SubscriptionKey::Name(name)).await.unwrap();
+    }
+    assert!(service.jobs().is_empty());
+    assert_eq!(publish(&service, "t", message("late")).await.unwrap().matched, 0);
+    let token =
+        service.index().tokens().unwrap().issue(subscription(&service, "t", "kept").await.id, u64::MAX);
+    service.confirm_subscription("t", &token).await.unwrap();
+    service.advance_clock(CONFIRM_WITHIN + LEASE).await.unwrap();
+    service.expire_pending_subscriptions().await.unwrap();
+    assert_eq!(service.subscriptions(None).await.unwrap().len(), 1);
+    let (mut outboxes, _dispatchers) = intercept(&service);
+    assert_eq!(next(&outboxes.recv().await.unwrap().0).await.message.body, "m");
+}
+
+#[tokio::test]
+async fn each_user_of_a_url_gets_its_own_subscription_back_after_a_restore() {
+    let (service, _node) = start(1, "t").await;
+    let subscribe = async |user: &str| {
+        let authorization = Some(Secret(user.into()));
+        let target =
+            HttpTarget { url: endpoint("").endpoint().into(), authorization, ..HttpTarget::default() };
+        let settings =
+            SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Http(target));
+        let labels = Labels::from_iter([(ENDPOINT_USER.into(), user.into())]);
+        service.subscribe("t", None, settings, labels).await.unwrap().subscription
+    };
+    let (a, b) = tokio::join!(subscribe("a"), subscribe("b"));
+    assert_ne!(a.id, b.id);
+    for name in [&a.name, &b.name] {
+        let omit = service.update_subscription::<TopicError>("t", SubscriptionKey::Name(name), |it, _| {
+            if let Target::Http(http) = &mut it.target {
+                *http = http.without_credentials().unwrap();
+            }
+            Ok(())
+        });
+        omit.await.unwrap();
+    }
+    for (user, old) in [("b", b), ("a", a)] {
+        let new = subscribe(user).await;
+        assert_eq!((new.id, &new.settings), (old.id, &old.settings));
+    }
+}

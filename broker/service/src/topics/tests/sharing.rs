@@ -350,3 +350,60 @@ async fn a_team_sees_what_its_service_accounts_subscribed_and_cannot_redirect_it
     });
     assert!(matches!(change.await, Err(TopicError::Forbidden(_))));
 }
+
+#[tokio::test]
+async fn a_short_topic_name_outlives_adoption_and_is_never_signed() {
+    let (service, _node) = start_engine(3).await;
+    service.set_naming(Naming::PerNamespace);
+    set_queues(&service, &[("bank", "bank__q")]).await;
+    let item = json!({"object": object("bank", "t"), "topicName": "t", "grants": grants()});
+    declare(&service, Realm::Cluster, "topics", item).await;
+    subscribe(&caller(&service, "bank/app"), "t", "q", |it| {
+        (it.dialect, it.format) = (Dialect::Sns, Format::Sns)
+    })
+    .await;
+    let assert_name = async |name: &str| {
+        publish(&service, "bank__t", message("m")).await.unwrap();
+        let envelope: Value = bodies(&service, "bank__q", 1).await[0].parse().unwrap();
+        assert_eq!(envelope["TopicArn"], service.default_origin().topic_arn(name));
+    };
+    assert_name("t").await;
+    let item = json!({"object": object("bank", "q"), "topic": object("bank", "t"), "target": {"queue": "q"}, "format": "Sns"});
+    declare(&service, Realm::Cluster, "subscriptions", item).await;
+    assert_name("t").await;
+    let sign = service.update_topic::<TopicError>("bank__t", |_, labels| {
+        *labels = labels.with(&[("attribute:SignatureVersion".into(), Some("2".into()))]);
+        Ok(())
+    });
+    sign.await.unwrap();
+    assert_name("bank__t").await;
+}
+
+#[tokio::test]
+async fn a_declared_topic_keeps_the_tags_of_those_who_manage_it() {
+    let (service, _node) = start_engine(3).await;
+    declare_topic(&service, Realm::Cluster, json!({"publishers": ["bank"]})).await;
+    let set = async |by: &Service, name: &str, text: &str| {
+        let edit = |_: &mut TopicSettings, labels: &mut Labels| {
+            *labels = labels.with(&[(name.into(), Some(text.into()))]);
+            Ok::<_, TopicError>(())
+        };
+        by.update_topic("t", edit).await
+    };
+    let [owner, publisher] =
+        ["shop", "bank"].map(|team| service.within(Arc::new(Scope::new(vec![team.to_owned()]))));
+    let manager = caller(&service, "bank/app");
+    assert!(matches!(set(&publisher, "tag:a", "1").await, Err(TopicError::Forbidden(_))));
+    set(&manager, "tag:a", "1").await.unwrap();
+    set(&publisher, "tag:a", "1").await.unwrap();
+    assert!(matches!(set(&manager, "attribute:SignatureVersion", "2").await, Err(TopicError::Forbidden(_))));
+    set(&owner, "attribute:SignatureVersion", "2").await.unwrap();
+    assert!(matches!(set(&owner, "engine:trace", "").await, Err(TopicError::Declared(_))));
+    assert!(matches!(
+        set(&manager, "attribute:Policy", &"x".repeat(33 << 10)).await,
+        Err(TopicError::Invalid(_))
+    ));
+    declare_topic(&service, Realm::Cluster, json!({})).await;
+    let topic = service.topic("t").await.unwrap();
+    assert_eq!((topic.labels.get("tag:a"), topic.signs_for_queues()), (Some("1"), true));
+}

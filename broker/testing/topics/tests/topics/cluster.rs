@@ -22,8 +22,6 @@ use crate::plan::{Engine, Plan};
 use crate::process::{Machine, Process};
 
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
-/// How far the clocks of two processes differ at most.
-const SKEW_MS: u64 = 200;
 /// Attempts of a call that outlast any storm.
 const ATTEMPTS_MAX: usize = 200;
 const NAMES: [&str; 3] = ["node 1", "node 2", "node 3"];
@@ -67,10 +65,15 @@ impl Cluster {
 
     /// Starts a process on each node that has none.
     pub(crate) fn start(self: &Arc<Self>) {
+        self.start_with_epoch(EPOCH_MS);
+    }
+
+    /// The same, with clocks that showed `epoch_ms` when the run began.
+    pub(crate) fn start_with_epoch(self: &Arc<Self>, epoch_ms: u64) {
         for (&id, machine) in &self.machines {
             self.processes.lock().unwrap().entry(id).or_insert_with(|| {
                 self.history.note(NAMES[id as usize - 1], "starts");
-                let wall_ms = EPOCH_MS + self.history.now_ms() + self.rng().u64(..SKEW_MS);
+                let wall_ms = epoch_ms + self.history.now_ms() + self.rng().u64(..self.plan.skew_ms);
                 let cluster = self.clone();
                 let send = move |messages| cluster.send(id, messages);
                 Process::start(self.config(id), machine.clone(), wall_ms, self.endpoints.clone(), send)
@@ -78,13 +81,17 @@ impl Cluster {
         }
     }
 
-    fn config(&self, node: NodeId) -> Config {
+    pub(crate) fn members(&self) -> Vec<Member> {
         let member =
             |&id: &NodeId| Member { slot: id as u8, volume: id.into(), address: "".into(), zone: "".into() };
+        self.machines.keys().map(member).collect()
+    }
+
+    fn config(&self, node: NodeId) -> Config {
         Config {
             node,
             founders: self.machines.keys().copied().collect(),
-            members: self.machines.keys().map(member).collect(),
+            members: self.members(),
             seed: self.rng().u64(1..),
             engines: 1..=*self.engine.lock().unwrap(),
             upgrade_wait_ms: 1_000,

@@ -13,6 +13,7 @@ mod process;
 mod publisher;
 mod queue;
 mod run;
+mod schedules;
 mod storm;
 
 use std::collections::BTreeSet;

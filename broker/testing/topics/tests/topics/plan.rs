@@ -83,6 +83,8 @@ pub(crate) struct Plan {
     pub(crate) shards: u16,
     pub(crate) engine: Engine,
     pub(crate) link: Link,
+    /// How far the clocks of two processes differ at most.
+    pub(crate) skew_ms: u64,
     /// The longest turn, with its write. Slow turns leave more work half done at a fault, and a run needs fewer of them.
     pub(crate) turn_ms_max: u64,
     /// Bytes of log for followers. With few, a node that was away needs a snapshot.
@@ -123,6 +125,7 @@ impl Plan {
                 duplicate: loss,
                 keeps_order: rng.bool(),
             },
+            skew_ms: 200,
             turn_ms_max: rng.u64(30..60),
             log_bytes: rng.choice([3_000, 1 << 30]).unwrap(),
             subscribers: subscribers.into(),

@@ -44,16 +44,27 @@ pub(crate) struct Report {
 }
 
 pub(crate) fn run(seed: u64, fault: Option<Fault>) -> Report {
-    watch_panics();
     faults::activate(fault);
+    let plan = Plan::new(seed);
+    let Report { events, finding } = simulate(seed, plan.clone(), phases);
+    Report { finding: finding.or_else(|| checker::check(&plan, &events).err()), events }
+}
+
+/// Runs a script on a new cluster.
+pub(crate) fn simulate<F: Future<Output = Verdict> + 'static>(
+    seed: u64,
+    plan: Plan,
+    script: fn(Arc<Cluster>) -> F,
+) -> Report {
+    watch_panics();
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     LocalSet::new().block_on(&runtime, async {
-        let cluster = Cluster::new(Plan::new(seed), Rng::with_seed(!seed));
-        let ending = spawn_local(phases(cluster.clone())).await;
+        let cluster = Cluster::new(plan, Rng::with_seed(!seed));
+        let ending = spawn_local(script(cluster.clone())).await;
         let events = cluster.history.take();
         let finding = match PANIC.take() {
             Some(panic) => Some(Finding::new("nothing panics", panic)),
-            None => ending.unwrap().and_then(|()| checker::check(&cluster.plan, &events)).err(),
+            None => ending.unwrap().err(),
         };
         Report { events, finding }
     })

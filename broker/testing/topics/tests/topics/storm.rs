@@ -50,7 +50,7 @@ pub(crate) async fn upgrade(cluster: &Arc<Cluster>) {
     }
 }
 
-async fn fail(cluster: &Cluster, victim: NodeId, rng: &mut Rng) {
+pub(crate) async fn fail(cluster: &Cluster, victim: NodeId, rng: &mut Rng) {
     let note = |what| cluster.history.note("the cluster", what);
     let duration = Duration::from_millis(rng.u64(100..5_000));
     match rng.u8(..10) {

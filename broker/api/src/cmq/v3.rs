@@ -1,0 +1,195 @@
+//! Tencent Cloud API 3.0: JSON in and out, always with HTTP status 200.
+//!
+//! Changes and sends are translated to the calls of version 2 (`translate.rs`). Reads have objects of their own (`describe.rs`).
+
+mod action;
+mod code;
+mod describe;
+mod fields;
+#[cfg(feature = "fuzzing")]
+pub(crate) mod fuzzing;
+mod selection;
+mod signature;
+#[cfg(test)]
+mod tests;
+mod translate;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cmq_access::{Access, Key, Signed};
+use cmq_base::answers::AnswerShare;
+use cmq_service::Service;
+use hyper::Method;
+use hyper::http::request::Parts;
+use serde_json::{Value, json};
+
+use super::error::Error;
+use super::parameters::Parameters;
+use crate::rules::{self, CallSummary, Class, Replay, Right};
+use action::Action;
+
+pub(crate) use action::ACTIONS;
+pub(crate) use code::{Code, outcome_codes};
+
+/// What audit lines and metrics call the protocol.
+pub(crate) const API: &str = "api3";
+/// The header that every call has.
+pub(crate) const ACTION: &str = "x-tc-action";
+
+/// How a request has reached the broker.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Arrival {
+    /// Unix seconds.
+    pub(crate) now_s: u64,
+    /// Whether it came by TLS or from this machine, so that nobody on the network has read it.
+    pub(crate) is_private: bool,
+}
+
+/// A request that was read, whether it can be served or not.
+#[derive(Debug)]
+pub(crate) struct Request {
+    id: u64,
+    action: Option<&'static Action>,
+    key: Option<Arc<Key>>,
+    fields: Result<Parameters<'static>, Error>,
+}
+
+impl Request {
+    /// `id` is the number that the answer names it by.
+    pub(crate) fn read(id: u64, access: &Access, head: &Parts, arrival: Arrival, body: &[u8]) -> Self {
+        let mut request = Self { id, action: None, key: None, fields: Err(Error::INTERNAL) };
+        request.fields = request.read_fields(access, head, arrival, body);
+        request
+    }
+
+    fn read_fields(
+        &mut self,
+        access: &Access,
+        head: &Parts,
+        arrival: Arrival,
+        body: &[u8],
+    ) -> Result<Parameters<'static>, Error> {
+        if !head.headers.contains_key(ACTION) {
+            return Err(Code::UnsupportedOperation.error(
+                "the action must be in X-TC-Action; set the SDK's signature method to TC3-HMAC-SHA256",
+            ));
+        }
+        let action = Action::named(header(head, "x-tc-version"), header(head, ACTION));
+        self.action = action.as_ref().ok().copied();
+        if let Some((keys, policy)) = access.keys() {
+            let signer = signature::verify(&keys, policy, head, arrival.now_s, body)?;
+            self.key = Some(signer.key);
+            if let Some(action) = self.action
+                && !arrival.is_private
+                && !access.allows_plain_api3()
+            {
+                check_exposed(action, signer.with_action, access, arrival.now_s)?;
+            }
+        }
+        action?;
+        match head.method {
+            Method::GET => fields::of_query(head.uri.query().unwrap_or_default()),
+            _ => fields::of_json(body),
+        }
+    }
+
+    pub(crate) fn summary(&self) -> CallSummary<'_> {
+        let action = self.action.map(|action| (action.name, action.rules().class));
+        CallSummary { api: API, request_id: self.id.to_string(), action, key: self.key() }
+    }
+
+    /// The key that has signed it.
+    pub(crate) fn key(&self) -> Option<&Key> {
+        self.key.as_deref()
+    }
+
+    /// Whether it sends a message.
+    pub(crate) fn brings_messages(&self) -> bool {
+        self.action.is_some_and(|action| action.rules().right == Right::Send)
+    }
+
+    /// Does what is asked and writes the answer.
+    pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
+        Answer::new(self.id, self.action, self.execute(service, share).await)
+    }
+
+    async fn execute(self, service: &Service, share: &mut AnswerShare) -> Result<Value, Error> {
+        let (fields, action) = (self.fields?, self.action.ok_or(Error::INTERNAL)?);
+        let rules = action.rules();
+        let restricted = rules::restrict(service, self.key.as_deref(), rules.right)?;
+        if rules.class != Class::Message {
+            service.admit_management()?;
+        }
+        let service = restricted.as_ref().unwrap_or(service);
+        match rules.class {
+            Class::Read => describe::serve(action, &fields, service).await,
+            Class::Change | Class::Message => translate::serve(action.base, fields, service, share).await,
+        }
+    }
+}
+
+/// Refuses a change that could have been made from a call which somebody recorded on the network, such as a purge from a read.
+fn check_exposed(
+    action: &Action,
+    with_action: Option<Signed>,
+    access: &Access,
+    now_s: u64,
+) -> Result<(), Error> {
+    let rules = action.rules();
+    match with_action {
+        // There is no nonce, so equal sends within a second have one signature.
+        _ if rules.class != Class::Change => Ok(()),
+        Some(_) if rules.replay == Replay::Allowed => Ok(()),
+        Some(signed) => access.first_time(&signed, now_s).map_err(|repeated| Code::SignatureExpire.error(repeated.to_string())),
+        None => Err(Code::Unauthorized.error(
+            "the signature does not cover the action, so a change needs TLS: give the broker --client-tls (in Kubernetes, \
+             spec.tls.client), or behind a service mesh --api3-allow-plain-http (CMQ_API3_ALLOW_PLAIN_HTTP)",
+        )),
+    }
+}
+
+/// The answer to a request, with what the metrics and the audit log say of it.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    /// The position in [`ACTIONS`].
+    pub(crate) action: Option<usize>,
+    pub(crate) error: Option<Code>,
+    /// One of [`outcome_codes`].
+    pub(crate) outcome: u32,
+    pub(crate) body: Bytes,
+}
+
+impl Answer {
+    /// The answer to a request that could not be read.
+    pub(crate) fn refusal(id: u64, error: Error) -> Self {
+        Self::new(id, None, Err(error))
+    }
+
+    fn new(id: u64, action: Option<&Action>, result: Result<Value, Error>) -> Self {
+        let (mut response, error, outcome) = match result {
+            Ok(response) => (response, None, 0),
+            Err(error) => {
+                let message = fields::respell(&error.text, action.map(|action| action.base));
+                let response = json!({"Error": {"Code": error.api3.name(), "Message": message}});
+                (response, Some(error.api3), code::outcome(&error))
+            }
+        };
+        response["RequestId"] = id.to_string().into();
+        let action = ACTIONS.iter().position(|known| Some(known) == action);
+        Self { action, error, outcome, body: format!(r#"{{"Response":{response}}}"#).into() }
+    }
+}
+
+/// Whether a form is a call of an SDK that is set to `HmacSHA1` or `HmacSHA256`.
+pub(crate) fn is_form_call(parameters: &Parameters<'_>) -> bool {
+    match (parameters.text("Version"), parameters.text("Action")) {
+        (Ok(Some(version)), Ok(Some(action))) => Action::find(version, action).is_some(),
+        _ => false,
+    }
+}
+
+/// Empty where the header is missing or no text.
+fn header<'a>(head: &'a Parts, name: &str) -> &'a str {
+    head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}

@@ -1,0 +1,196 @@
+use std::time::Duration;
+
+use cmq_admin::schedules::{BODIES_BYTES_MAX, Schedule, ScheduleStatus};
+use cmq_base::testing::share;
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
+use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::tick::{MINUTE_MS, MISSED_MAX};
+use cmq_replication::driver::Config;
+use tempfile::TempDir;
+
+use super::*;
+use crate::Rules;
+use crate::declare::{Extras, Leaving, NEEDS_UPGRADE, Takeover, WantedQueue};
+use crate::quotas::Policy;
+use crate::testing::TestNode;
+use crate::types::{ReceivedMessage, ServiceError};
+
+/// One queue under a manual clock, which is a second past a minute.
+struct Stage {
+    node: TestNode,
+    queue: WantedQueue,
+    dir: TempDir,
+}
+
+impl Stage {
+    async fn start() -> Self {
+        Self::start_in(TempDir::new().unwrap(), 3).await
+    }
+
+    async fn start_in(dir: TempDir, engine: u32) -> Self {
+        let config =
+            Config { is_clock_manual: true, engines: 1..=engine, ..Config::standalone(3, (1, [7; 32])) };
+        let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
+        let to_minute_ms = MINUTE_MS - node.service.clock().0 % MINUTE_MS;
+        node.service.advance_clock(Duration::from_millis(to_minute_ms + 1_000)).await.unwrap();
+        let queue = WantedQueue {
+            name: "q".into(),
+            owner: Owner { object: Realm::Cluster.object("shop", "q"), deletion: DeletionPolicy::Retain },
+            attributes: QueueAttributes { visibility_timeout_seconds: 43_200, ..QueueAttributes::default() },
+            dead_letter: None,
+            takeover: Takeover::Undeclared,
+            grants: Vec::new(),
+        };
+        Self { node, queue, dir }
+    }
+
+    async fn declare(&self, change: impl FnOnce(&mut Schedule)) -> Result<(), ServiceError> {
+        let (mut extras, mut schedule) = (Extras::default(), Schedule::new("each", "* * * * *", "${time}"));
+        change(&mut schedule);
+        extras.set(self.queue.owner.object.clone(), false, &[schedule]);
+        let wanted = std::slice::from_ref(&self.queue);
+        let mut declared =
+            self.node.service.declare_with(Realm::Cluster, wanted, &extras, Leaving::Others).await;
+        declared.problems.pop().map_or(Ok(()), |problem| Err(problem.error))
+    }
+
+    /// Advances the clock, and receives what is new.
+    async fn after(&self, minutes: u64) -> Vec<ReceivedMessage> {
+        self.node.service.advance_clock(Duration::from_mins(minutes)).await.unwrap();
+        self.node.service.receive("q", 100, Some(Duration::ZERO), None, &mut share()).await.unwrap()
+    }
+
+    async fn status(&self) -> ScheduleStatus {
+        self.node.service.schedules("q", true).await.unwrap().schedules.remove(0)
+    }
+
+    fn minutes_ago(&self, minutes: u64) -> u64 {
+        self.node.service.clock().0 - 1_000 - minutes * MINUTE_MS
+    }
+}
+
+#[tokio::test]
+async fn after_an_outage_recent_ticks_come_in_order_and_older_ones_count_as_missed() {
+    let stage = Stage::start().await;
+    stage.declare(|it| it.starting_deadline_seconds = 180).await.unwrap();
+    for (minutes, missed) in [(101, 98), (365 * 1_440, 98 + MISSED_MAX as u64)] {
+        let bodies = Vec::from_iter(stage.after(minutes).await.into_iter().map(|message| message.body));
+        assert_eq!(bodies, [2, 1, 0].map(|ago| rfc3339(stage.minutes_ago(ago))));
+        let (status, last_ms) = (stage.status().await, stage.minutes_ago(0));
+        assert_eq!((status.missed, status.last_miss_ms), (missed, Some(last_ms)));
+        assert_eq!((status.last_tick_ms, status.next_tick_ms), (Some(last_ms), Some(last_ms + MINUTE_MS)));
+    }
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn advancing_the_clock_by_days_stops_at_each_nightly_tick() {
+    let stage = Stage::start().await;
+    stage.declare(|it| it.cron = "0 2 * * *".into()).await.unwrap();
+    let before_ms = stage.minutes_ago(0);
+    assert_eq!((stage.after(3 * 1_440).await.len(), stage.status().await.missed), (3, 0));
+    assert_eq!(stage.minutes_ago(3 * 1_440), before_ms);
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn a_full_queue_keeps_ticks_waiting_until_their_timing_changes() {
+    let mut stage = Stage::start().await;
+    stage.queue.attributes.max_messages = 1;
+    stage.declare(|_| ()).await.unwrap();
+    assert_eq!(stage.after(3).await.len(), 1);
+    let status = stage.status().await;
+    assert!(status.problem.is_some() && status.next_tick_ms == Some(stage.minutes_ago(1)), "{status:?}");
+
+    stage.queue.attributes.max_messages = 2;
+    stage.declare(|it| it.body = "new\tbody\n".into()).await.unwrap();
+    assert_eq!(stage.after(0).await[0].body, "new\tbody\n");
+
+    stage.queue.attributes.max_messages = 10;
+    stage.declare(|it| it.time_zone = "Asia/Tokyo".into()).await.unwrap();
+    assert_eq!((stage.after(0).await.len(), stage.status().await.problem), (0, None));
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn nothing_is_owed_for_a_time_of_suspension_or_withdrawal() {
+    let mut stage = Stage::start().await;
+    for policy in [None, Some(DeletionPolicy::Retain), Some(DeletionPolicy::DeleteIfEmpty)] {
+        stage.queue.owner.deletion = policy.unwrap_or(DeletionPolicy::Delete);
+        stage.declare(|it| it.suspend = policy.is_none()).await.unwrap();
+        assert_eq!(stage.status().await.next_tick_ms.is_none(), policy.is_none());
+        if policy.is_some() {
+            stage.node.service.declare(Realm::Cluster, &[], Leaving::Others).await;
+        }
+        assert!(stage.after(90).await.is_empty());
+        stage.declare(|_| ()).await.unwrap();
+        assert_eq!((stage.after(1).await.len(), stage.status().await.missed), (1, 0), "{policy:?}");
+    }
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn a_fifo_queue_takes_equal_bodies_in_the_group_of_their_schedule() {
+    let mut stage = Stage::start().await;
+    stage.queue.attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+    stage.queue.attributes.content_based_deduplication = true;
+    stage.declare(|it| it.body = "same".into()).await.unwrap();
+    let (head, time) = (stage.after(2).await.remove(1).head, rfc3339(stage.minutes_ago(0)));
+    assert_eq!(
+        (head.group, head.deduplication_id),
+        (Some("each".into()), Some(format!("each@{time}").into()))
+    );
+    assert_eq!(
+        Vec::from_iter(head.attributes.iter().map(|it| (&*it.name, it.value.bytes()))),
+        [("cmq.schedule", &b"each"[..]), ("cmq.scheduledTime", time.as_bytes())]
+    );
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn ticks_obey_the_backlog_quota_and_not_the_rate() {
+    let stage = Stage::start().await;
+    stage.declare(|_| ()).await.unwrap();
+    let quotas = &stage.node.service.inner.quotas;
+    quotas.set_policy(Policy::parse("[{namespace: shop, sendsPerSecond: 1, backlog: 10}]").unwrap());
+    assert_eq!(stage.after(5).await.len(), 5);
+    stage.node.service.refresh_quota_usage().await;
+    assert!(stage.after(2).await.is_empty());
+    assert!(stage.status().await.problem.unwrap().contains("quota"));
+    quotas.set_policy(Policy::parse("[]").unwrap());
+    assert_eq!(stage.after(0).await.len(), 2);
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn schedules_wait_for_engine_3_and_the_rest_of_the_spec_does_not() {
+    let mut old = Stage::start_in(TempDir::new().unwrap(), 2).await;
+    for max_in_flight in [5, 6] {
+        old.queue.attributes.max_in_flight = max_in_flight;
+        assert_eq!(old.declare(|_| ()).await, Err(ServiceError::Busy(NEEDS_UPGRADE)));
+        assert_eq!(old.node.service.find("q").await.unwrap().attributes, old.queue.attributes);
+        assert!(old.after(5).await.is_empty());
+    }
+    old.node.end().await;
+    let new = Stage { queue: old.queue, ..Stage::start_in(old.dir, 3).await };
+    new.node.service.finish_upgrade().await.unwrap();
+    new.declare(|_| ()).await.unwrap();
+    assert_eq!(new.after(1).await.len(), 1);
+    new.node.end().await;
+}
+
+#[test]
+fn a_schedule_that_could_never_send_is_refused() {
+    let attributes = QueueAttributes { max_message_bytes: 1_024, ..QueueAttributes::default() };
+    for (name, body, cause) in [
+        ("first", "x", "clashes"),
+        ("second", "", "is empty"),
+        ("second", "\0", "SQS forbids"),
+        ("second", &"${time}".repeat(50), "maxMessageBytes"),
+        ("second", &"x".repeat(BODIES_BYTES_MAX), "together"),
+    ] {
+        let schedules = [Schedule::new("first", "@daily", "x"), Schedule::new(name, "@daily", body)];
+        let errors = check(&schedules, &attributes);
+        assert!(matches!(&errors[..], [it] if it.index == 1 && it.to_string().contains(cause)), "{errors:?}");
+    }
+}

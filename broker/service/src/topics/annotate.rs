@@ -1,0 +1,80 @@
+//! What calls may store on a declared topic: tags, and the SNS attributes for which a declaration has no field. Frameworks write them at
+//! every start.
+
+use cmq_engine::catalogue::Labels;
+use cmq_engine::limits::LABELS_BYTES_MAX;
+
+use super::entry::Draft;
+use super::manage::check_undeclared;
+use super::removal::FLUSHING;
+use super::{Topic, TopicError, TopicSettings, validate};
+use crate::Service;
+
+/// Leaves room for the grants and lists of the declaration.
+const ANNOTATIONS_BYTES_MAX: usize = LABELS_BYTES_MAX / 3 * 2;
+const SIGNATURE_VERSION: &str = "attribute:SignatureVersion";
+/// These only spell a setting, and would go stale when the declaration changes it.
+const SPELLINGS: [&str; 3] =
+    ["attribute:DeliveryPolicy", "attribute:FifoThroughputScope", "attribute:MaximumMessageSize"];
+
+fn is_annotation((name, _): &(&str, &str)) -> bool {
+    name.starts_with("tag:") || name.starts_with("attribute:")
+}
+
+fn annotation_bytes(labels: &Labels) -> usize {
+    labels.iter().filter(is_annotation).map(|(name, text)| name.len() + text.len()).sum()
+}
+
+impl Topic {
+    /// A declaration resets the setting, and keeps the label.
+    pub(super) fn signs_for_queues(&self) -> bool {
+        self.settings.signs_for_queues || self.labels.get(SIGNATURE_VERSION).is_some()
+    }
+}
+
+impl Service {
+    /// What to store for a call's edit of a declared topic. None: it changes nothing, and so needs no right.
+    pub(super) fn annotated(
+        &self,
+        topic: &Topic,
+        mut draft: Draft<TopicSettings>,
+    ) -> Result<Option<Draft<TopicSettings>>, TopicError> {
+        draft.settings.signs_for_queues = topic.settings.signs_for_queues;
+        draft.labels =
+            draft.labels.with(&SPELLINGS.map(|name| (name.into(), topic.labels.get(name).map(Into::into))));
+        if draft == topic.draft() {
+            return Ok(None);
+        }
+        self.authorize(&topic.entry)?;
+        let [old, new] = [&topic.labels, &draft.labels];
+        let [old_rest, new_rest] = [old, new].map(|labels| labels.iter().filter(|it| !is_annotation(it)));
+        if !old_rest.eq(new_rest) || draft.settings != topic.settings {
+            check_undeclared("Topic", topic.owner.as_ref())?;
+        }
+        let is_allowed = match self.identity() {
+            // Signatures change what every subscriber gets.
+            Some(identity) => {
+                topic.namespace() == Some(identity.parts().0)
+                    || old.get(SIGNATURE_VERSION) == new.get(SIGNATURE_VERSION)
+            }
+            None => self.has_namespace(topic.namespace()),
+        };
+        if !is_allowed {
+            return Err(TopicError::Forbidden(
+                "the Topic belongs to another namespace; ask its owner to set this",
+            ));
+        }
+        // A write would cancel the deletion.
+        if topic.is_closed() {
+            return Err(FLUSHING.into());
+        }
+        validate::require(
+            annotation_bytes(new) <= ANNOTATIONS_BYTES_MAX.max(annotation_bytes(old)),
+            format!(
+                "a declared topic may have {} KiB of tags and attributes; remove some",
+                ANNOTATIONS_BYTES_MAX >> 10
+            ),
+        )?;
+        Ok(Some(draft))
+    }
+}

@@ -1,0 +1,81 @@
+//! Whoever sees a message can fetch its `UnsubscribeURL`, also by accident. So that only deactivates the subscription of an endpoint: it is
+//! pending again, and a token restores it with its backlog until it expires.
+//!
+//! Any other unsubscription is final. Otherwise an endpoint could undo its removal by the topic's owner.
+
+use cmq_engine::catalogue::Labels;
+
+use super::entry::Draft;
+use super::manage::{CONTENDED, Commit, TRIES_MAX};
+use super::{Subscription, SubscriptionKey, SubscriptionSettings, Target, Topic, TopicError};
+use crate::Service;
+
+const DEACTIVATED: &str = "engine:deactivated";
+/// The text of that label from a new `Subscribe` until its confirmation.
+const RESUBSCRIBED: &str = "resubscribed";
+
+pub(super) fn restored(labels: &Labels) -> Labels {
+    labels.with(&[(DEACTIVATED.into(), None)])
+}
+
+impl Subscription {
+    /// Whether it is unsubscribed, and its endpoint can still undo that. It gets no copies, and delivers none.
+    pub fn is_deactivated(&self) -> bool {
+        self.labels.get(DEACTIVATED).is_some_and(|text| text != RESUBSCRIBED)
+    }
+
+    /// Whether it has ever been in force, and so may hold copies.
+    pub fn was_confirmed(&self) -> bool {
+        !self.settings.is_pending || self.labels.get(DEACTIVATED).is_some()
+    }
+
+    /// A broker of 0.2.0 would go on delivering the backlog.
+    fn can_be_deactivated(&self) -> bool {
+        self.is_of_sns_client()
+            && matches!(self.settings.target, Target::Http(_))
+            && !self.settings.is_pending
+            && self.has_relays()
+    }
+}
+
+impl Service {
+    /// Gives a deactivated subscription the settings of a new call. Its backlog flows at once: the endpoint had consented to those messages.
+    pub(super) async fn resubscribe(
+        &self,
+        topic: &Topic,
+        old: &Subscription,
+        settings: &SubscriptionSettings,
+        labels: &Labels,
+    ) -> Result<Commit, TopicError> {
+        self.check_may_create()?;
+        let labels = labels.with(&[(DEACTIVATED.into(), Some(RESUBSCRIBED.into()))]);
+        let draft = Draft { settings: settings.clone(), labels, owner: None };
+        self.put_subscription(topic, &old.name, Some(old), draft).await
+    }
+
+    /// [`Service::unsubscribe`] for an anonymous caller. An SNS endpoint is sent a token that restores the subscription.
+    ///
+    /// # Errors
+    /// As [`Service::unsubscribe`].
+    pub async fn unsubscribe_by_link(&self, name: &str, key: SubscriptionKey<'_>) -> Result<(), TopicError> {
+        for _ in 0..TRIES_MAX {
+            let topic = self.topic(name).await?;
+            let old = self.known_subscription(&topic, key)?;
+            if old.is_deactivated() {
+                return Ok(());
+            }
+            if !old.can_be_deactivated() {
+                return self.unsubscribe(name, key).await;
+            }
+            self.authorize_change(&topic, &old)?;
+            let mut draft = old.draft();
+            draft.labels = draft.labels.with(&[(DEACTIVATED.into(), Some(Box::default()))]);
+            draft.settings.is_pending = true;
+            if self.put_entry(draft.into_put(&topic, &old.name, Some(&old))).await? == Commit::Done {
+                self.index().subscription(old.id).inspect(|new| self.push_unsubscription(&topic, new));
+                return Ok(());
+            }
+        }
+        Err(CONTENDED)
+    }
+}

@@ -1,0 +1,121 @@
+//! Schedules follow the spec, and show in the status. The clock of the brokers stands at the start of 1970.
+
+use serde_json::{Value, json};
+
+use super::{SHOP, apply_in, condition, delete, get, queue, ready, says, set, shared};
+use crate::api::kinds::named;
+use crate::scenario::Scenario;
+use crate::world::World;
+
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario::new(
+        "a schedule outlasts a bad expression, and goes with its field",
+        &[
+            |world| schedule(world, "0 2 * * *"),
+            |world| {
+                is_nightly(world);
+                schedule(world, "0 25 * * *");
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "work", "Stalled"), "True Invalid");
+                says(world, "Queue", "work", "spec.schedules[0].cron");
+                is_nightly(world);
+                set(world, "Queue", "work", "/spec/schedules", json!([]));
+            },
+        ],
+        |world| {
+            ready(world, "Queue", &["work"]);
+            assert_eq!((shown(world, "work"), events(world, "TicksMissed")), (Value::Null, Vec::new()));
+        },
+    )
+    .after(&[shared]),
+    Scenario::new(
+        "a schedule that misses ticks warns",
+        &[|world| world.brokers().missed_ticks = 2],
+        |world| {
+            assert_eq!(shown(world, "work")[0]["missed"], 2);
+            for (reason, text) in [("TicksMissed", "nightly"), ("TickRefused", "the queue is full")] {
+                let [event] = &events(world, reason)[..] else { panic!("{:?}", events(world, reason)) };
+                assert_eq!((&event["type"], &event["series"]), (&json!("Warning"), &Value::Null));
+                assert!(event["note"].to_string().contains(text));
+            }
+        },
+    )
+    .after(&[shared, |world| schedule(world, "0 2 * * *")]),
+    Scenario::new(
+        "a schedule that waits for an upgrade holds up nothing else",
+        &[
+            |world| {
+                world.brokers().schedule_refusal = Some(("invalid", "spec.schedules: unknown field"));
+                queue(world, "early", scheduled("early"));
+            },
+            |world| {
+                waits(world, "early", "True BrokerTooOld");
+                world.brokers().schedule_refusal = Some(("engine_waits", "schedules wait for the upgrade"));
+                queue(world, "late", scheduled("late"));
+            },
+            |world| {
+                waits(world, "late", "True EngineWaits");
+                world.brokers().schedule_refusal = None;
+            },
+        ],
+        |world| {
+            ready(world, "Queue", &["early", "late"]);
+            assert!(is_ticking(world, "early") && is_ticking(world, "late"));
+        },
+    )
+    .after(&[shared]),
+    Scenario::new(
+        "a schedule ends when its namespace is shut out, or its deletion waits",
+        &[|world| {
+            assert!(is_ticking(world, "theirs") && is_ticking(world, "dead"));
+            set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({ "names": [SHOP] }));
+            delete(world, "Queue", "dead");
+        }],
+        |world| {
+            assert_eq!(condition(world, "Queue", "dead", "DeletionBlocked"), "True InUse");
+            assert!(!is_ticking(world, "theirs") && !is_ticking(world, "dead"));
+        },
+    )
+    .after(&[shared, |world| {
+        set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({ "names": ["default"] }));
+        apply_in(world, "default", "Queue", "theirs", scheduled("theirs"));
+        set(world, "Queue", "dead", "/spec/schedules", scheduled("dead")["schedules"].take());
+    }]),
+];
+
+fn scheduled(binding: &str) -> Value {
+    let schedule = json!({ "name": "daily", "cron": "@daily", "body": "report" });
+    json!({ "brokerRef": { "name": "bus", "namespace": SHOP }, "bindingSecretName": binding, "schedules": [schedule] })
+}
+
+fn is_ticking(world: &World, name: &str) -> bool {
+    world.brokers().contents().iter().any(|(_, queues)| queues[name].labels.schedules().is_some())
+}
+
+fn waits(world: &World, name: &str, why: &str) {
+    assert_eq!(condition(world, "Queue", name, "Reconciling"), why);
+    assert!(get(world, "Queue", name)["status"]["attributes"].is_object());
+    assert!(get(world, "Secret", name).is_object() && !is_ticking(world, name));
+}
+
+fn schedule(world: &World, cron: &str) {
+    let schedules =
+        json!([{ "name": "nightly", "cron": cron, "timeZone": "Europe/Berlin", "body": "report" }]);
+    set(world, "Queue", "work", "/spec/schedules", schedules);
+}
+
+fn shown(world: &World, queue: &str) -> Value {
+    get(world, "Queue", queue)["status"]["schedules"].clone()
+}
+
+fn is_nightly(world: &World) {
+    assert_eq!(shown(world, "work"), json!([{ "name": "nightly", "nextTick": "1970-01-01T01:00:00Z" }]));
+    assert_eq!(shown(world, "dead"), Value::Null);
+}
+
+fn events(world: &World, reason: &str) -> Vec<Value> {
+    let store = world.server.read();
+    let events = store.list(named("Event"), Some(SHOP));
+    events.filter(|event| event["reason"] == reason).map(|event| json!(**event)).collect()
+}
