@@ -52,6 +52,7 @@ impl Timeline {
         });
         let (mut records, omitted) =
             ends(own.filter(|it| !it.kind.is_of_whole_queue()), EVENTS_MAX / 2, EVENTS_MAX / 2);
+        date_causes_first(&mut records);
         let first = records.first().map(order);
         let of_queues = all().filter(|it| {
             it.kind.is_of_whole_queue() && places.contains(&it.place) && Some(order(it)) > first
@@ -94,6 +95,23 @@ impl Timeline {
 fn order(record: &Record<'_>) -> (u64, bool, bool, u64) {
     let is_publish = matches!(record.kind, Kind::Published | Kind::PublishFailed);
     (record.at_ms, !is_publish, record.publish.is_none(), record.serial)
+}
+
+/// Moves the notes of a publish to before the sends that they caused. Notes have the time of their broker and sends the stamps of their
+/// shard, and the two clocks differ. `records` are in order, before and after.
+fn date_causes_first(records: &mut [Record<'_>]) {
+    let sends = records.iter().filter(|it| it.kind == Kind::Sent);
+    let mut sent_ms = BTreeMap::from_iter(sends.map(|it| (it.message, it.at_ms)));
+    let mut notes = Vec::from_iter(records.iter_mut().filter(|it| it.publish.is_some()));
+    for copy in notes.iter_mut().filter(|it| it.to.is_some()) {
+        copy.at_ms = copy.at_ms.min(sent_ms.remove(&copy.message).unwrap_or(u64::MAX));
+    }
+    let mut next_ms = u64::MAX;
+    for note in notes.into_iter().rev() {
+        next_ms = next_ms.min(note.at_ms);
+        note.at_ms = next_ms;
+    }
+    records.sort_by_key(order);
 }
 
 /// The `first` and the `last` events in order, and the number of those between.
@@ -208,4 +226,24 @@ fn joined<'a>(view: &View, mut shown: Vec<Record<'a>>, all: impl Iterator<Item =
         describe::event(view, &record, if record.kind.call().is_some() { "caller unknown" } else { "" })
     };
     shown.into_iter().map(event).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::topics::PublishId;
+
+    #[test]
+    fn a_publish_precedes_its_copy_on_a_shard_whose_clock_is_behind() {
+        let (topic, queue, publish) = (QueueId(1), QueueId(2), Some(PublishId::random()));
+        let mut records = [
+            Record { message: 7, ..Record::new(Kind::Sent, queue, 10) },
+            Record { publish, ..Record::new(Kind::Published, topic, 11) },
+            Record { publish, message: 7, to: Some(queue), ..Record::new(Kind::Delivered, topic, 12) },
+            Record { publish, ..Record::new(Kind::Pushed, topic, 20) },
+        ];
+        date_causes_first(&mut records);
+        let shown = records.map(|it| (it.kind.name(), it.at_ms));
+        assert_eq!(shown, [("published", 10), ("delivered", 10), ("sent", 10), ("pushed", 20)]);
+    }
 }
