@@ -24,7 +24,7 @@ pub(crate) fn time(milliseconds: u64) -> String {
     time.map_or_else(|_| milliseconds.to_string(), |time| time.to_string())
 }
 
-/// As [`time`], with milliseconds.
+/// As [`time()`], with milliseconds.
 pub(crate) fn exact_time(milliseconds: u64) -> String {
     let time = Timestamp::from_millisecond(milliseconds.cast_signed());
     time.map_or_else(|_| milliseconds.to_string(), |time| format!("{time:.3}"))
