@@ -100,7 +100,7 @@ pub struct Config {
     pub snapshot_page_bytes: usize,
     /// Rows of deleted and purged queues that a shard frees in one turn, about.
     pub freed_rows: usize,
-    /// Milliseconds in which no leader changed, before leads are shared out.
+    /// Milliseconds after a fault for which a node is given no shard to lead, at most.
     pub calm_ms: u64,
     /// Milliseconds after its last vote in which a node that leaves goes on learning, unless it ends. Until then its
     /// clients are served.
@@ -139,7 +139,6 @@ impl Config {
             kept_max: KEPT_MAX,
             freed_rows: 4_096,
             snapshot_page_bytes: 1 << 20,
-            // Rebalance rarely, so that leadership does not keep returning to a stalling disk.
             calm_ms: 60_000,
             farewell_ms: FAREWELL_MS,
             engines: ENGINE_VERSIONS,
@@ -208,6 +207,7 @@ impl<T: Token> Driver<T> {
         let mut driver = Self {
             tails: reports::read_tails(&*shared.store)?,
             started_ms: world.monotonic_ms,
+            leads: Leads::new(shared.config.calm_ms),
             groups,
             shared,
             next_tick_ms,
@@ -215,7 +215,6 @@ impl<T: Token> Driver<T> {
             admitted_bytes: 0,
             has_shares: false,
             tenant_memory: budget::TenantMemory::default(),
-            leads: Leads::default(),
             clock_kept: None,
         };
         driver.advance_upgrade();

@@ -95,6 +95,15 @@ impl Membership {
         self.backfilled.retain(|(node, since)| roles.since(*node) == (Role::Filling, *since));
     }
 
+    /// Whether the votes are where the plan wants them. Learners may still have to leave or to change their roles.
+    pub(crate) fn has_planned_voters(&self, raft: &RaftNode, placement: &Placement) -> bool {
+        let (members, holders) = (&raft.log().members, placement.holders(raft.group()));
+        members.voters_outgoing.is_empty()
+            && self.former_voters.is_empty()
+            && members.voters.len() == voters::voters_of(holders.len())
+            && members.voters.iter().all(|voter| holders.contains(voter))
+    }
+
     /// Whether the group has the planned members, each in its planned role, and no change is in progress.
     pub(crate) fn has_settled(&self, raft: &RaftNode, placement: &Placement) -> bool {
         let (members, holders) = (raft.members(), placement.holders(raft.group()));

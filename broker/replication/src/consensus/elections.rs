@@ -52,6 +52,12 @@ impl RaftNode {
         raft.election_elapsed < 2 * raft.election_timeout() && self.leader_elsewhere().is_some()
     }
 
+    /// The leader, if this voter has lost its connection or has not heard it for so long that the next tick may start an election.
+    pub(crate) fn silent_leader(&self) -> Option<NodeId> {
+        let raft = &self.raw.raft;
+        self.leader_elsewhere().filter(|_| raft.promotable() && raft.election_elapsed + 1 >= ELECTION_TICKS)
+    }
+
     /// Handles a broken connection. If `peer` leads, this node soon stands; should the peer be alive, the others refuse the pre-vote.
     pub(crate) fn disconnected(&mut self, peer: NodeId, random: &mut Random) {
         if self.leads() {

@@ -1,19 +1,35 @@
 //! Which node leads which shard: about as many for each, so that one that is lost costs few shards their leader.
 
 use super::Driver;
-use crate::leadership::pulse::Slots;
-use crate::leadership::transfer::Balance;
+use crate::group::Group;
+use crate::leadership::balance::{self, Lead, Move};
+use crate::leadership::probation::{Observation, Probation};
+use crate::leadership::pulse::{Pulse, Slots};
 use crate::{NodeId, Token};
 
 /// Milliseconds for which another node must reach more members. Nodes do not notice at the same moment that one has come or gone.
 const CUT_OFF_FOR_MS: u64 = 5_000;
+/// Milliseconds without a change of leader before each round of balancing, so that all nodes plan from the same leaders.
+const ROUND_MS: u64 = 500;
 
 /// Who led the shards at the last look, and since when.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Leads {
     leaders: Vec<Option<NodeId>>,
     since_ms: u64,
     giving_way: GivingWay,
+    probation: Probation,
+}
+
+impl Leads {
+    pub(super) fn new(calm_ms: u64) -> Self {
+        Self {
+            leaders: Vec::new(),
+            since_ms: 0,
+            giving_way: GivingWay::No,
+            probation: Probation::new(calm_ms),
+        }
+    }
 }
 
 /// Whether this node leaves the lead to others that reach more members.
@@ -73,28 +89,72 @@ impl<T: Token> Driver<T> {
         if matches!(self.leads.giving_way, GivingWay::Yes(_)) { better } else { Vec::new() }
     }
 
-    /// Hands over shards, while this node leads two more than another one that could take them.
+    /// Makes this node's part of the transfers that even out the leaders.
     pub(super) fn share_leads(&mut self) {
-        let shared = &mut self.shared;
-        if shared.topology.is_alone() || shared.is_stopping {
+        if self.shared.topology.is_alone() || self.shared.is_stopping {
             return;
         }
-        let leaders: Vec<Option<NodeId>> =
-            self.groups[1..].iter().map(|group| group.raft().leader()).collect();
-        let now_ms = shared.now_ms();
+        let leaders = Vec::from_iter(self.groups[1..].iter().map(|group| group.raft().leader()));
+        let (seen, now_ms) = (self.observe_members(), self.shared.now_ms());
+        self.leads.probation.observe(seen, &leaders, now_ms);
         if leaders != self.leads.leaders {
             (self.leads.leaders, self.leads.since_ms) = (leaders, now_ms);
+        }
+        if now_ms < self.leads.since_ms + ROUND_MS {
             return;
         }
-        if self.leads.since_ms + shared.config.calm_ms > now_ms {
-            return;
-        }
-        // What is handed over in vain is not tried again at once.
         self.leads.since_ms = now_ms;
-        let mut balance = Balance::of(leaders.into_iter().flatten());
-        for group in &mut self.groups[1..] {
-            group.rebalance(&mut balance, shared);
+        for planned in self.plan_moves() {
+            if self.leads.probation.allows(planned, now_ms)
+                && self.groups[usize::from(planned.shard.0)].rebalance(planned.to, &mut self.shared)
+            {
+                self.leads.probation.tried(planned, now_ms);
+            }
         }
+    }
+
+    fn observe_members(&self) -> Observation {
+        let (pulses, own, now_ms) =
+            (self.shared.health.pulses(), self.shared.config.node, self.shared.now_ms());
+        let (own_pulse, own_reach) = (self.pulse(), pulses.reach(own, now_ms));
+        let nodes =
+            |is_so: fn(&Pulse) -> bool| pulses.present(now_ms, is_so).chain(is_so(&own_pulse).then_some(own));
+        let silent = self.groups.iter().filter_map(|group| group.raft().silent_leader());
+        // Nodes do not learn at the same moment of those that join or leave.
+        let is_partitioned = |node: &NodeId| {
+            !pulses.reach(*node, now_ms).has_all(own_reach)
+                && self.groups[0].has_settled(self.shared.topology.placement())
+        };
+        Observation {
+            healthy: nodes(|pulse| pulse.is_fit() && !pulse.lags && !pulse.may_end).collect(),
+            faulty: nodes(|pulse| !pulse.is_fit()).chain(silent).collect(),
+            partitioned: nodes(|_| true).filter(is_partitioned).collect(),
+        }
+    }
+
+    /// The next transfers of all nodes; none during an election. A transferee must reach every member that the leader does.
+    fn plan_moves(&self) -> Vec<Move> {
+        let (pulses, placement) = (self.shared.health.pulses(), self.shared.topology.placement());
+        let (shards, now_ms) = (&self.groups[1..], self.shared.now_ms());
+        let is_trusted = |node: &NodeId| self.leads.probation.trusts(*node, now_ms);
+        let lead = |group: &Group<T>| {
+            let leader = group.raft().leader()?;
+            let (reach, may_move) = (pulses.reach(leader, now_ms), group.has_planned_voters(placement));
+            let voters = group.raft().log().members.voters.iter().copied();
+            let able = voters
+                .filter(|node| may_move && is_trusted(node) && pulses.reach(*node, now_ms).has_all(reach));
+            Some(Lead { shard: group.id(), leader, candidates: able.collect() })
+        };
+        let leads = shards.iter().map(lead).collect::<Option<Vec<_>>>().unwrap_or_default();
+        let mut moves = balance::direct_moves(&leads);
+        // An indirect transfer gains nothing unless other nodes continue it, and during faults or changes they may plan otherwise.
+        if moves.is_empty()
+            && placement.wanted().iter().all(is_trusted)
+            && shards.iter().all(|group| group.has_planned_voters(placement))
+        {
+            moves.extend(balance::indirect_move(&leads));
+        }
+        moves
     }
 }
 

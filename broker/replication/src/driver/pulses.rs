@@ -64,7 +64,7 @@ impl<T: Token> Driver<T> {
         health.pulses().spaces().chain(health.space()).map(|space| space.total_bytes).min()
     }
 
-    fn pulse(&self) -> Pulse {
+    pub(super) fn pulse(&self) -> Pulse {
         let (pulses, now_ms) = (self.shared.health.pulses(), self.shared.now_ms());
         Pulse {
             engine: *self.shared.config.engines.end(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Group;
 use crate::leadership::pulse::DiskState;
-use crate::leadership::transfer::{self, Balance, Leader, Motive, Offers, Peer};
+use crate::leadership::transfer::{self, Leader, Motive, Offers, Peer};
 use crate::membership::placement::Placement;
 use crate::membership::planner::{MembershipStep, Planner};
 use crate::requests::forwarder::Call;
@@ -93,19 +93,22 @@ impl<T: Token> Group<T> {
         }
     }
 
-    /// Transfers leadership if that evens out the `balance`.
-    pub(crate) fn rebalance(&mut self, balance: &mut Balance, shared: &mut Shared<T>) {
+    /// Transfers leadership for the sake of balance, if this node leads and `to` can take over at once. Returns whether it tried.
+    pub(crate) fn rebalance(&mut self, to: NodeId, shared: &mut Shared<T>) -> bool {
         // The next leader would restart a snapshot, and could be about to leave.
-        let is_calm =
-            self.is_serving() && self.snapshots() == 0 && self.has_settled(shared.topology.placement());
-        let Some(index) = self.membership.recent_index().filter(|_| is_calm) else { return };
-        let staying = self.planner(shared).staying_voters();
-        let is_eligible = |node: &NodeId| staying.contains(node) && self.raft.is_caught_up(*node, index);
-        if let Some(node) =
-            balance.shift(self.raft.node(), is_eligible, shared.health.pulses(), shared.now_ms())
-        {
-            self.raft.transfer_leadership(node, &mut shared.random);
+        let is_ready = self.is_serving()
+            && self.raft.transferee().is_none()
+            && self.snapshots() == 0
+            && self.membership.recent_index().is_some_and(|index| self.raft.is_caught_up(to, index))
+            && self.planner(shared).staying_voters().contains(&to);
+        if is_ready {
+            self.raft.transfer_leadership(to, &mut shared.random);
         }
+        is_ready
+    }
+
+    pub(crate) fn has_planned_voters(&self, placement: &Placement) -> bool {
+        self.membership.has_planned_voters(&self.raft, placement)
     }
 
     /// Follows a change of leader.

@@ -1,7 +1,7 @@
 //! Leadership transfer. [`choose`] decides whether the leader steps aside, and for whom; [`Offers`] tries those nodes in turn.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
 use super::health::Health;
@@ -174,36 +174,6 @@ impl Offers {
         self.asked.push(node);
         self.last_ms = now_ms;
         Some(node)
-    }
-}
-
-/// How many shards each node leads.
-#[derive(Debug)]
-pub(crate) struct Balance(BTreeMap<NodeId, usize>);
-
-impl Balance {
-    pub(crate) fn of(leaders: impl IntoIterator<Item = NodeId>) -> Self {
-        let mut led = BTreeMap::new();
-        leaders.into_iter().for_each(|leader| *led.entry(leader).or_default() += 1);
-        Self(led)
-    }
-
-    /// Moves one shard from `own` to the eligible node that leads the fewest, if that has at least two less. It must be fit, and reach
-    /// every member that `own` does.
-    pub(crate) fn shift(
-        &mut self,
-        own: NodeId,
-        is_eligible: impl Fn(&NodeId) -> bool,
-        pulses: &Pulses,
-        now_ms: u64,
-    ) -> Option<NodeId> {
-        let led = |node: &NodeId| self.0.get(node).copied().unwrap_or(0);
-        let reaches_all = |node: &NodeId| pulses.reach(*node, now_ms).has_all(pulses.reach(own, now_ms));
-        let able = pulses.present(now_ms, Pulse::is_fit).filter(reaches_all).filter(is_eligible);
-        let transferee = able.min_by_key(led).filter(|node| led(node) + 2 <= led(&own))?;
-        *self.0.entry(transferee).or_default() += 1;
-        self.0.entry(own).and_modify(|count| *count -= 1);
-        Some(transferee)
     }
 }
 

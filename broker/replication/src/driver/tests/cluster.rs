@@ -1,5 +1,6 @@
 //! Several drivers on a network without delay, where one of them is set up wrongly, or is given a wrong order.
 
+mod balance;
 mod behind;
 mod calls;
 mod cuts;
