@@ -8,6 +8,7 @@ mod members;
 mod messages;
 pub(crate) mod pipeline;
 mod ready;
+mod witnesses;
 
 use std::collections::BTreeMap;
 use std::fmt;

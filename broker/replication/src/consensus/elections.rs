@@ -35,6 +35,7 @@ impl RaftNode {
     /// Counts a tick. While `is_paused`, no timer of the protocol advances.
     pub(crate) fn tick(&mut self, is_paused: bool, random: &mut Random) {
         self.ticks += 1;
+        self.size_windows();
         if is_paused || !self.ticks.is_multiple_of(self.election_stretch()) {
             return;
         }

@@ -8,6 +8,7 @@ use raft::ProgressState;
 use raft::eraftpb::{Message, MessageType};
 
 use super::RaftNode;
+use super::witnesses::Cause;
 use crate::leadership::pulse::{DiskState, PRESENT_MS, Pulses};
 use crate::log::entry;
 use crate::membership::roles::Role;
@@ -62,7 +63,12 @@ impl RaftNode {
                 .iter_mut()
                 .for_each(|context| context.data = unique(&context.data, random).into());
         }
-        match self.step_paced(message, pulses, now_ms, random) {
+        let (queued, cause) = (self.queued_messages(), self.cause_of(&message));
+        let result = self.step_paced(message, pulses, now_ms, random);
+        if let Some(cause) = cause {
+            self.filter_messages(queued, cause);
+        }
+        match result {
             // Late responses, those from a stranger, and messages that no peer may send.
             Ok(())
             | Err(raft::Error::StepPeerNotFound | raft::Error::StepLocalMsg | raft::Error::ProposalDropped) => {
@@ -163,13 +169,14 @@ impl RaftNode {
         self.log().take_unsent().inspect_err(|_| self.log_mut().shrink_window(0))
     }
 
-    /// Removes the bodies from entries for a witness, unless a pending membership change may end its role.
+    /// Removes the bodies from entries for a witness and waives their acknowledgement, unless a pending membership change may end its role.
     fn strip_for_witness(&self, message: &mut Message) {
         let (role, since) = self.log().roles.since(message.to);
         let may_end = self.has_pending_change() && !faults::is_active(Fault::StrippedTooLong);
         if role == Role::Witness && self.leads_in(message.term) && !may_end {
             let later = message.entries.iter_mut().filter(|sent| sent.index > since);
             later.for_each(|sent| entry::strip(sent, self.group()));
+            self.waive_ack(message);
         }
     }
 
@@ -181,7 +188,9 @@ impl RaftNode {
     pub(crate) fn read_index(&mut self, round: u64, random: &mut Random) {
         if !self.leads_without_vote() {
             let context = unique(&[self.node().to_be_bytes(), round.to_be_bytes()].concat(), random);
+            let queued = self.queued_messages();
             self.drive(random, |raw| raw.read_index(context));
+            self.filter_messages(queued, Cause::Read);
         }
     }
 

@@ -14,6 +14,7 @@ mod rolled_back;
 mod shards;
 mod sole_voter;
 mod upgrade;
+mod witnesses;
 
 use super::*;
 use crate::SnapshotPage;
@@ -62,6 +63,10 @@ struct ClusterOf<T> {
     pages: Option<Vec<SnapshotPage>>,
     /// Calls to other nodes that have left, where a test carries them itself.
     calls: Option<Vec<(NodeId, Input<T>)>>,
+    /// Sender and type of the first shard's Raft messages, where a test counts them.
+    raft_messages: Option<Vec<(NodeId, MessageType)>>,
+    /// Whether that shard's appends arrive without their context.
+    drops_marks: bool,
 }
 
 type Cluster = ClusterOf<u64>;
@@ -131,7 +136,13 @@ impl<T: Token + Default> ClusterOf<T> {
             }
             let sent = output.messages.into_iter().filter(|(_, message)| Some(message.group) != self.muted);
             let sent = sent.filter(|(to, message)| Some((*to, message.group)) != self.deaf);
-            for (to, PeerMessage { group, body }) in sent {
+            for (to, PeerMessage { group, mut body }) in sent {
+                if let (SHARD, PeerBody::Raft(message)) = (group, &mut body) {
+                    self.raft_messages.iter_mut().for_each(|all| all.push((node, message.msg_type)));
+                    if self.drops_marks && message.msg_type == MessageType::MsgAppend {
+                        message.context.clear();
+                    }
+                }
                 match (body, &mut self.pages) {
                     (PeerBody::SnapshotPage(page), Some(pages)) => pages.push(*page),
                     (PeerBody::Transfer(_), _) if self.loses_bodies => _ = self.lost_for.insert(to),
