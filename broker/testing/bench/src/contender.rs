@@ -1,6 +1,7 @@
 //! Four loads that any durable queue can take, so that different servers compare.
 
 pub mod broker;
+pub(crate) mod delivery;
 pub mod redis;
 
 use std::cell::{Cell, RefCell};
@@ -20,7 +21,7 @@ pub const MESSAGE_BYTES: usize = 1024;
 const BACKLOG_PER_SECOND: usize = 50_000;
 
 /// What each connection repeats.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Load {
     /// Sends one message.
     Send,

@@ -11,6 +11,7 @@
 
 pub mod cmq;
 pub mod contender;
+mod delays;
 pub mod floor;
 pub mod json;
 pub mod load;
@@ -23,4 +24,5 @@ pub mod signer;
 pub mod sqs;
 pub mod stats;
 pub mod tls;
+mod tool;
 pub mod work;

@@ -2,8 +2,8 @@
 
 mod open;
 
-pub(crate) use open::Schedule;
 pub use open::{OpenPlan, OpenRound, open_loop};
+pub(crate) use open::{Schedule, Timer};
 
 use std::cell::Cell;
 use std::net::SocketAddr;

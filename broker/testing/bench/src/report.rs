@@ -76,6 +76,11 @@ impl Section {
         self.rows.push(cells.into());
     }
 
+    /// Adds a row of any length, with `name` in its first cell.
+    pub(crate) fn named_row(&mut self, name: &str, cells: impl Iterator<Item = String>) {
+        self.rows.push([name.to_owned()].into_iter().chain(cells).collect());
+    }
+
     /// Adds a gate.
     pub fn gate(&mut self, what: &str, value: f64, bound: Bound) {
         self.gates.push(Gate { what: what.into(), value, bound });

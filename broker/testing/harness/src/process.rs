@@ -122,6 +122,14 @@ impl Server {
         usage(self.child.id())
     }
 
+    /// CPU time so far of its thread with this name, in seconds.
+    ///
+    /// # Errors
+    /// The process has ended, or has no such thread.
+    pub fn thread_cpu_seconds(&self, name: &str) -> Result<f64> {
+        usage::thread_cpu_seconds(self.child.id(), name)
+    }
+
     /// Resident memory now and its peak.
     ///
     /// # Errors

@@ -11,10 +11,13 @@ use cmq_bench::machine::{Machine, raise_open_files};
 use cmq_bench::noise::Noise;
 use cmq_bench::report::Section;
 use cmq_bench::scenario::ceilings::{self, Workload};
+use cmq_bench::scenario::instructions::{self, InstructionsOptions};
 use cmq_bench::scenario::pairs::{self, Kind};
+use cmq_bench::scenario::peers::{self, PeersOptions};
+use cmq_bench::scenario::scale::{self, ScaleOptions};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, access, backlog, cluster, fifo, noisy, open, over_quota, peers, protocols, queues, release,
+    Bench, abuse, access, backlog, cluster, fifo, noisy, open, over_quota, protocols, queues, release,
     topics, trace, waiters,
 };
 use cmq_harness::error::{Error, Result};
@@ -122,12 +125,12 @@ enum Command {
     Trace,
     /// The p99 of a team beside one that is over its rate quota, and of 99 teams beside one at all its limits
     Quota,
-    /// Beside Redis and RabbitMQ, which it starts from the PATH: one server each, then three
-    Peers {
-        /// Where to draw the rates of single servers, as SVG
-        #[arg(long, value_name = "FILE")]
-        chart: Option<PathBuf>,
-    },
+    /// Beside Redis and RabbitMQ, which it starts from the PATH, and --last-release: one server each, then three
+    Peers(PeersOptions),
+    /// Clusters of 1 to 9 brokers: what a message costs each broker, and the time until leaders are even
+    Scale(ScaleOptions),
+    /// Instructions for a cycle and a drain against those of --last-release, counted by Valgrind
+    Instructions(InstructionsOptions),
     /// SQS with signatures, TLS, JSON bodies and attributes, against plain SQS
     Production,
     /// The same load on one broker by CMQ, by SQS in JSON and by SQS in the Query form
@@ -144,7 +147,7 @@ enum Command {
     Release,
     /// The comparisons with the floor and with --last-release, with --gate: what a change of speed must pass
     Gates,
-    /// Every scenario that has gates, except the soak
+    /// Every scenario that has gates, except the soak and `scale`
     All,
 }
 
@@ -249,9 +252,11 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         Command::Idle => show(&queues::measure_idle(bench).await?),
         Command::Soak(soak) => soak::measure(bench, &soak.shape()).await?.iter().for_each(show),
         Command::Cluster => show(&cluster::measure(bench, options.rabbitmq).await?),
-        Command::Peers { chart } => {
-            peers::single_servers(bench, chart.as_deref()).await?.iter().for_each(&mut show);
-            peers::clusters(bench).await?.iter().for_each(show);
+        Command::Peers(flags) => peers::measure(bench, options.last_release.as_deref(), flags, show).await?,
+        Command::Scale(flags) => show(&scale::measure(bench, flags).await?),
+        Command::Instructions(flags) => {
+            let release = options.last_release.as_deref().expect("`check` has asked for it");
+            show(&instructions::compare(bench, release, flags).await?);
         }
         Command::Production => peers::production(bench).await?.iter().for_each(show),
         Command::Access => show(&access::measure(bench).await?),
@@ -358,7 +363,7 @@ fn check(options: &Options) -> Result<()> {
     }
     let lacks_release = match &options.last_release {
         Some(program) => !program.is_file(),
-        None => matches!(options.command, Command::Release),
+        None => matches!(options.command, Command::Release | Command::Instructions(_)),
     };
     if lacks_release {
         return Err(Error::Usage("--last-release must name the cmq-broker of the last release".into()));

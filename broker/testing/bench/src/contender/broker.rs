@@ -9,13 +9,14 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
+use super::delivery::{self, Consumer, Deliveries, Producer};
 use super::{Client, Load, MESSAGE_BYTES, Sample, run};
 use crate::cmq;
-use crate::load::Plan;
+use crate::load::{OpenPlan, Plan};
 use crate::signer::{Credentials, Payload, Signer};
 use crate::sqs::{self, Form};
 use crate::tls::Certificate;
-use crate::work::{Batch, Consume, Protocol, Send, Work};
+use crate::work::{Batch, Consume, Cycle, Protocol, Send, Work};
 
 const SQS: Protocol = Protocol::Sqs(Form::Json);
 
@@ -24,21 +25,47 @@ const SQS: Protocol = Protocol::Sqs(Form::Json);
 /// # Errors
 /// A request fails.
 pub async fn plain_round(brokers: &[Server], load: Load, plan: Plan) -> Result<Sample> {
-    let queue = unused_name();
-    let mut owner = Connection::open(brokers[0].client).await?;
-    owner.call(&sqs::json_request("CreateQueue", &json!({"QueueName": queue}).to_string())).await?;
+    on_new_queue(&brokers[0], async |queue| {
+        let mut clients = Vec::new();
+        for (seed, broker) in (0..plan.connections as u64).zip(brokers.iter().cycle()) {
+            let Cycle { send, consume } = plain_work(queue, load, seed);
+            clients.push(PlainClient { connection: Connection::open(broker.client).await?, send, consume });
+        }
+        run(clients, load, plan, brokers).await
+    })
+    .await
+}
+
+/// The requests of a [`plain_round`].
+pub(crate) fn plain_work(queue: &str, load: Load, seed: u64) -> Cycle<Send, Consume> {
     let batch = Batch { messages: load.batch(), bytes: MESSAGE_BYTES };
-    let mut clients = Vec::new();
-    for (seed, broker) in (0..plan.connections as u64).zip(brokers.iter().cycle()) {
-        clients.push(PlainClient {
-            connection: Connection::open(broker.client).await?,
-            send: Send::of(cmq::body, SQS, &queue, batch, seed),
-            consume: Consume::by(SQS, &queue, batch.messages),
-        });
+    Cycle {
+        send: Send::of(cmq::body, SQS, queue, batch, seed),
+        consume: Consume::by(SQS, queue, batch.messages),
     }
-    let sample = run(clients, load, plan, brokers).await?;
+}
+
+/// A round of random arrivals, with producers and long polls spread over the brokers.
+pub(crate) async fn deliveries(brokers: &[Server], plan: OpenPlan) -> Result<Deliveries> {
+    on_new_queue(&brokers[0], async |queue| {
+        let client = |connection| DeliveryClient { connection, queue: queue.to_owned() };
+        let mut clients = Vec::new();
+        for broker in brokers.iter().cycle().take(plan.connections) {
+            let open = || Connection::open(broker.client);
+            clients.push((client(open().await?), client(open().await?)));
+        }
+        delivery::run(clients, plan).await
+    })
+    .await
+}
+
+async fn on_new_queue<T>(broker: &Server, round: impl AsyncFnOnce(&str) -> Result<T>) -> Result<T> {
+    let queue = unused_name();
+    let mut owner = Connection::open(broker.client).await?;
+    owner.call(&sqs::json_request("CreateQueue", &json!({"QueueName": queue}).to_string())).await?;
+    let result = round(&queue).await?;
     owner.call(&sqs::json_request("DeleteQueue", &json!({"QueueUrl": url(&queue)}).to_string())).await?;
-    Ok(sample)
+    Ok(result)
 }
 
 /// A round with [`ProductionClient`]s.
@@ -87,6 +114,40 @@ impl Client for PlainClient {
 
     async fn consume(&mut self) -> Result<u64> {
         self.consume.run(&mut self.connection).await
+    }
+}
+
+struct DeliveryClient {
+    connection: Connection,
+    queue: String,
+}
+
+impl DeliveryClient {
+    async fn call(&mut self, action: &str, name: &str, value: &str) -> Result<&[u8]> {
+        self.connection.call(&sqs::request(Form::Json, action, &self.queue, name, &[value])).await
+    }
+}
+
+impl Producer for DeliveryClient {
+    async fn produce(&mut self, body: &str) -> Result<()> {
+        self.call("SendMessage", "MessageBody", body).await.map(drop)
+    }
+}
+
+impl Consumer for DeliveryClient {
+    type Receipt = String;
+
+    async fn receive(&mut self) -> Result<(Vec<u8>, String)> {
+        loop {
+            let response = self.call("ReceiveMessage", "WaitTimeSeconds", "20").await?;
+            if let [handle] = sqs::handles(Form::Json, response)[..] {
+                return Ok((response.to_vec(), handle.to_owned()));
+            }
+        }
+    }
+
+    async fn delete(&mut self, handle: String) -> Result<()> {
+        self.call("DeleteMessage", "ReceiptHandle", &handle).await.map(drop)
     }
 }
 

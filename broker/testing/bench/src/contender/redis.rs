@@ -13,9 +13,11 @@ use cmq_harness::process::{Ports, Server};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
+use super::delivery::{self, Consumer, Deliveries, Producer};
 use super::{Client, Load, MESSAGE_BYTES, Sample, run};
 use crate::cmq;
-use crate::load::Plan;
+use crate::delays::Delays;
+use crate::load::{OpenPlan, Plan};
 
 const STREAM: &str = "queue";
 const GROUP: &str = "workers";
@@ -25,10 +27,15 @@ const GROUP: &str = "workers";
 /// # Errors
 /// It is not on the `PATH`, or does not start.
 pub async fn start(dir: &Path) -> Result<Server> {
+    start_with(dir, &Delays::default()).await
+}
+
+pub(crate) async fn start_with(dir: &Path, delays: &Delays) -> Result<Server> {
     let address = Ports::reserve(1)?[0].client;
     let mut command = Command::new("redis-server");
     command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string(), "--save", ""]);
     command.args(["--appendonly", "yes", "--appendfsync", "always", "--dir"]).arg(dir);
+    command.envs(delays.environment(&[])?);
     let mut server = Server::spawn("Redis", &mut command, &dir.join("redis.log"))?;
     server.listening(address).await?;
     Ok(server)
@@ -48,8 +55,7 @@ pub async fn version(server: &Server) -> Result<String> {
 /// # Errors
 /// A command fails.
 pub async fn round(server: &Server, load: Load, plan: Plan) -> Result<Sample> {
-    let mut owner = Connection::open(server.client).await?;
-    owner.call(&command(&["XGROUP", "CREATE", STREAM, GROUP, "0", "MKSTREAM"]), 1).await?;
+    let mut owner = create_stream(server).await?;
     let mut clients = Vec::new();
     for number in 0..plan.connections as u64 {
         let (name, count) = (number.to_string(), load.batch().to_string());
@@ -65,6 +71,64 @@ pub async fn round(server: &Server, load: Load, plan: Plan) -> Result<Sample> {
     let sample = run(clients, load, plan, slice::from_ref(server)).await?;
     owner.call(&command(&["FLUSHALL"]), 1).await?;
     Ok(sample)
+}
+
+/// A round of random arrivals on a new stream, with consumers that block.
+pub(crate) async fn deliveries(server: &Server, plan: OpenPlan) -> Result<Deliveries> {
+    let mut owner = create_stream(server).await?;
+    let mut clients = Vec::new();
+    for name in (0..plan.connections).map(|number| number.to_string()) {
+        let receive = command(&[
+            "XREADGROUP",
+            "GROUP",
+            GROUP,
+            &name,
+            "COUNT",
+            "1",
+            "BLOCK",
+            "0",
+            "STREAMS",
+            STREAM,
+            ">",
+        ]);
+        let consumer = BlockingConsumer { connection: Connection::open(server.client).await?, receive };
+        clients.push((Connection::open(server.client).await?, consumer));
+    }
+    let deliveries = delivery::run(clients, plan).await?;
+    owner.call(&command(&["FLUSHALL"]), 1).await?;
+    Ok(deliveries)
+}
+
+async fn create_stream(server: &Server) -> Result<Connection> {
+    let mut owner = Connection::open(server.client).await?;
+    owner.call(&command(&["XGROUP", "CREATE", STREAM, GROUP, "0", "MKSTREAM"]), 1).await?;
+    Ok(owner)
+}
+
+impl Producer for Connection {
+    async fn produce(&mut self, body: &str) -> Result<()> {
+        self.call(&command(&["XADD", STREAM, "*", "body", body]), 1).await.map(drop)
+    }
+}
+
+struct BlockingConsumer {
+    connection: Connection,
+    receive: String,
+}
+
+impl Consumer for BlockingConsumer {
+    type Receipt = String;
+
+    async fn receive(&mut self) -> Result<(Vec<u8>, String)> {
+        match <[String; 4]>::try_from(self.connection.call(&self.receive, 1).await?) {
+            Ok([_stream, id, _field, body]) => Ok((body.into_bytes(), id)),
+            Err(other) => Err(Error::refused("XREADGROUP", other.join(" ").as_bytes())),
+        }
+    }
+
+    async fn delete(&mut self, id: String) -> Result<()> {
+        self.connection.delete(&[&id]).await
+    }
 }
 
 struct StreamClient {
@@ -84,9 +148,7 @@ impl Client for StreamClient {
         // After the name of the stream, each entry has its id, a field and a value.
         let ids: Vec<&str> = strings.iter().skip(1).step_by(3).map(String::as_str).collect();
         if !ids.is_empty() {
-            let acknowledge = command(&[&["XACK", STREAM, GROUP], &ids[..]].concat());
-            let delete = command(&[&["XDEL", STREAM], &ids[..]].concat());
-            self.connection.call(&(acknowledge + &delete), 2).await?;
+            self.connection.delete(&ids).await?;
         }
         Ok(ids.len() as u64)
     }
@@ -108,6 +170,12 @@ impl Connection {
         let stream = TcpStream::connect(address).await.map_err(failed())?;
         stream.set_nodelay(true).map_err(failed())?;
         Ok(Self(BufReader::with_capacity(16 << 10, stream)))
+    }
+
+    async fn delete(&mut self, ids: &[&str]) -> Result<()> {
+        let acknowledge = command(&[&["XACK", STREAM, GROUP], ids].concat());
+        let delete = command(&[&["XDEL", STREAM], ids].concat());
+        self.call(&(acknowledge + &delete), 2).await.map(drop)
     }
 
     /// Sends `count` pipelined commands, and gives the bulk strings of their replies.

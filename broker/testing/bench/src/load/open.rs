@@ -160,14 +160,14 @@ async fn serve_due<W: Work>(
 }
 
 /// A timer finer than the runtime's, whose grain of a millisecond would be most of what is measured.
-struct Timer {
+pub(crate) struct Timer {
     descriptor: OwnedFd,
     /// The same timer for the runtime to wait on. A timer is read as a pipe is.
     expired: Receiver,
 }
 
 impl Timer {
-    fn new() -> Result<Timer> {
+    pub(crate) fn new() -> Result<Timer> {
         let failed = || Error::io("cannot make a timer");
         let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
         let descriptor =
@@ -175,6 +175,11 @@ impl Timer {
         let shared = descriptor.try_clone().map_err(failed())?;
         let expired = Receiver::from_owned_fd_unchecked(shared).map_err(failed())?;
         Ok(Timer { descriptor, expired })
+    }
+
+    pub(crate) async fn sleep_until(&mut self, due: Instant) -> Result<()> {
+        let left = due.saturating_duration_since(Instant::now());
+        if left.is_zero() { Ok(()) } else { self.sleep(left).await }
     }
 
     /// Sleeps for `time`, which must not be zero (zero would switch the timer off).

@@ -11,10 +11,11 @@ use cmq_harness::error::{Error, Result};
 use tokio::sync::mpsc;
 
 use super::confirms::Confirms;
-use super::{DIRECT, GUEST, Nodes, QUEUE, close, connect, consume, create_queue, failed, open};
+use super::{DIRECT, GUEST, Nodes, QUEUE, close, connect, consume, create_queue, failed, open, send};
 use crate::cmq;
+use crate::contender::delivery::{self, Consumer, Deliveries, Producer};
 use crate::contender::{Client, Load, MESSAGE_BYTES, Sample, run};
-use crate::load::Plan;
+use crate::load::{OpenPlan, Plan};
 use crate::tls::{Certificate, HOST};
 
 /// Runs one round on a new quorum queue, with the connections spread over the nodes.
@@ -22,10 +23,37 @@ use crate::tls::{Certificate, HOST};
 /// # Errors
 /// A call fails, or a message is not confirmed.
 pub async fn round(nodes: &Nodes, tls: Option<&Certificate>, load: Load, plan: Plan) -> Result<Sample> {
+    with_clients(nodes, tls, plan.connections, load.batch(), async |clients| {
+        run(clients, load, plan, nodes.servers()).await
+    })
+    .await
+}
+
+/// A round of random arrivals. The nodes push to consumers that take one message at a time.
+pub(crate) async fn deliveries(nodes: &Nodes, plan: OpenPlan) -> Result<Deliveries> {
+    with_clients(nodes, None, 2 * plan.connections, 1, async |mut producers| {
+        let consumers = producers.split_off(plan.connections);
+        let mut clients = Vec::new();
+        for (producer, consumer) in producers.into_iter().zip(consumers) {
+            let messages = consumer.subscribe().await?;
+            clients.push((producer, Subscriber { channel: consumer.channel, messages }));
+        }
+        delivery::run(clients, plan).await
+    })
+    .await
+}
+
+async fn with_clients<T>(
+    nodes: &Nodes,
+    tls: Option<&Certificate>,
+    connections: usize,
+    batch: usize,
+    round: impl AsyncFnOnce(Vec<QuorumClient>) -> Result<T>,
+) -> Result<T> {
     let (own_connection, own) = open(nodes.servers()[0].client).await?;
     create_queue(&own, QUEUE).await.map_err(failed)?;
     let (mut opened, mut clients) = (Vec::new(), Vec::new());
-    for number in 0..plan.connections {
+    for number in 0..connections {
         let node = number % nodes.servers().len();
         let connection = match tls {
             Some(tls) => connect_by_tls(nodes.tls_addresses()[node].port(), tls).await?,
@@ -41,18 +69,18 @@ pub async fn round(nodes: &Nodes, tls: Option<&Certificate>, load: Load, plan: P
         clients.push(QuorumClient {
             confirms: Confirms::select(&channel).await?,
             channel,
-            batch: load.batch() as u16,
+            batch: batch as u16,
             body: cmq::body(MESSAGE_BYTES, number as u64).into_bytes(),
             deliveries: None,
         });
     }
-    let sample = run(clients, load, plan, nodes.servers()).await?;
+    let result = round(clients).await?;
     for (connection, channel) in opened {
         close(connection, channel).await.map_err(failed)?;
     }
     own.queue_delete(QueueDeleteArguments::new(QUEUE)).await.map_err(failed)?;
     close(own_connection, own).await.map_err(failed)?;
-    Ok(sample)
+    Ok(result)
 }
 
 async fn connect_by_tls(port: u16, tls: &Certificate) -> Result<Connection> {
@@ -105,5 +133,31 @@ impl Client for QuorumClient {
         self.deliveries = Some(deliveries);
         self.channel.basic_ack(BasicAckArguments::new(tag, true)).await.map_err(failed)?;
         Ok(self.batch.into())
+    }
+}
+
+impl Producer for QuorumClient {
+    async fn produce(&mut self, body: &str) -> Result<()> {
+        send(&self.channel, &mut self.confirms, DIRECT, body.into()).await
+    }
+}
+
+struct Subscriber {
+    channel: Channel,
+    messages: mpsc::UnboundedReceiver<ConsumerMessage>,
+}
+
+impl Consumer for Subscriber {
+    type Receipt = u64;
+
+    async fn receive(&mut self) -> Result<(Vec<u8>, u64)> {
+        let message = self.messages.recv().await;
+        message
+            .and_then(|message| Some((message.content?, message.deliver?.delivery_tag())))
+            .ok_or_else(|| Error::refused("basic.consume", b"the channel closed"))
+    }
+
+    async fn delete(&mut self, tag: u64) -> Result<()> {
+        self.channel.basic_ack(BasicAckArguments::new(tag, false)).await.map_err(failed)
     }
 }

@@ -9,6 +9,7 @@ use std::process::Command;
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::{Ports, Server};
 
+use crate::delays::Delays;
 use crate::tls::Certificate;
 
 /// The nodes of one cluster, which end when this is dropped.
@@ -24,6 +25,15 @@ impl Nodes {
     /// # Errors
     /// `rabbitmq-server` or `epmd` is not on the `PATH`, or a node does not start.
     pub async fn start(dir: &Path, count: usize, tls: &Certificate) -> Result<Self> {
+        Self::start_with(dir, count, tls, &Delays::default()).await
+    }
+
+    pub(crate) async fn start_with(
+        dir: &Path,
+        count: usize,
+        tls: &Certificate,
+        delays: &Delays,
+    ) -> Result<Self> {
         let failed = || Error::io("cannot write the files of RabbitMQ");
         let cookie = dir.join(".erlang.cookie");
         fs::create_dir(dir)
@@ -41,12 +51,14 @@ impl Nodes {
         port_mapper.listening(mapper_address).await?;
 
         let ports = Ports::reserve(count)?;
+        let environment = delays.environment(&ports)?;
         let mut servers = Vec::new();
         for (number, ports) in ports.iter().enumerate() {
             let own = dir.join(number.to_string());
             fs::write(own.with_extension("conf"), configuration(ports, count, tls)).map_err(failed())?;
             let mut command = erlang("rabbitmq-server");
             command
+                .envs(environment.clone())
                 // The script then replaces itself with the node, so that a kill reaches the node.
                 .env("RUNNING_UNDER_SYSTEMD", "true")
                 .env("RABBITMQ_NODENAME", name(number))

@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::{Ports, Server, Usage};
 
+use super::brokers::Brokers;
 use super::pairs::ONE;
 use super::{Bench, create_queue, settle};
 use crate::load::{Plan, Round, closed_loop};
@@ -132,18 +133,9 @@ fn add(section: &mut Section, what: &str, rounds: &Rounds) {
 /// Starts three brokers that answer as one.
 pub(super) async fn start(bench: &Bench) -> Result<Vec<Server>> {
     let ports = Ports::reserve(BROKERS)?;
-    let peers: Vec<String> = ports.iter().map(|ports| ports.peer.to_string()).collect();
-    let program = bench.broker.clone().with(&["--peers", &peers.join(",")]);
-    let mut brokers = Vec::new();
-    for (number, ports) in ports.iter().enumerate() {
-        let dir = bench.dir.path().join(format!("together-{number}"));
-        let mut command = program.command_at(&dir, ports);
-        brokers.push(Server::spawn("broker", &mut command, &dir.with_extension("log"))?);
-    }
-    for broker in &mut brokers {
-        broker.ready().await?;
-    }
-    Ok(brokers)
+    Brokers::start(bench.broker.clone(), bench.dir.path(), "together", &ports)
+        .await
+        .map(Brokers::into_servers)
 }
 
 async fn round(kind: Kind, plan: Plan, brokers: &[&Server]) -> Result<Measured> {
@@ -169,7 +161,7 @@ async fn rabbitmq_round(kind: Kind, plan: Plan, node: SocketAddr) -> Result<Roun
 }
 
 /// Bytes that went over the loopback device since the machine started.
-fn loopback_bytes() -> Result<u64> {
+pub(super) fn loopback_bytes() -> Result<u64> {
     let path = "/sys/class/net/lo/statistics/rx_bytes";
     let text = fs::read_to_string(path).map_err(Error::io(format!("cannot read {path}")))?;
     text.trim().parse().map_err(|_| Error::Server(format!("{path}: {text:?}")))

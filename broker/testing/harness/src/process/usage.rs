@@ -36,6 +36,19 @@ pub fn usage(pid: u32) -> Result<Usage> {
     Ok(Usage { cpu_seconds: ticks as f64 / ticks_per_second as f64, written_bytes: written })
 }
 
+/// CPU time of the first thread of the process that has this name, in seconds.
+pub(super) fn thread_cpu_seconds(pid: u32, name: &str) -> Result<f64> {
+    let (path, label) = (format!("/proc/{pid}/task"), format!(" ({name}) "));
+    let ticks = fs::read_dir(&path)
+        .map_err(Error::io(format!("cannot read {path}")))?
+        // Other threads may end while the list is read.
+        .filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("stat")).ok())
+        .find(|stat| stat.contains(&label))
+        .and_then(|stat| cpu_ticks(&stat))
+        .ok_or_else(|| Error::Server(format!("process {pid} has no thread called {name}")))?;
+    Ok(ticks as f64 / rustix::param::clock_ticks_per_second() as f64)
+}
+
 /// Reads resident memory and its peak.
 pub(super) fn memory(pid: u32) -> Result<Memory> {
     let status = read(pid, "status")?;

@@ -30,7 +30,7 @@ fn panel(columns: &[Column], load: Load) -> String {
     let highest = columns.iter().map(|column| column.rate(load)).fold(1.0, f64::max);
     let mut panel = format!("<text font-weight=\"bold\">{}</text>\n", load.name());
     for (row, column) in (1..).zip(columns) {
-        let (name, rate) = (&column.name, grouped(column.rate(load)));
+        let (name, rate) = (column.name(), grouped(column.rate(load)));
         let width = (column.rate(load) / highest * BAR_WIDTH_MAX) as usize;
         let colour = if name.starts_with(PLAIN) { "#2563eb" } else { "#9ca3af" };
         let (baseline, top, end) = (row * LINE, row * LINE - 12, LABEL_WIDTH + width + 6);
