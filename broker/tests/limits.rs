@@ -117,6 +117,7 @@ fn constants() -> BTreeMap<&'static str, String> {
         ("replication::waiters::WAITERS_PER_QUEUE_MAX", number(waiters::WAITERS_PER_QUEUE_MAX)),
         ("replication::waiters::WAITERS_MAX", number(waiters::WAITERS_MAX)),
         ("storage::options::COMMIT_BYTES_MAX", bytes(options::COMMIT_BYTES_MAX)),
+        ("storage::options::SYNCS_MAX", number(options::SYNCS_MAX)),
         ("storage::options::COMMIT_QUEUE_BYTES_MAX", bytes(options::COMMIT_QUEUE_BYTES_MAX)),
         ("engine::limits::QUEUES_MAX", number(engine::QUEUES_MAX)),
         ("engine::limits::LABELS_BYTES_MAX", bytes(engine::LABELS_BYTES_MAX)),

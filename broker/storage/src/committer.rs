@@ -3,11 +3,16 @@
 //! Whatever was queued while one commit was being synced becomes the next one. No timer, and no delay unless the mover is behind. Answers come in
 //! the order of the batches. The first failure is the last: a failed sync cannot be repeated, for the kernel may have dropped
 //! what it could not write.
+//!
+//! With [`Committer::set_overlap`], the thread writes the next commit while other threads still sync those before it.
 
+mod gauge;
 mod queue;
+mod syncers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, Thread};
 use std::time::{Duration, Instant};
 
@@ -17,7 +22,10 @@ use super::mover::{Mover, commit_pause_factor};
 use super::options::{COMMIT_BYTES_MAX, ROOM_CHECK_BYTES};
 use super::scrub::Scrubber;
 use super::{Batch, StoreError};
+use gauge::Gauge;
+pub use gauge::SyncSpeed;
 pub(super) use queue::Queue;
+use syncers::Syncers;
 
 /// What the committer reports.
 #[derive(Debug)]
@@ -28,13 +36,32 @@ pub enum CommitEvent {
     Failed(StoreError),
 }
 
-/// Called on the committer's thread for each event. It must not block: commits wait for it.
+/// Called on a thread of the committer for each event, one at a time. It must not block: commits wait for it.
 pub type OnCommit = Box<dyn FnMut(CommitEvent) + Send>;
+
+/// Where the threads report their commits.
+struct Reporter {
+    on_commit: Mutex<OnCommit>,
+    gauge: Mutex<Gauge>,
+}
+
+impl Reporter {
+    fn committed(&self, newest: u64, took: Duration, bytes: usize, overlaps: bool) {
+        self.gauge.lock().unwrap_or_else(PoisonError::into_inner).observe(took, bytes, overlaps);
+        self.report(CommitEvent::Committed(newest));
+    }
+
+    fn report(&self, event: CommitEvent) {
+        (self.on_commit.lock().unwrap_or_else(PoisonError::into_inner))(event);
+    }
+}
 
 /// Handle of the thread. One a store.
 pub struct Committer {
     store: DiskStore,
     queue: Arc<Queue>,
+    reporter: Arc<Reporter>,
+    may_overlap: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
     helpers: Option<(Keeper, Mover, Option<Scrubber>)>,
 }
@@ -50,18 +77,29 @@ impl Committer {
         let mover = Mover::start(store.clone(), queue.clone())?;
         let scrubber =
             store.scrub_interval().map(|every| Scrubber::start(store.clone(), every)).transpose()?;
+        let reporter = Arc::new(Reporter { on_commit: Mutex::new(on_commit), gauge: Mutex::default() });
+        let may_overlap = Arc::new(AtomicBool::new(false));
         let mut worker = Worker {
             store: store.clone(),
             queue: queue.clone(),
             wake_mover: mover.waker(),
-            on_commit,
+            reporter: reporter.clone(),
+            may_overlap: may_overlap.clone(),
+            syncers: Syncers::new(store.clone(), queue.clone(), reporter.clone()),
             bytes_since_look: 0,
         };
         let thread = std::thread::Builder::new()
             .name("committer".to_owned())
             .spawn(move || worker.run_to_the_end())
             .map_err(|error| StoreError::Io("start the committer", error.to_string()))?;
-        Ok(Self { store, queue, thread: Some(thread), helpers: Some((keeper, mover, scrubber)) })
+        Ok(Self {
+            store,
+            queue,
+            reporter,
+            may_overlap,
+            thread: Some(thread),
+            helpers: Some((keeper, mover, scrubber)),
+        })
     }
 
     /// Hands over a batch. Batches come in the order of their numbers, without gaps. Blocks while more than
@@ -72,6 +110,17 @@ impl Committer {
     /// than [`KEY_BYTES_MAX`](super::options::KEY_BYTES_MAX): the log has no place for it.
     pub fn submit(&self, batch: Batch) {
         self.queue.push(batch);
+    }
+
+    /// How the latest commits went.
+    pub fn sync_speed(&self) -> SyncSpeed {
+        self.reporter.gauge.lock().unwrap_or_else(PoisonError::into_inner).speed()
+    }
+
+    /// Sets whether up to [`SYNCS_MAX`](super::options::SYNCS_MAX) commits may be synced at once. A power cut can then tear several, which
+    /// releases before 0.3.0 take for damage.
+    pub fn set_overlap(&self, may_overlap: bool) {
+        self.may_overlap.store(may_overlap, Ordering::Relaxed);
     }
 
     /// Commits what is queued, stores the number of the last batch and stops.
@@ -115,7 +164,9 @@ struct Worker {
     store: DiskStore,
     queue: Arc<Queue>,
     wake_mover: Thread,
-    on_commit: OnCommit,
+    reporter: Arc<Reporter>,
+    may_overlap: Arc<AtomicBool>,
+    syncers: Syncers,
     /// Bytes written since the free space was looked at.
     bytes_since_look: u64,
 }
@@ -125,9 +176,10 @@ impl Worker {
     fn run_to_the_end(&mut self) {
         let ended = catch_unwind(AssertUnwindSafe(|| self.run()))
             .unwrap_or_else(|_| Err(StoreError::Io("commit", "the committer panicked".to_owned())));
+        self.syncers.stop();
         if let Err(error) = ended {
             self.queue.kill();
-            (self.on_commit)(CommitEvent::Failed(error));
+            self.reporter.report(CommitEvent::Failed(error));
         }
     }
 
@@ -136,10 +188,7 @@ impl Worker {
         while self.queue.take(&mut batches, COMMIT_BYTES_MAX)? {
             let bytes = batches.iter().map(Batch::bytes).sum::<usize>() as u64;
             self.wait_for_room(bytes)?;
-            let began = Instant::now();
-            self.store.commit(&batches)?;
-            let took = began.elapsed();
-            (self.on_commit)(CommitEvent::Committed(self.store.durable_batch()));
+            let took = self.commit(&batches, bytes as usize)?;
             batches.clear();
             if self.store.wants_move() {
                 self.wake_mover.unpark();
@@ -153,7 +202,21 @@ impl Worker {
                 self.store.space().refresh()?;
             }
         }
-        Ok(())
+        self.store.synced_log().map(drop)
+    }
+
+    /// Returns how long this thread waited for the disk.
+    fn commit(&mut self, batches: &[Batch], bytes: usize) -> Result<Duration, StoreError> {
+        // A mover that is behind needs the disk to itself between two commits.
+        let is_mover_behind = || commit_pause_factor(self.store.free_part()) > 0.0;
+        if self.may_overlap.load(Ordering::Relaxed) && !is_mover_behind() && self.syncers.begin(batches)? {
+            return Ok(Duration::ZERO);
+        }
+        let began = Instant::now();
+        self.store.commit(batches)?;
+        let took = began.elapsed();
+        self.reporter.committed(self.store.durable_batch(), took, bytes, false);
+        Ok(took)
     }
 
     /// Waits while the log or its index is full, and the mover can help.

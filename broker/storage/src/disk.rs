@@ -9,6 +9,8 @@
 //! ```
 //! Reads come from the driver thread while the committer writes; that they need no snapshot is the invariant of the layer.
 
+mod commit;
+mod in_flight;
 mod open;
 mod read;
 #[cfg(test)]
@@ -17,7 +19,7 @@ mod tests;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::budget::MemoryBudget;
 use super::damage::DamageMark;
@@ -32,14 +34,13 @@ use super::recent::{ROW_BYTES, Recent};
 use super::side_file::{Durable, Note, SideFile};
 use super::space::{Ballast, Room, Space};
 use super::tables::{ALL_TREES, Tables, TreeFigures};
-use super::{Batch, StoreError, Tree, Write};
+use super::{StoreError, Tree};
+pub(super) use commit::Begun;
+use in_flight::InFlight;
 pub(super) use open::{
     check_not_half_repaired, database, has_tables, log_dir, repaired, restoring, tables_dir, without_tables,
 };
 pub(super) use read::{bounds, get, read_all, scan};
-
-/// Parts of all rows of the index that one life may hold: lives are moved as a whole.
-const ROWS_PER_LIFE_PART: usize = 8;
 
 /// Handle of an open store; cheap to clone. The volume is closed when the last one goes.
 #[derive(Clone)]
@@ -51,6 +52,7 @@ struct Inner {
     tables: Tables,
     recent: RwLock<Recent>,
     log: Mutex<Log>,
+    in_flight: InFlight,
     files: Arc<Files>,
     side_file: Mutex<SideFile>,
     note: Note,
@@ -224,9 +226,9 @@ impl DiskStore {
         self.inner.scrub_interval
     }
 
-    /// What the log holds now. Waits for a commit that is under way.
+    /// What the log holds now. Waits for the commits that are under way; nothing, if one of them fails.
     pub(super) fn written_lives(&self) -> Vec<WrittenLife> {
-        entered(self.inner.log.lock()).written(&self.recent().segments())
+        self.synced_log().map(|log| log.written(&self.recent().segments())).unwrap_or_default()
     }
 
     pub(super) fn check_directory(&self) -> Result<(), StoreError> {
@@ -246,37 +248,9 @@ impl DiskStore {
         entered(self.inner.moving.lock())
     }
 
-    /// Writes batches as one, and syncs them. They must be consecutive.
-    pub(super) fn commit(&self, batches: &[Batch]) -> Result<(), StoreError> {
-        let Some(newest) = batches.last() else { return Ok(()) };
-        let started = Instant::now();
-        let mut log = entered(self.inner.log.lock());
-        let written = log.append(batches, &mut |segment| self.begin_life(segment))?;
-        let mut recent = self.recent_mut();
-        for (segment, rows) in &written {
-            recent.apply(segment.life(), rows);
-        }
-        let life = log.segment().life();
-        recent.written_to(life);
-        let is_long = recent.rows_of(life) >= self.rows_max() / ROWS_PER_LIFE_PART;
-        drop(recent);
-        // Not before: if it fails, the mover must still know all rows of the lives that it ends.
-        self.inner.note.write(newest.number)?;
-        self.inner.durable.store(newest.number, Ordering::Release);
-        if is_long {
-            self.end_life(&mut log)?;
-        }
-        let writes = batches.iter().flat_map(|batch| &batch.writes);
-        let deletes = writes.filter(|write| matches!(write, Write::Delete(..))).count();
-        self.counters().deleted(deletes as u64);
-        let bytes = batches.iter().map(Batch::bytes).sum();
-        self.counters().committed(started.elapsed(), batches.len(), bytes);
-        Ok(())
-    }
-
     /// Lets what is written from now on go into a new life, so that the one before can be moved.
     pub(super) fn begin_new_life(&self) -> Result<(), StoreError> {
-        let mut log = entered(self.inner.log.lock());
+        let mut log = self.synced_log()?;
         self.end_life(&mut log)
     }
 

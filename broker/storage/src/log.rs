@@ -8,8 +8,8 @@
 //! Batches are appended as frames, one frame a sync. Lives from the start on are read again when a volume is opened; before
 //! the start moves on, whatever is still needed of a life is in the tables (see `mover`). Then its file gets another life.
 //!
-//! A frame is written only after the one before was synced. So when a frame is not whole, and a later one is, the broken one
-//! had been synced: that is damage. Without a later one it is the end that a crash tore, which nobody was told of.
+//! Each frame tells which ones had been synced when it was written: all before it, unless syncs [`overlap`]. A broken frame is damage
+//! if a later one tells that it had been synced. Otherwise it begins the end that a crash tore, which nobody was told of.
 //!
 //! Each commit also writes its batch number to a side file, which is synced four times a second, so that a missing end is noticed too.
 //! fjall's own journal and memtables stay empty.
@@ -17,6 +17,7 @@
 pub(super) mod check;
 mod files;
 pub(super) mod frame;
+pub(super) mod overlap;
 pub(super) mod replay;
 pub(super) mod salvage;
 pub(super) mod segment;
@@ -26,7 +27,7 @@ use std::sync::Arc;
 use super::{Batch, StoreError, Write};
 pub(super) use files::Files;
 use frame::{Numbers, PAGE, Row, bytes_of, frame_bytes};
-use segment::{Header, Segment};
+use segment::{Header, Segment, SegmentFile};
 
 /// Parts of a segment that a frame takes at most, if it has more than one row: what is written behind it can be synced soon.
 const FRAMES_PER_SEGMENT_MIN: u64 = 4;
@@ -43,6 +44,8 @@ pub(super) struct Log {
     /// The newest batch that is whole.
     batch: u64,
     buffer: Vec<u8>,
+    /// The segment's file, opened once more for each overlapping sync. One that is shared is in use.
+    sync_files: Vec<Arc<SegmentFile>>,
     /// Why a life did not begin. Its first page may be in its file all the same, and would cut off all later frames of this life.
     failure: Option<StoreError>,
 }
@@ -55,7 +58,16 @@ impl Log {
     pub(super) fn begin(files: Arc<Files>, header: Header) -> Result<Self, StoreError> {
         let segment = Arc::new(files.take()?.begin(header)?);
         let (frame, batch) = (header.first_frame, header.batch);
-        Ok(Self { files, segment, at: PAGE as u64, frame, batch, buffer: Vec::new(), failure: None })
+        Ok(Self {
+            files,
+            segment,
+            at: PAGE as u64,
+            frame,
+            batch,
+            buffer: Vec::new(),
+            sync_files: Vec::new(),
+            failure: None,
+        })
     }
 
     pub(super) fn segment(&self) -> &Arc<Segment> {
@@ -72,6 +84,7 @@ impl Log {
         let begun = self.files.take().and_then(|file| file.begin(header));
         self.segment = Arc::new(begun.inspect_err(|error| self.failure = Some(error.clone()))?);
         self.at = PAGE as u64;
+        self.sync_files.clear();
         on_life(&self.segment)
     }
 

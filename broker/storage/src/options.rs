@@ -110,6 +110,9 @@ pub const COMMIT_BYTES_MAX: usize = 4 * MIB as usize;
 /// What may wait for the committer, in bytes: `submit` blocks above it.
 pub const COMMIT_QUEUE_BYTES_MAX: usize = 16 * MIB as usize;
 
+/// Syncs of the log that are under way at once, at most.
+pub const SYNCS_MAX: usize = 8;
+
 /// Size of a file of the log, in bytes.
 pub const SEGMENT_BYTES: u64 = 16 * MIB;
 /// What the log takes at most, in bytes, unless a single batch needs more. Commits wait then until rows are moved to the tables. It
@@ -171,4 +174,10 @@ pub(super) const SHARED_VALUE_BYTES_MIN: usize = 4096;
 pub(super) fn skips_commit_sync() -> bool {
     cfg!(feature = "test-faults")
         && std::env::var_os("CMQ_TEST_COMMIT_SYNC").is_some_and(|value| value == "off")
+}
+
+/// Lets a crash test meet overlapping syncs: each sync of the log begins so much later.
+pub(super) fn sync_delay() -> Option<Duration> {
+    let value = cfg!(feature = "test-faults").then(|| std::env::var("CMQ_TEST_SYNC_DELAY_MS"))?;
+    value.ok()?.parse().ok().map(Duration::from_millis)
 }

@@ -115,3 +115,31 @@ fn the_synced_part_of_the_side_file_follows_soon() {
         std::thread::sleep(Duration::from_millis(20));
     }
 }
+
+#[test]
+fn overlapping_commits_keep_their_order_across_segments_and_moves() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options {
+        segment_bytes: 128 << 10,
+        ..Options::new(dir.path(), MemoryBudget::split(64 << 20).unwrap())
+    };
+    let store = DiskStore::open(&options).unwrap();
+    let has =
+        |store: &DiskStore, number| store.get(Tree::Log, batch(number, 0).writes[0].key()).unwrap().is_some();
+    let (committer, events) = start(&store);
+    let mut answered = 0;
+    for number in 1..=400 {
+        committer.set_overlap(number % 100 < 90);
+        committer.submit(batch(number, 3_000));
+        while answered + 6 < number {
+            let last = next(&events);
+            assert!(last > answered && has(&store, last));
+            answered = last;
+        }
+    }
+    committer.close().unwrap();
+    assert_eq!(store.durable_batch(), 400);
+    drop(store);
+    let store = DiskStore::open(&options).unwrap();
+    assert!((1..=400).all(|number| has(&store, number)));
+}

@@ -18,7 +18,7 @@ use super::super::side_file::{Durable, SideFile};
 use super::super::space::{Ballast, Space, Volume};
 use super::super::tables::{FJALL_MARKER, Tables, check_lists};
 use super::super::{StoreError, Tree};
-use super::{DiskStore, Inner};
+use super::{DiskStore, InFlight, Inner};
 
 /// What a volume of its own names begins with.
 const NEW: Durable = Durable { batch: 0, start: 1, newest: 0 };
@@ -143,6 +143,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             tables,
             recent: RwLock::new(recent),
             log: Mutex::new(log),
+            in_flight: InFlight::default(),
             files,
             note: side_file.note()?,
             side_file: Mutex::new(side_file),

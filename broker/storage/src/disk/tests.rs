@@ -1,14 +1,14 @@
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
 use super::super::committer::{CommitEvent, Committer};
 use super::super::mover::{Activity, next_step};
 use super::super::pace::{PIECE_BYTES, Pace, Step};
-use super::super::{ScanLimit, Store, conformance};
+use super::super::{Batch, ScanLimit, Store, Write, conformance};
 use super::*;
 
 mod crash;

@@ -9,6 +9,9 @@
 //! Integers are little-endian. The first checksum covers what follows it up to the values, and starts from the seed of the
 //! life: equal bytes with another seed never have the same one, so what an earlier life left in a file is no frame of this
 //! one, and no client can make one up. Each value has its own, which is also checked whenever it is read.
+//!
+//! A frame that is written while earlier ones are being synced begins with an *overlap mark*, which says how many these are. It has the
+//! form of a delete of a row that never exists. So older releases read such a log whole, and then refuse its engine version.
 
 use cmq_base::checksum;
 
@@ -20,6 +23,8 @@ pub(in super::super) const PAGE: usize = 4096;
 const HEADER_BYTES: usize = 32;
 const DELETE: u8 = 0x80;
 const TREES: [Tree; 3] = [Tree::Log, Tree::State, Tree::Meta];
+/// The key of an overlap mark in [`Tree::Meta`], without its last byte, which is the count.
+const OVERLAP_KEY: &[u8] = b"\xffoverlap";
 
 /// Where the value of a row lies in its segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,6 +104,19 @@ pub(in super::super) fn encode<'a>(
     out.resize(out.len().next_multiple_of(PAGE), 0);
 }
 
+/// The first write of a frame that follows so many `unsynced` ones.
+pub(super) fn overlap_mark(unsynced: u8) -> Write {
+    Write::Delete(Tree::Meta, [OVERLAP_KEY, &[unsynced]].concat().into())
+}
+
+/// Removes the overlap mark from the rows of a frame, and returns its count; 0 if there is none.
+pub(super) fn take_overlap_mark(rows: &mut Vec<Row>) -> u8 {
+    let Some(Row { tree: Tree::Meta, key, value: None }) = rows.first() else { return 0 };
+    let Some(&[unsynced]) = key.as_slice().strip_prefix(OVERLAP_KEY) else { return 0 };
+    rows.remove(0);
+    unsynced
+}
+
 /// Bytes that a write takes in a frame.
 pub(super) fn bytes_of(write: &Write) -> usize {
     match write {
@@ -119,6 +137,8 @@ pub(in super::super) struct Frame {
     pub(in super::super) rows: Vec<Row>,
     /// Bytes up to the next one.
     pub(in super::super) length: usize,
+    /// All frames with a lower number had been synced when this one was written.
+    pub(super) synced_below: u64,
 }
 
 impl Frame {
@@ -168,7 +188,8 @@ pub(super) fn decode_head(segment: &[u8], offset: usize, seed: u32) -> Option<Fr
         rows.push(Row { tree, key, value: Some(Value { offset: (offset + at) as u32, length, crc }) });
         at = value_end;
     }
-    (at == end).then(|| Frame { numbers, rows, length: end.next_multiple_of(PAGE) })
+    let synced_below = numbers.frame.saturating_sub(take_overlap_mark(&mut rows).into());
+    (at == end).then(|| Frame { numbers, rows, length: end.next_multiple_of(PAGE), synced_below })
 }
 
 /// Makes the first checksum of a frame fit.
@@ -213,7 +234,7 @@ mod tests {
         let mut segment = vec![0xee; offset];
         segment.extend(&bytes);
         let frame = decode(&segment, offset, 5).unwrap();
-        assert_eq!(frame, Frame { numbers: NUMBERS, rows: rows.clone(), length: 2 * PAGE });
+        assert_eq!(frame, Frame { numbers: NUMBERS, rows: rows.clone(), length: 2 * PAGE, synced_below: 7 });
         for (row, write) in rows.iter().zip(&writes) {
             assert_eq!(row.key.as_slice(), write.key());
             let value = row.value.map(|value| &segment[value.offset as usize..][..value.length as usize]);

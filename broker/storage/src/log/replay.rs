@@ -149,7 +149,8 @@ impl Lives {
     }
 }
 
-/// The newest batch of which a whole frame lies behind a break, where frame `missing` should be; 0: there is none.
+/// The newest batch of which a whole frame lies behind a break, where frame `missing` should be. 0: no frame there shows that
+/// the missing one had been synced.
 fn newest_beyond(bytes: &[u8], from: usize, seed: u32, missing: u64) -> u64 {
     let pages = (bytes.len() / PAGE) as u64;
     let offsets = (from..bytes.len()).step_by(PAGE).skip(1);
@@ -157,5 +158,5 @@ fn newest_beyond(bytes: &[u8], from: usize, seed: u32, missing: u64) -> u64 {
         frame::number_at(bytes, *offset).is_some_and(|number| number > missing && number - missing <= pages)
     };
     let later = offsets.filter(is_near).filter_map(|offset| frame::decode(bytes, offset, seed));
-    later.map(|frame| frame.numbers.batch).max().unwrap_or(0)
+    later.filter(|frame| frame.synced_below > missing).map(|frame| frame.numbers.batch).max().unwrap_or(0)
 }

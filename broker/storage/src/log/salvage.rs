@@ -122,7 +122,7 @@ impl Remains {
         let mut found = Vec::from_iter(frames(&bytes, segment.header.seed));
         match end {
             Some(end) => found.retain(|(_, frame)| frame.numbers.frame < end),
-            None => _ = found.pop_if(|(_, last)| last.numbers.batch > self.synced && !last.is_whole(&bytes)),
+            None => found.truncate(self.before_torn_end(&found, &bytes, segment.header.first_frame)),
         }
         let (mut number, mut offset) = (segment.header.first_frame, PAGE);
         let places = found.iter().map(|(at, frame)| (frame.numbers.frame, at + frame.length));
@@ -138,6 +138,24 @@ impl Remains {
             damage.push(LogDamage { path: path.clone(), what, is_gap: false });
         }
         Ok(found.into_iter().map(|(_, frame)| frame).collect())
+    }
+
+    /// How many frames of the newest life count: those that are known to have been synced, and the whole ones that follow without a gap.
+    fn before_torn_end(&self, found: &[(usize, Frame)], bytes: &[u8], first_frame: u64) -> usize {
+        let synced_below = |(_, frame): &(usize, Frame)| {
+            if frame.numbers.batch <= self.synced { frame.numbers.frame + 1 } else { frame.synced_below }
+        };
+        let first_unsure = found.iter().map(synced_below).max().unwrap_or(0);
+        let synced = found.iter().take_while(|(_, frame)| frame.numbers.frame < first_unsure).count();
+        if found[..synced].last().map_or(first_frame, |(_, frame)| frame.numbers.frame + 1) < first_unsure {
+            // A synced frame is missing: that is damage, and all behind it is worth saving.
+            return found.len();
+        }
+        let unsure = found[synced..].iter().map(|(_, frame)| frame).zip(first_unsure..);
+        synced
+            + unsure
+                .take_while(|(frame, number)| frame.numbers.frame == *number && frame.is_whole(bytes))
+                .count()
     }
 }
 

@@ -9,7 +9,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use rustix::io::Errno;
 
 use super::super::StoreError;
 use super::super::files::{io_error, read_error, sync_name};
-use super::super::options::skips_commit_sync;
+use super::super::options::{skips_commit_sync, sync_delay};
 use super::super::pace::{PIECE_BYTES, Pace};
 use super::super::page_cache::{Advice, advise};
 use super::frame::{PAGE, Value};
@@ -137,6 +137,24 @@ impl SegmentFile {
         Ok(Self { file: file.map_err(|error| io_error("open a segment of the log", &path, &error))?, path })
     }
 
+    /// Another open file description of the same file. None: the system gives none, or the name is another file's by now.
+    pub(super) fn reopen(&self) -> Option<Self> {
+        let identity = |file: &File| file.metadata().ok().map(|found| (found.dev(), found.ino()));
+        let other = Self::open(self.path.clone()).ok()?;
+        (identity(&other.file)? == identity(&self.file)?).then_some(other)
+    }
+
+    fn sync(&self) -> Result<(), StoreError> {
+        self.file.sync_data().map_err(|error| io_error("write the log", &self.path, &error))
+    }
+
+    pub(super) fn sync_frames(&self) -> Result<(), StoreError> {
+        if let Some(delay) = sync_delay() {
+            std::thread::sleep(delay);
+        }
+        if skips_commit_sync() { Ok(()) } else { self.sync() }
+    }
+
     /// Its first bytes.
     pub(super) fn read(&self, bytes_max: usize) -> Result<Vec<u8>, StoreError> {
         let fail = |error: io::Error| read_error("read the log", &self.path, &error);
@@ -198,10 +216,12 @@ impl Segment {
 
     /// Writes and syncs.
     pub(super) fn write(&self, bytes: &[u8], offset: u64) -> Result<(), StoreError> {
-        let file = &self.file.file;
-        let is_synced = offset == 0 || !skips_commit_sync();
-        let written =
-            file.write_all_at(bytes, offset).and_then(|()| if is_synced { file.sync_data() } else { Ok(()) });
+        self.write_unsynced(bytes, offset)?;
+        if offset == 0 { self.file.sync() } else { self.file.sync_frames() }
+    }
+
+    pub(super) fn write_unsynced(&self, bytes: &[u8], offset: u64) -> Result<(), StoreError> {
+        let written = self.file.file.write_all_at(bytes, offset);
         written.map_err(|error| io_error("write the log", &self.file.path, &error))
     }
 

@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::super::{Tree, Write};
 use super::replay::Lives;
+use super::salvage::Remains;
 use super::*;
 
 const SEGMENT: u64 = 16 * PAGE as u64;
@@ -116,4 +117,46 @@ fn nothing_is_written_after_a_life_failed_to_begin() {
     std::fs::create_dir(dir.path()).unwrap();
     assert!(log.append(&[batch(1, 10)], &mut |_| Ok(())).is_err());
     assert!(log.begin_life(&mut |_| Ok(())).is_err());
+}
+
+/// Five frames, each written while the two before it are being synced. Any of them have a broken head, or a broken value.
+#[test]
+fn a_broken_frame_is_damage_only_if_a_later_one_saw_it_synced() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_, mut log) = open(dir.path());
+    let append = |at: u8| log.append_unsynced(&[batch(u64::from(at) + 1, 100)], at.min(2)).unwrap().unwrap();
+    let unsynced = Vec::from_iter((0..5).map(append));
+    assert_eq!(log.sync_files.len(), unsynced.len(), "no two syncs share a file description");
+    let path = log.segment.file.path.clone();
+    let whole = std::fs::read(&path).unwrap();
+    for (broken, is_head) in (1..32_u32).flat_map(|broken| [(broken, true), (broken, false)]) {
+        let is_broken = |at: &usize| broken & (1 << at) != 0;
+        let mut bytes = whole.clone();
+        (0..5).filter(is_broken).for_each(|at| bytes[(1 + at) * PAGE + if is_head { 0 } else { 300 }] ^= 1);
+        std::fs::write(&path, bytes).unwrap();
+        let first = broken.trailing_zeros() as usize;
+        let is_damage = (first + 3..5).any(|at| !is_broken(&at));
+
+        let end = Lives::find(dir.path(), 1, 0).unwrap().replay(|_, rows| assert_eq!(rows.len(), 3)).unwrap();
+        assert_eq!((end.next.batch, end.broken.is_some()), (first as u64, is_damage), "{broken:05b}");
+
+        // To the tools, a right head is proof enough.
+        let is_damage = is_damage || !is_head && first + 3 < 5;
+        let (last, damage) = Remains::find(dir.path(), None).unwrap().read(|_, _| ()).unwrap();
+        assert_eq!(!damage.is_empty(), is_damage, "{broken:05b}: {damage:?}");
+        assert!(is_damage || last == first as u64, "{broken:05b}: {last}");
+    }
+}
+
+#[test]
+fn whole_frames_behind_a_torn_one_never_come_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_, mut log) = open(dir.path());
+    for at in 0..3 {
+        log.append_unsynced(&[batch(u64::from(at) + 1, 10)], at).unwrap().unwrap();
+    }
+    log.segment.write(&[0; PAGE], 2 * PAGE as u64).unwrap();
+    open(dir.path()).1.append(&[batch(2, 10)], &mut |_| Ok(())).unwrap();
+    assert_eq!(open(dir.path()).0, [1, 1, 1, 2, 2, 2]);
+    assert_eq!(Remains::find(dir.path(), None).unwrap().read(|_, _| ()).unwrap(), (2, Vec::new()));
 }
