@@ -162,6 +162,7 @@ faults! {
 thread_local! {
     static ACTIVE: std::cell::Cell<Option<Fault>> = const { std::cell::Cell::new(None) };
     static OMITS_TIMEOUTS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+    static CONFUSES_SYNCS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     static ACTIVE_FOR_TICKS: std::cell::Cell<Option<TickFault>> = const { std::cell::Cell::new(None) };
     static IS_SCALED_DOWN: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
@@ -198,6 +199,24 @@ pub(crate) fn omits_timeouts() -> bool {
 
 #[cfg(not(feature = "test-faults"))]
 pub(crate) const fn omits_timeouts() -> bool {
+    false
+}
+
+/// Switches another such bug: the end of one sync counts for all that overlap it.
+#[cfg(feature = "test-faults")]
+pub fn confuse_syncs(confuses: bool) {
+    CONFUSES_SYNCS.set(confuses);
+}
+
+/// Whether the end of one sync counts for all that overlap it.
+#[cfg(feature = "test-faults")]
+pub fn confuses_syncs() -> bool {
+    CONFUSES_SYNCS.get()
+}
+
+/// Whether the end of one sync counts for all that overlap it: never, in a build without the feature.
+#[cfg(not(feature = "test-faults"))]
+pub const fn confuses_syncs() -> bool {
     false
 }
 

@@ -35,6 +35,9 @@ const CONDITIONAL_REMOVE_SINCE: u32 = 3;
 /// The first version with shares and qualified names. Under an older one, the cluster may still roll back to a release without them.
 pub const TENANTS_SINCE: u32 = 3;
 
+/// The first version under which syncs of the WAL may overlap. Releases without it take a torn frame before a whole one for damage.
+pub const OVERLAP_SINCE: u32 = 3;
+
 const DECLARED_TRACE_SINCE: u32 = 3;
 const SCHEDULES_SINCE: u32 = 3;
 

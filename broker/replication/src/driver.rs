@@ -2,7 +2,7 @@
 //!
 //! The batch on its way to the disk is the batching window: while it is synced, requests gather, and the next turn makes
 //! one entry a group of them. With several replicas the window also lasts until the entry before is committed. A request
-//! that comes alone waits for nothing.
+//! that comes alone waits for nothing. Where syncs are slow, [several batches are on their way](Driver::report_syncs).
 
 pub mod browse;
 mod budget;
@@ -28,8 +28,9 @@ use std::sync::Arc;
 use cmq_engine::catalogue::{Catalogue, Member};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
-use cmq_engine::version::ENGINE_VERSIONS;
+use cmq_engine::version::{ENGINE_VERSIONS, OVERLAP_SINCE};
 use cmq_storage::Store;
+use cmq_storage::committer::SyncSpeed;
 
 use crate::backup::KEPT_MAX;
 use crate::group::Group;
@@ -54,6 +55,12 @@ pub const CATCH_UP_BYTES_MAX: usize = 4 << 20;
 pub const FETCHING_MAX: usize = 4;
 /// Messages of Raft, and sets of them, that wait for the disk. With so many, a group says and hears nothing until the disk answers.
 pub const UNSENT_MAX: usize = 16_384;
+/// Batches a second that go to the disk while another is in flight: half of the operations that common cloud volumes allow.
+pub const OVERLAPS_PER_SECOND: u64 = 1_500;
+/// Bytes in flight from which no further batch joins them: the disk's bandwidth is the limit then, and not its latency.
+pub const OVERLAP_BYTES_MAX: usize = 1 << 20;
+/// Milliseconds after which a sync or commit may have stalled. Receives that entered the log behind it might reach nobody.
+pub const OVERLAP_WITHIN_MS: u64 = 100;
 
 /// What a driver is, fixed for its life.
 #[derive(Clone, Debug)]
@@ -297,7 +304,7 @@ impl<T: Token> Driver<T> {
         self.wake();
         let fresh = self.shared.forwarder.take_fresh();
         self.send_calls(fresh);
-        if self.shared.batch.is_writing() {
+        if self.is_outstanding() {
             return Ok(());
         }
         self.propose()?;
@@ -309,8 +316,10 @@ impl<T: Token> Driver<T> {
         let shared = &mut self.shared;
         let fetching = self.groups.iter_mut().filter(|group| group.has_to_fetch());
         fetching.take(FETCHING_MAX).for_each(|group| group.fetch(shared));
-        let sweeping =
-            self.groups.iter_mut().find(|group| !shared.batch.is_writing() && group.has_to_sweep(shared));
+        let sweeping = self
+            .groups
+            .iter_mut()
+            .find(|group| !shared.batch.is_blocked(shared.now_ms()) && group.has_to_sweep(shared));
         sweeping.map_or(Ok(()), |group| group.sweep(shared))
     }
 
@@ -386,6 +395,7 @@ impl<T: Token> Driver<T> {
     }
 
     fn persisted(&mut self, batch: u64) {
+        let batch = if faults::confuses_syncs() { self.shared.batch.number() - 1 } else { batch };
         let now_ms = self.shared.now_ms();
         self.shared.health.synced(self.shared.batch.age_ms(now_ms), now_ms);
         self.shared.batch.persisted(batch);
@@ -429,9 +439,9 @@ impl<T: Token> Driver<T> {
         if self.shared.receives.has_woken() || self.has_reads_to_answer() {
             return Some(self.shared.now_ms());
         }
-        if self.shared.batch.is_writing() {
-            // Everything else moves on when the batch is durable.
-            return wakes;
+        if self.is_outstanding() {
+            // Everything else moves on when the disk takes the next batch.
+            return wakes.into_iter().chain(self.shared.batch.next_overlap_ms(self.shared.now_ms())).min();
         }
         for group in &mut self.groups {
             let wake_ms = group.next_wake_ms(&self.shared);
@@ -440,9 +450,21 @@ impl<T: Token> Driver<T> {
         wakes
     }
 
-    /// Whether a batch is on its way: until it is durable, new requests only gather.
+    /// Whether a batch is on its way, and no other may follow yet: new requests only gather.
     pub fn is_outstanding(&self) -> bool {
+        self.shared.batch.is_blocked(self.shared.now_ms())
+    }
+
+    pub(crate) fn is_writing(&self) -> bool {
         self.shared.batch.is_writing()
+    }
+
+    /// Says before a turn how the disk syncs. Returns whether turns now put out batches before earlier ones are persisted. The caller must
+    /// write them in order, and a crash must leave none without those before it.
+    pub fn report_syncs(&mut self, speed: SyncSpeed) -> bool {
+        let is_allowed = self.ruling_engine() >= OVERLAP_SINCE;
+        self.shared.batch.set_speed(if is_allowed { speed } else { SyncSpeed::Fast });
+        self.shared.batch.overlaps()
     }
 
     /// Traces the selected queues from the next turn on. The caller must then take the reports after each turn.

@@ -1,6 +1,6 @@
 //! The driver in production: one thread that turns, fed by an inbox, with the committer at its side.
 //!
-//! While a batch is synced, requests gather in the inbox without waking the thread: it would only have to wait for the
+//! While the disk takes no batch, requests gather in the inbox without waking the thread: it would only have to wait for the
 //! disk. So do the calls of other nodes. All else that the disk or a peer says wakes it at once.
 
 pub mod browse;
@@ -203,6 +203,7 @@ impl Turning {
         loop {
             let started = Instant::now();
             self.driver.report_space(self.store.free_bytes(), self.store.total_bytes());
+            self.committer.set_overlap(self.driver.report_syncs(self.committer.sync_speed()));
             let output =
                 self.inbox.run_turn(&mut self.driver, inputs.drain(..), world(&self.clock, &self.store));
             self.inbox.counters.turned(started.elapsed());
@@ -212,8 +213,9 @@ impl Turning {
             if let Some(damage) = &output.damage {
                 self.store.note_failure(damage);
             }
+            // Also without a new batch: the end of one commit leaves those that overlap it.
+            self.inbox.commit.set_running(self.driver.is_writing());
             if let Some((batch, _)) = output.batch {
-                self.inbox.commit.begin();
                 self.committer.submit(batch);
             }
             self.inbox.sends_clients_away.store(self.driver.sends_clients_away(), Ordering::Relaxed);
@@ -272,12 +274,11 @@ impl Turning {
             if is_enough || !mail.queries.is_empty() {
                 break;
             }
-            let now_ms = self.clock.started.elapsed().as_millis() as u64;
+            let now = self.clock.started.elapsed();
             mail.waiting = wants;
-            mail = match wake_ms {
-                Some(wake_ms) if wake_ms <= now_ms => break,
-                Some(wake_ms) => {
-                    let timeout = Duration::from_millis(wake_ms - now_ms);
+            mail = match wake_ms.map(|wake_ms| Duration::from_millis(wake_ms).saturating_sub(now)) {
+                Some(timeout) if timeout.is_zero() => break,
+                Some(timeout) => {
                     let waited = self.inbox.arrived.wait_timeout(mail, timeout);
                     waited.unwrap_or_else(PoisonError::into_inner).0
                 }

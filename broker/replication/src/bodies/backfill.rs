@@ -211,17 +211,19 @@ impl Backfill {
 #[derive(Debug, Default)]
 pub(crate) struct DeletionWatermark {
     durable: u64,
-    /// Takes effect with the batch in flight.
-    submitted: u64,
+    /// Batches in flight, each with the index that takes effect with it.
+    submitted: Vec<(u64, u64)>,
 }
 
 impl DeletionWatermark {
-    pub(crate) fn submitted(&mut self, issued: Option<u64>) {
-        self.submitted = issued.unwrap_or(self.submitted);
+    pub(crate) fn submitted(&mut self, batch: u64, issued: Option<u64>) {
+        self.submitted.extend(issued.map(|index| (batch, index)));
     }
 
-    pub(crate) fn persisted(&mut self) {
-        self.durable = self.submitted;
+    pub(crate) fn persisted(&mut self, batch: u64) {
+        for (_, index) in self.submitted.extract_if(.., |(number, _)| *number <= batch) {
+            self.durable = index;
+        }
     }
 
     /// The value for [`Page::deleted_to`].

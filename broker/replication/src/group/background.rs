@@ -49,7 +49,7 @@ impl<T: Token> Group<T> {
     pub(crate) fn maintain(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let (is_stopping, world) = (shared.is_stopping, shared.world);
         // Behind a slow disk, deletes would fill the next batch, and a full batch silences all groups.
-        let may_delete = !shared.batch.is_writing();
+        let may_delete = !shared.batch.is_blocked(shared.now_ms());
         self.backup.enforce_limits(&self.machine, shared.config.kept_max, is_stopping, world);
         if may_delete {
             self.backup.delete_released(self.prefix(), is_stopping, &mut shared.batch);

@@ -72,13 +72,13 @@ impl<T: Token> Group<T> {
     /// The open batch has gone to the disk as `batch`.
     pub(crate) fn submitted(&mut self, batch: u64) {
         self.pipeline.submitted(batch);
-        self.deleted.submitted(self.deletes_issued_to());
+        self.deleted.submitted(batch, self.deletes_issued_to());
     }
 
     /// All batches up to `batch` are durable.
     pub(crate) fn persisted(&mut self, batch: u64, shared: &mut Shared<T>) {
         self.pages.persisted(batch);
-        self.deleted.persisted();
+        self.deleted.persisted(batch);
         self.acknowledge_pages(batch, shared);
         if let Some(number) = self.pipeline.persisted(batch) {
             self.release_ready(number, shared);

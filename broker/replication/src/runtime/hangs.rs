@@ -25,6 +25,11 @@ impl Step {
         self.looks.store(1, Relaxed);
     }
 
+    /// Ends the step, or begins one unless one runs.
+    pub(super) fn set_running(&self, is_running: bool) {
+        if is_running { _ = self.looks.fetch_max(1, Relaxed) } else { self.end() }
+    }
+
     pub(super) fn end(&self) {
         self.looks.store(0, Relaxed);
     }

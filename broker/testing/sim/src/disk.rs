@@ -1,4 +1,4 @@
-//! A disk in memory, as wrong as a real one may be: it forgets what was not synced, tears the last batch, loses synced
+//! A disk in memory, as wrong as a real one may be: it forgets what was not synced, tears any batch in flight, loses synced
 //! batches, and damages pages.
 //!
 //! What a reader sees and what survives are two views. A batch becomes visible in two halves before it is durable, as it
@@ -79,7 +79,8 @@ struct Inner {
     synced: VecDeque<Written>,
     /// Written, not synced.
     unsynced: Vec<Written>,
-    in_flight: Option<InFlight>,
+    /// Oldest first. Nothing can be seen of the others before that one is complete.
+    in_flight: VecDeque<InFlight>,
     /// What a reader sees, with all of the above.
     view: Rows,
     /// Number of the newest batch that was written.
@@ -128,7 +129,7 @@ fn row_of(write: &Write) -> (Tree, &Bytes) {
 
 impl Inner {
     fn show(&mut self, until: usize) {
-        let Some(in_flight) = &mut self.in_flight else { return };
+        let Some(in_flight) = self.in_flight.front_mut() else { return };
         let (until, visible) = (until.min(in_flight.batch.writes.len()), in_flight.written.before.len());
         let writes = &in_flight.batch.writes[visible.min(until)..until];
         if let Some((tree, key)) = &self.damaged
@@ -149,7 +150,6 @@ impl Inner {
     }
 
     fn check_read(&mut self, tree: Tree, from: &[u8], to: &[u8]) {
-        let Some(in_flight) = &self.in_flight else { return };
         // A row that is being deleted is one that nobody needs: seen or not, it changes nothing. Nor does a closed chunk,
         // which never changes: whoever needs it knows that it is there.
         let matters = |write: &&Write| match write {
@@ -157,7 +157,7 @@ impl Inner {
             Write::Put(..) => true,
             Write::Delete(..) => false,
         };
-        let puts = in_flight.batch.writes.iter().filter(matters);
+        let puts = self.in_flight.iter().flat_map(|in_flight| &in_flight.batch.writes).filter(matters);
         let mut touched =
             puts.map(row_of).filter(|(of, key)| *of == tree && from <= &key[..] && &key[..] <= to);
         if let Some((_, key)) = touched.next()
@@ -188,21 +188,21 @@ impl SimDisk {
     /// Takes a batch that the node wants written.
     pub fn submit(&self, batch: Batch) {
         let written = Written { number: batch.number, before: Vec::with_capacity(batch.writes.len()) };
-        self.lock().in_flight = Some(InFlight { batch, written });
+        self.lock().in_flight.push_back(InFlight { batch, written });
     }
 
-    /// The first half of the batch in flight can be seen.
+    /// The first half of the oldest batch in flight can be seen.
     pub fn show_half(&self) {
         let mut inner = self.lock();
-        let half = inner.in_flight.as_ref().map_or(0, |in_flight| in_flight.batch.writes.len().div_ceil(2));
+        let half = inner.in_flight.front().map_or(0, |in_flight| in_flight.batch.writes.len().div_ceil(2));
         inner.show(half);
     }
 
-    /// The batch in flight is written, and synced together with all before it if `is_synced`.
+    /// The oldest batch in flight is written, and synced together with all before it if `is_synced`.
     pub fn complete(&self, is_synced: bool) {
         let mut inner = self.lock();
         inner.show(usize::MAX);
-        let Some(InFlight { written, .. }) = inner.in_flight.take() else { return };
+        let Some(InFlight { written, .. }) = inner.in_flight.pop_front() else { return };
         inner.newest = written.number;
         inner.unsynced.push(written);
         if is_synced {
@@ -225,7 +225,7 @@ impl SimDisk {
         inner.synced.front().is_some_and(|batch| batch.number <= inner.side_file)
     }
 
-    /// The process ends. Says what became of the batch in flight.
+    /// The process ends. Says what became of the newest batch in flight. Those behind a torn one are dropped with it.
     pub fn crash(&self, loss: Loss, rng: &mut fastrand::Rng) -> LastBatch {
         let mut guard = self.lock();
         let inner = &mut *guard;
@@ -234,19 +234,18 @@ impl SimDisk {
             _ => rng.usize(..=inner.unsynced.len()),
         };
         let is_cut = survivors < inner.unsynced.len();
-        let last = match inner.in_flight.take() {
-            None => LastBatch::None,
-            Some(InFlight { batch, mut written }) if !is_cut && loss != Loss::Synced && rng.bool() => {
+        let mut last = LastBatch::None;
+        for InFlight { batch, mut written } in std::mem::take(&mut inner.in_flight) {
+            last = if last != LastBatch::Torn && !is_cut && loss != Loss::Synced && rng.bool() {
                 let rest = &batch.writes[written.before.len()..];
                 written.before.extend(rest.iter().map(|one| write(&mut inner.view, one)));
                 inner.unsynced.push(written);
                 LastBatch::Whole
-            }
-            Some(in_flight) => {
-                take_back(&mut inner.view, in_flight.written);
+            } else {
+                take_back(&mut inner.view, written);
                 LastBatch::Torn
-            }
-        };
+            };
+        }
         if is_cut {
             inner.unsynced.drain(survivors..).rev().for_each(|lost| take_back(&mut inner.view, lost));
         }
@@ -278,11 +277,11 @@ impl SimDisk {
         Ok(inner.newest)
     }
 
-    /// A snapshot of the whole volume, without the batch in flight.
+    /// A snapshot of the whole volume, without the batches in flight.
     pub fn snapshot(&self) -> Self {
         let inner = self.lock();
         let (mut view, newest, side_file) = (inner.view.clone(), inner.newest, inner.side_file);
-        if let Some(in_flight) = &inner.in_flight {
+        if let Some(in_flight) = inner.in_flight.front() {
             take_back(&mut view, in_flight.written.clone());
         }
         Self { inner: Mutex::new(Inner { view, newest, settled_to: newest, side_file, ..Inner::default() }) }

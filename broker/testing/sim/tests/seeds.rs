@@ -1,6 +1,7 @@
 //! Hundreds of runs of a whole broker, each from its own seed.
 
 use cmq_sim::campaign::run_all;
+use cmq_sim::plan::Plan;
 use cmq_sim::{Report, run};
 
 /// Runs that every change has to pass.
@@ -49,4 +50,13 @@ fn a_trace_that_omits_timeouts_is_found() {
     let finding = run(3, None, false).finding;
     cmq_engine::faults::omit_timeouts(false);
     assert_eq!(finding.map(|finding| finding.rule), Some("a trace skips a step"));
+}
+
+#[test]
+fn a_sync_that_counts_for_those_that_overlap_it_is_found() {
+    let mut on_slow_disks = (0..SEEDS).filter(|seed| Plan::new(*seed).sync_us.1 > 2_000);
+    cmq_engine::faults::confuse_syncs(true);
+    let found_by = on_slow_disks.find(|seed| run(*seed, None, false).finding.is_some());
+    cmq_engine::faults::confuse_syncs(false);
+    assert_eq!(run(found_by.expect("no seed finds it"), None, false).finding, None);
 }

@@ -31,6 +31,10 @@ pub(super) struct Process {
     pub(super) number: u64,
     pub(super) driver: Driver<OperationId>,
     pub(super) inbox: Vec<Input<OperationId>>,
+    /// The newest batch that its disk has completed.
+    pub(super) completed: u64,
+    /// Batches that are written and wait for an earlier one, and whether each is synced.
+    pub(super) written: BTreeMap<u64, bool>,
     /// Requests that it has not answered.
     pub(super) pending: BTreeSet<OperationId>,
     /// Receives that wait though they could be served, and since when.

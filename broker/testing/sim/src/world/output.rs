@@ -99,12 +99,23 @@ impl World {
         if let Some(left_us @ 1..) = node.hangs_until_us.checked_sub(now_us) {
             return self.at(left_us, Event::Written { node: id, process, number, is_synced });
         }
-        node.disk.complete(is_synced);
+        // Overlapping syncs end in any order, and are reported in the order of their batches.
+        let disk = node.disk.clone();
+        let Some(running) = node.process() else { return };
+        running.written.insert(number, is_synced);
+        while let Some(is_synced) = running.written.remove(&(running.completed + 1)) {
+            disk.complete(is_synced);
+            running.completed += 1;
+        }
+        let completed = running.completed;
+        if completed < number {
+            return;
+        }
         if node.side_file_us + SIDE_FILE_US <= now_us {
             node.side_file_us = now_us;
             node.disk.write_side_file();
         }
-        self.input(id, Input::Persisted(number));
+        self.input(id, Input::Persisted(completed));
     }
 
     fn send(&mut self, from: NodeId, to: NodeId, mut message: PeerMessage) {

@@ -56,6 +56,8 @@ impl World {
                     number,
                     driver,
                     inbox: Vec::new(),
+                    completed: last_batch,
+                    written: BTreeMap::new(),
                     pending: BTreeSet::new(),
                     overdue: BTreeMap::new(),
                     started_us: now_us,

@@ -2,6 +2,7 @@
 
 use cmq_replication::driver::TICK_MS;
 use cmq_replication::{GroupId, Input, NodeId, PeerMessage, World as Surroundings};
+use cmq_storage::committer::SyncSpeed;
 
 use super::{Event, Phase, World};
 use crate::guard::guarded;
@@ -17,6 +18,8 @@ pub(super) fn machine(node: NodeId) -> NodeId {
 const TURN_DELAY_US: u64 = 300;
 /// Turns without input or output in a row that are taken for spinning. Leases and delays may make some.
 const IDLE_TURNS_MAX: u32 = 500;
+/// Disks whose syncs may take longer than this count as slow, microseconds.
+const SLOW_SYNC_US: u64 = 2_000;
 
 impl World {
     pub(super) fn surroundings(&self, node: NodeId, monotonic_ms: u64) -> Surroundings {
@@ -27,6 +30,16 @@ impl World {
             wall_ms: node.wall_ms(self.now_us),
             has_room: node.has_room,
             is_on_last_reserve,
+        }
+    }
+
+    /// The verdict on a slow disk changes now and then, also while batches are in flight.
+    fn sync_speed(&self, monotonic_ms: u64) -> SyncSpeed {
+        match monotonic_ms / 250 % 16 {
+            _ if self.plan.sync_us.1 <= SLOW_SYNC_US => SyncSpeed::Fast,
+            0 => SyncSpeed::Fast,
+            8 => SyncSpeed::Saturated,
+            _ => SyncSpeed::Slow,
         }
     }
 
@@ -81,7 +94,9 @@ impl World {
         let is_idle = inputs.is_empty();
         let requests = inputs.iter().filter(|input| matches!(input, Input::Request(..))).count();
         let surroundings = self.surroundings(id, monotonic_ms);
+        let speed = self.sync_speed(monotonic_ms);
         let Some(process) = self.node(id).process() else { return };
+        process.driver.report_syncs(speed);
         let output = match guarded(|| process.driver.turn(inputs, surroundings)) {
             Ok(output) => output,
             Err(panic) => return self.process_failed(id, "panic", &panic),
