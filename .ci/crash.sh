@@ -31,6 +31,9 @@ step_crash() {
     CMQ_TEST_SMALL_STORE=1 "$loop" --broker target/debug/cmq-broker --forget --kills 8 --dir "$SCRATCH/small"
     # The number of this file counts the changes to the tables of the bodies.
     compgen -G "$SCRATCH/small/durable/data/db/trees/keyspaces/1/v[1-9][0-9]*" || fail "the loop hardly reached the tables"
+    echo "--- power cut while syncs overlap: any of their pages survive"
+    CMQ_TEST_SYNC_DELAY_MS=10 "$loop" --broker target/debug/cmq-broker --forget --survival subset --kills 8 --dir "$SCRATCH/overlap"
+    grep -rq "overlaps syncs" "$SCRATCH/overlap/log" || fail "no syncs overlapped"
     echo "--- three brokers, killed with their power, paused and stopped under load"
     cluster_loop --forget "${harm[@]}"
     echo "--- power cut without the commit's sync: the loop must find the loss"

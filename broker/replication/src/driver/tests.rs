@@ -2,6 +2,7 @@
 
 mod cluster;
 mod limits;
+mod overlap;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering::Relaxed;

@@ -29,7 +29,7 @@ impl<T: Token> Group<T> {
         let wakes = [
             // The end of a backup is an input.
             self.checkpointer.deadline_ms(&shared.config).filter(|_| self.backup.allows_checkpoint()),
-            self.proposer.gathers_until(&self.raft, &shared.topology, shared.now_ms()),
+            self.proposer.gathers_until(&self.raft, &shared.topology, &shared.batch, shared.now_ms()),
             self.next_expire_ms(shared),
             (has_garbage && !shared.is_stopping).then(|| shared.now_ms() + 1),
         ];

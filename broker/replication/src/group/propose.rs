@@ -117,7 +117,7 @@ impl<T: Token> Group<T> {
         }
         let stamp_ms = self.stamp_ms(shared);
         self.queue_maintenance(catalogue, stamp_ms, shared);
-        if self.proposer.gathers_until(&self.raft, &shared.topology, now_ms).is_some() {
+        if self.proposer.gathers_until(&self.raft, &shared.topology, &shared.batch, now_ms).is_some() {
             return Ok(());
         }
         let mut allowance = Allowance::with_sends(self.proposer.send_capacity(&self.raft, &shared.topology));

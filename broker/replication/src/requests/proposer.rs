@@ -11,13 +11,16 @@ use std::mem;
 use bytes::Bytes;
 use cmq_engine::catalogue::{CatalogueCommand, Growth};
 use cmq_engine::faults::{self, Fault};
+use cmq_storage::options::SYNCS_MAX;
 
 use super::flow::Window;
 use super::forwarder::{CallId, SeenCalls, Work};
 use super::pending::{Allowance, Caller, Operation, Pending};
 use crate::consensus::RaftNode;
+use crate::driver::OVERLAP_WITHIN_MS;
 use crate::leadership::clock::TermClock;
 use crate::leadership::pulse::Pulses;
+use crate::log::batch::BatchBuilder;
 use crate::log::entry::{self, Commands};
 use crate::log::id::LogId;
 use crate::membership::topology::Topology;
@@ -174,12 +177,25 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Until when requests wait for the previous entry to commit, if they do. Every entry costs each replica a sync and some
-    /// messages, and a leader with a fast disk would make many small ones.
-    pub(crate) fn gathers_until(&self, raft: &RaftNode, topology: &Topology, now_ms: u64) -> Option<u64> {
+    /// messages, and a leader with a fast disk would make many small ones. While syncs overlap, so do as many entries.
+    pub(crate) fn gathers_until(
+        &self,
+        raft: &RaftNode,
+        topology: &Topology,
+        batch: &BatchBuilder,
+        now_ms: u64,
+    ) -> Option<u64> {
+        if batch.overlaps() && self.proposals.len() < SYNCS_MAX && self.commits_promptly(now_ms) {
+            return None;
+        }
         let until_ms = self.proposals.back()?.proposed_ms + GATHER_MS;
         let is_worth_an_entry =
             self.pending.bytes() >= GATHER_BYTES && self.send_capacity(raft, topology) > 0;
         (now_ms < until_ms && !self.pending.is_empty() && !is_worth_an_entry).then_some(until_ms)
+    }
+
+    fn commits_promptly(&self, now_ms: u64) -> bool {
+        self.proposals.front().is_none_or(|oldest| now_ms < oldest.proposed_ms + OVERLAP_WITHIN_MS)
     }
 
     /// Whether there is work for another entry in this turn, and Raft would take it.
