@@ -351,7 +351,7 @@ impl Queue {
     }
 
     /// How many more messages receivers may have.
-    fn room(&self) -> u64 {
+    pub(crate) fn room(&self) -> u64 {
         if self.attributes.paused {
             return 0;
         }

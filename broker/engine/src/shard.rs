@@ -292,6 +292,20 @@ impl Shard {
         queue.map_or(messages.len() as u64, |queue| queue.load(messages, self.stamp_ms).messages)
     }
 
+    /// How many of these messages a receive could get right after their send, about.
+    pub fn would_offer(&self, queue: QueueId, messages: &[NewMessage]) -> u64 {
+        let Some((queue, messages)) = self.queues.get(&queue).zip(self.above_watermark(queue, messages))
+        else {
+            return 0;
+        };
+        let load = queue.load(messages, self.stamp_ms);
+        if self.refusal_of(queue, &load).is_some() {
+            0
+        } else {
+            (load.messages - load.delayed).min(queue.room())
+        }
+    }
+
     fn refusal_of(&self, queue: &Queue, load: &Load) -> Option<Refusal> {
         let has_room = self.engine.has_memory_budget() || self.is_within_counts(queue, load);
         if has_room { queue.refuses(load, &self.engine) } else { Some(Refusal::ShardFull) }

@@ -18,6 +18,7 @@ mod receives;
 mod reports;
 mod requests;
 mod shards;
+mod speculation;
 mod upgrade;
 mod view;
 
@@ -302,11 +303,13 @@ impl<T: Token> Driver<T> {
         self.answer_changes();
         self.answer_reads();
         self.wake();
+        self.speculate(Group::take_appended_arrivals);
         let fresh = self.shared.forwarder.take_fresh();
         self.send_calls(fresh);
         if self.is_outstanding() {
             return Ok(());
         }
+        self.speculate(|group, shared| group.pending_arrivals(shared));
         self.propose()?;
         self.drain_ready()
     }

@@ -9,6 +9,7 @@ mod bodies;
 mod leadership;
 mod propose;
 mod ready;
+mod speculation;
 
 use std::fmt;
 
@@ -50,6 +51,8 @@ pub(crate) struct Group<T> {
     pipeline: ReadyPipeline,
     proposer: Proposer<T>,
     rounds: Rounds,
+    /// What this follower has appended since the driver last looked.
+    arrivals: speculation::Arrivals,
 
     machine: Machine,
     pages: PageCache,
@@ -86,6 +89,7 @@ impl<T: Token> Group<T> {
             pipeline: ReadyPipeline::default(),
             proposer: Proposer::new(),
             rounds: shared.barrier.new_rounds(),
+            arrivals: speculation::Arrivals::new(),
             machine: Machine::read(log.prefix(), &**store, &config.engines)?,
             pages: PageCache::default(),
             checkpointer: Checkpointer::default(),

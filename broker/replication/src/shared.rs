@@ -121,6 +121,11 @@ impl<T: Token> Shared<T> {
         match caller {
             Caller::Own | Caller::Elsewhere(_) => {}
             Caller::Client(token) => self.reply(token, reply),
+            // It took nothing, and its client has only asked to wait.
+            Caller::Receive(waiter) if waiter.speculates_until_ms.is_some() && reply != Reply::Unknown => {
+                self.receives.release(&waiter);
+                self.wait_on(waiter);
+            }
             Caller::Receive(waiter) => {
                 self.receives.release(&waiter);
                 self.reply(waiter.token, reply);

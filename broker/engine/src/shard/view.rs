@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use super::Shard;
-use crate::attributes::QueueId;
+use crate::attributes::{QueueAttributes, QueueId};
 use crate::message::QueueEpoch;
 use crate::outcome::Totals;
 use crate::queue::{Next, Queue, RedriveProgress};
@@ -151,6 +151,11 @@ impl Shard {
     /// The epoch of a queue; None when the shard does not have it.
     pub fn epoch(&self, queue: QueueId) -> Option<QueueEpoch> {
         self.queues.get(&queue).map(|queue| queue.epoch)
+    }
+
+    /// The attributes of a queue, as of this shard's revision.
+    pub fn attributes(&self, queue: QueueId) -> Option<&QueueAttributes> {
+        self.queues.get(&queue).map(|queue| &queue.attributes)
     }
 
     /// The queues of this shard.

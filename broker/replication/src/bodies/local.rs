@@ -48,7 +48,9 @@ pub(crate) fn read_delivered(
     store: &dyn Store,
 ) -> Result<Bytes, StoreError> {
     let prefix = raft.log().prefix();
-    let ahead = (delivery.receive_count == 1).then_some((delivery.id.queue.queue, raft.applied().index));
+    // The entry that is being applied may both store and deliver the message.
+    let applied = raft.applied().index.max(delivery.body.index);
+    let ahead = (delivery.receive_count == 1).then_some((delivery.id.queue.queue, applied));
     let row = cache.take(prefix, delivery.body, ahead, store)?;
     // A serving leader has applied every entry that could explain an empty row.
     row.filter(|row| !row.is_empty() || !raft.is_serving()).ok_or_else(|| StoreError::Damaged {

@@ -84,6 +84,13 @@ impl<T: Token> Driver<T> {
         (asked as u16, claim)
     }
 
+    /// The same for a speculative receive behind so many `arriving` messages.
+    pub(super) fn claim_arriving(&self, queue: QueueId, arriving: u64, wanted: u16) -> (u16, u64) {
+        let leases = self.leases_left(queue, self.headroom(queue).as_ref());
+        let claim = arriving.min(leases).clamp(1, wanted.into());
+        (if leases < LEASES_FEW { claim as u16 } else { wanted }, claim)
+    }
+
     /// How many messages the next receive may ask for.
     fn leases_left(&self, queue: QueueId, room: Option<&Headroom>) -> u64 {
         room.map_or(u64::MAX, |room| room.leases.saturating_sub(self.shared.receives.claimed(queue)))

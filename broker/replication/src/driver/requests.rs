@@ -47,6 +47,7 @@ impl<T: Token> Driver<T> {
                     is_short_poll: wait_ms == 0,
                     ticket,
                     claim: None,
+                    speculates_until_ms: None,
                     needs_bytes: 0,
                     misses: Vec::new(),
                 };

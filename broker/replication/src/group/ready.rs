@@ -48,6 +48,8 @@ impl<T: Token> Group<T> {
             cache_bodies(self.id, ready.entries(), &mut shared.bodies)?;
         }
 
+        self.note_arrivals(ready.entries(), shared);
+
         let entry_bytes = ready.entries().iter().map(|entry| entry.data.len()).sum();
         self.checkpointer.appended(entry_bytes);
         shared.batch.count_entries(entry_bytes);

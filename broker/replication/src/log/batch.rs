@@ -112,6 +112,11 @@ impl BatchBuilder {
         self.speed == SyncSpeed::Slow
     }
 
+    /// Whether the disk is slow enough that a sync is worth saving, and still responds.
+    pub(crate) fn is_steadily_slow(&self, now_ms: u64) -> bool {
+        self.speed != SyncSpeed::Fast && !self.is_stalled(now_ms)
+    }
+
     fn is_stalled(&self, now_ms: u64) -> bool {
         self.is_writing() && self.age_ms(now_ms) >= OVERLAP_WITHIN_MS
     }

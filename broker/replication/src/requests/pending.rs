@@ -47,6 +47,13 @@ pub(crate) enum Caller<T> {
     Own,
 }
 
+impl<T> Caller<T> {
+    /// See [`Waiter::speculates_until_ms`].
+    pub(crate) fn speculates_until_ms(&self) -> Option<u64> {
+        if let Self::Receive(waiter) = self { waiter.speculates_until_ms } else { None }
+    }
+}
+
 /// An operation that waits for an entry.
 #[derive(Debug)]
 pub(crate) struct Operation<T> {
@@ -167,6 +174,11 @@ impl<T> Pending<T> {
         self.total.bytes
     }
 
+    /// The sends that wait and the speculative receives behind them, those of each queue in order.
+    pub(crate) fn sends(&self) -> impl Iterator<Item = &Command> {
+        self.sends.iter().map(|operation| &operation.command)
+    }
+
     pub(crate) fn push_own(&mut self, command: Command) {
         self.own.push_back(Operation::own(command));
     }
@@ -176,7 +188,8 @@ impl<T> Pending<T> {
         self.total.add(bytes);
         self.shares.entry(queue).or_default().add(bytes);
         let is_send = matches!(operation.command, Command::Send { .. } | Command::Follow { .. });
-        let line = if is_send { &mut self.sends } else { &mut self.others };
+        let follows_send = operation.caller.speculates_until_ms().is_some();
+        let line = if is_send || follows_send { &mut self.sends } else { &mut self.others };
         line.push(queue, operation);
     }
 

@@ -68,7 +68,7 @@ impl<T> Draft<T> {
 pub(crate) struct Proposal<T> {
     pub(crate) stamp_ms: u64,
     pub(crate) commands: Commands,
-    /// One for each command; none after they have timed out.
+    /// One for each command; [`Caller::Own`] for those that have timed out.
     pub(crate) callers: Vec<Caller<T>>,
     id: LogId,
     proposed_ms: u64,
@@ -192,6 +192,20 @@ impl<T: Token> Proposer<T> {
         let is_worth_an_entry =
             self.pending.bytes() >= GATHER_BYTES && self.send_capacity(raft, topology) > 0;
         (now_ms < until_ms && !self.pending.is_empty() && !is_worth_an_entry).then_some(until_ms)
+    }
+
+    /// Whether all that waits gets an entry now, and nothing suggests that its commit will be late.
+    pub(crate) fn proposes_promptly(
+        &self,
+        raft: &RaftNode,
+        topology: &Topology,
+        batch: &BatchBuilder,
+        now_ms: u64,
+    ) -> bool {
+        self.can_draft(&Allowance::default(), raft)
+            && self.commits_promptly(now_ms)
+            && self.pending.bytes() < self.send_capacity(raft, topology).min(GATHER_BYTES)
+            && self.gathers_until(raft, topology, batch, now_ms).is_none()
     }
 
     fn commits_promptly(&self, now_ms: u64) -> bool {

@@ -1,7 +1,7 @@
 //! The receives of this node's clients: those that wait for a message, and those on their way through a shard's log.
 //!
-//! A long poll waits on the node that has its socket, and wakes when the local replica applies a send. So one message may wake a
-//! receive on every node, and the leader's own comes first. A list of waiters at the leader would spread the work more evenly, but
+//! A long poll waits on the node that has its socket, and wakes when the local replica applies a send, or speculates on one. So a message may
+//! wake a receive on every node, and the leader's own comes first. A list of waiters at the leader would spread the work more evenly, but
 //! each message reserved for a slow or dead node would have to wait.
 //!
 //! A receive in the log *claims* the messages that it is likely to get, so that no other waiter is woken for them.
@@ -162,7 +162,7 @@ impl<T: Token> Receives<T> {
         messages: u64,
     ) -> Command {
         let Waiter { queue, attempt, visibility_ms, .. } = *waiter;
-        waiter.claim = Some((shard, messages));
+        (waiter.claim, waiter.speculates_until_ms) = (Some((shard, messages)), None);
         let claims = self.claims.entry((queue, shard)).or_default();
         claims.receives += 1;
         claims.messages += messages;

@@ -31,6 +31,8 @@ pub(crate) struct Waiter<T> {
     pub(crate) ticket: u64,
     /// While it is on its way through the log of a shard: that shard, and how many of its messages are set aside for it.
     pub(crate) claim: Option<(GroupId, u64)>,
+    /// While it is a speculative receive: the monotonic milliseconds before which it does not time out.
+    pub(crate) speculates_until_ms: Option<u64>,
     /// Bytes of the message that it was too small for; 0: of none.
     pub(crate) needs_bytes: u32,
     /// The shards that had nothing for it after its time to wait was over, each as often as that happened.
@@ -74,6 +76,7 @@ impl<T> Waiters<T> {
     }
 
     /// Adds a waiter at its place in the order of arrival; gives it back when a bound is reached.
+    #[expect(clippy::result_large_err, reason = "it is the argument, given back")]
     pub(crate) fn push(&mut self, waiter: Waiter<T>) -> Result<(), Waiter<T>> {
         if self.is_full(waiter.queue) {
             return Err(waiter);
@@ -151,6 +154,7 @@ mod tests {
             is_short_poll: false,
             ticket,
             claim: None,
+            speculates_until_ms: None,
             needs_bytes: 0,
             misses: Vec::new(),
         }

@@ -13,6 +13,7 @@ mod placement;
 mod rolled_back;
 mod shards;
 mod sole_voter;
+mod speculation;
 mod upgrade;
 mod witnesses;
 

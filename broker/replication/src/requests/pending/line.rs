@@ -35,6 +35,10 @@ impl<T> Line<T> {
         self.turns.is_empty()
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Operation<T>> {
+        self.queues.values().flat_map(|waiting| &waiting.operations)
+    }
+
     pub(super) fn push(&mut self, queue: QueueId, operation: Operation<T>) {
         let waiting = self.queues.entry(queue).or_insert_with(|| {
             self.turns.push_back(queue);

@@ -57,7 +57,10 @@ impl<T: Token> Proposer<T> {
         self.proposals
             .iter_mut()
             .filter(|proposal| proposal.deadline_ms() <= now_ms && proposal.id.index > decided)
-            .flat_map(|proposal| mem::take(&mut proposal.callers))
+            .flat_map(|proposal| &mut proposal.callers)
+            .filter(|caller| !matches!(caller, Caller::Own))
+            .filter(|caller| caller.speculates_until_ms().is_none_or(|until_ms| until_ms <= now_ms))
+            .map(|caller| mem::replace(caller, Caller::Own))
             .collect()
     }
 
