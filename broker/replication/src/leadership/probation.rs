@@ -86,7 +86,9 @@ impl Probation {
         }
 
         self.partitioned_since_ms.retain(|node, _| seen.partitioned.contains(node));
-        for node in seen.partitioned.into_iter().filter(|node| leaders.contains(&Some(*node))) {
+        // Any other node may have just started, and still be connecting.
+        let counts = |node: &NodeId| leaders.contains(&Some(*node)) || self.faults.contains_key(node);
+        for node in seen.partitioned.into_iter().filter(counts) {
             self.partitioned_since_ms.entry(node).or_insert(now_ms);
         }
         // A leader that stepped aside for a broken link will not do so again for `calm_ms`, so it must get no shard for as long.
