@@ -80,7 +80,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     check_static_keys(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
     let keys = keys.into_iter().map(|StaticKey { key, service_account }| {
         let scope = service_account.map(Scope::of_identity).or(key.namespaces.map(Scope::new));
-        Key::new(&key.id, &key.secret, scope)
+        Key::new(&key.id, &key.secret, scope.map(|scope| scope.for_static_key(&key.id)))
     });
     Ok(Keys::new(keys, fingerprint(text)))
 }

@@ -181,6 +181,7 @@ export interface Redrive {
   moved: number;
   rate?: number;
   kept: number;
+  stopReason?: string;
 }
 
 export interface Topic extends Declared {

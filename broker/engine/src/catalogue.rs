@@ -224,10 +224,16 @@ pub struct Catalogue {
 
 /// Which queues the sender of a command reaches.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Caller {
+enum Caller<'a> {
     Any,
-    /// Only those of some namespaces.
-    Owner,
+    /// Only those of some namespaces. It may give a [note](CatalogueCommand::with_note).
+    Owner(Option<&'a str>),
+}
+
+impl<'a> Caller<'a> {
+    fn note(self) -> Option<&'a str> {
+        if let Self::Owner(note) = self { note } else { None }
+    }
 }
 
 impl Catalogue {
@@ -250,7 +256,7 @@ impl Catalogue {
         (outcome, event)
     }
 
-    fn carry_out(&mut self, command: &CatalogueCommand, caller: Caller) -> Applied {
+    fn carry_out(&mut self, command: &CatalogueCommand, caller: Caller<'_>) -> Applied {
         if [command.queue(), command.target()].into_iter().flatten().any(|name| self.is_hidden(name)) {
             return Err(CatalogueRefusal::Missing);
         }
@@ -285,15 +291,21 @@ impl Catalogue {
             CatalogueCommand::Redrive { name, target, rate, shards, ended } => {
                 self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref(), caller)
             }
-            CatalogueCommand::StopRedrive { name, number } => self.stop_redrive(name, *number),
+            CatalogueCommand::StopRedrive { name, number } => self.stop_redrive(name, *number, caller.note()),
             CatalogueCommand::Withdraw { name, owner, revision } => self.withdraw(name, owner, *revision),
             CatalogueCommand::Raise(version) => self.raise(version),
             CatalogueCommand::DeleteClosed { name, revision } => self.delete_closed(name, *revision),
             CatalogueCommand::IfOwned { owners, command } => {
+                let (owners, note) =
+                    if self.engine.has_tenants() { command::split_note(owners) } else { (&owners[..], None) };
                 let holds = owners.iter().all(|(name, namespace)| {
                     self.queues.get(name).is_some_and(|entry| entry.namespace() == Some(namespace))
                 });
-                if holds { self.carry_out(command, Caller::Owner) } else { Err(CatalogueRefusal::Missing) }
+                if holds {
+                    self.carry_out(command, Caller::Owner(note))
+                } else {
+                    Err(CatalogueRefusal::Missing)
+                }
             }
         }
     }

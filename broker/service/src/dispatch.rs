@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::topics::{FifoTopic, Job, Outbox, PushSettings};
-use crate::{Service, schedules};
+use crate::{Service, grants, schedules};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
 const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
@@ -50,6 +50,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
         () = clean_up(&service) => {}
         () = report(&service) => {}
         () = sweep(&service) => {}
+        () = grants::redrives::watch(&service) => {}
         () = schedules::run(&service) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
@@ -111,9 +112,11 @@ impl Supervisor {
 }
 
 async fn measure(service: &Service) {
+    let mut holds = BTreeMap::new();
     loop {
         // After a failure the last measurement stays in force.
         _ = service.measure_backlogs().await;
+        holds = service.log_new_holds(&holds);
         sleep(MEASURE_EVERY).await;
     }
 }
@@ -127,7 +130,6 @@ async fn clean_up(service: &Service) {
         {
             service.evict_copies().await;
             _ = service.finish_removals().await;
-            service.record_earlier_denials().await;
         }
     }
 }

@@ -96,6 +96,12 @@ struct TypedValue<'a> {
     value: Cow<'a, str>,
 }
 
+/// The member `MessageAttributes` of a notification.
+pub(crate) fn attributes_json(attributes: &[Attribute]) -> String {
+    serde_json::to_string(&BTreeMap::from_iter(attributes.iter().map(typed_value)))
+        .expect("it has only text keys")
+}
+
 fn typed_value(attribute: &Attribute) -> (&str, TypedValue<'_>) {
     let value = match &attribute.value {
         AttributeValue::Text(text) => Cow::Borrowed(&**text),

@@ -4,6 +4,7 @@
 
 mod authorize;
 mod deny;
+pub(crate) mod redrives;
 mod replace;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,7 @@ use crate::trail::Object;
 use crate::types::ServiceError;
 
 pub(crate) use deny::DenyList;
+pub use redrives::Credentials;
 pub use replace::queue_command;
 
 /// Is told of the grants that were changed through this broker.
@@ -118,19 +120,21 @@ pub(crate) fn admit_subscribe_calls(topic: &QueueEntry, namespace: &str) -> bool
 }
 
 /// The subjects to which an entry grants a right.
-pub(crate) fn holders(entry: &QueueEntry, right: Right) -> Vec<&str> {
+fn holders(entry: &QueueEntry, right: Right) -> Vec<&str> {
     let granted = lines(entry.labels.grants()).filter(|(_, rights)| includes(rights, right));
     granted.map(|(subject, _)| subject).collect()
 }
 
-/// The subjects that may subscribe a queue by a call: they have `manage` on the topic, and `send` on the queue.
-pub(crate) fn possible_subscribers<'a>(topic: &'a QueueEntry, queue: &'a QueueEntry) -> Vec<&'a str> {
-    let (managers, senders) = (holders(topic, Right::Manage), holders(queue, Right::Send));
-    let is_among = |subject: &str, all: &[&str]| {
-        all.iter().any(|it| it.strip_suffix('*').map_or(*it == subject, |prefix| subject.starts_with(prefix)))
-    };
+/// The subjects that may subscribe `target` to a topic, or redrive a queue to it: they have `manage` on `source`, and `send` on `target`.
+pub(crate) fn possible_forwarders<'a>(source: &'a QueueEntry, target: &'a QueueEntry) -> Vec<&'a str> {
+    let (managers, senders) = (holders(source, Right::Manage), holders(target, Right::Send));
     let subjects = managers.iter().chain(&senders).copied();
     subjects.filter(|subject| is_among(subject, &managers) && is_among(subject, &senders)).collect()
+}
+
+/// Whether `all` has a subject, or the wildcard of its namespace.
+fn is_among(subject: &str, all: &[&str]) -> bool {
+    all.iter().any(|it| it.strip_suffix('*').map_or(*it == subject, |prefix| subject.starts_with(prefix)))
 }
 
 /// Whether a topic grants `receive` to all of a namespace, which may then declare Subscriptions.

@@ -64,6 +64,11 @@ impl Quotas {
         self.ledger().map_or(Ok(()), |mut ledger| ledger.admit_queue(namespace, existing))
     }
 
+    /// How near a namespace is to twice its backlog quota, which bounds what the quota itself does not refuse.
+    pub(crate) fn hard_limit_percent(&self, namespace: &str) -> u32 {
+        self.ledger().map_or(0, |ledger| ledger.hard_limit_percent(namespace))
+    }
+
     pub(crate) fn stats(&self) -> Vec<QuotaStats> {
         self.ledger().map(|ledger| ledger.stats()).unwrap_or_default()
     }
@@ -106,8 +111,7 @@ impl Service {
         quotas.ledger().map_or(Ok(()), |mut ledger| {
             ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
         })?;
-        let is_far_over = self.has_shares()
-            && quotas.ledger().is_some_and(|ledger| ledger.has_twice_its_backlog(namespace));
+        let is_far_over = self.has_shares() && quotas.hard_limit_percent(namespace) >= 100;
         if !is_far_over || frees_as_much.await {
             return Ok(());
         }

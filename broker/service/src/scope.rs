@@ -11,6 +11,7 @@ use cmq_admin::access::{Identity, Right};
 use cmq_engine::catalogue::{CatalogueCommand, ObjectRef, QueueEntry};
 use tokio::sync::watch;
 
+use super::grants::redrives::Starter;
 use super::types::ServiceError;
 use super::{Service, grants};
 
@@ -19,14 +20,21 @@ use super::{Service, grants};
 pub struct Scope {
     namespaces: Vec<String>,
     identity: Option<Identity>,
-    uses_stored_names: bool,
+    static_key: Option<String>,
+    is_console: bool,
     is_revoked: watch::Sender<bool>,
 }
 
 impl Scope {
     /// Without a namespace it has no queue.
     pub fn new(namespaces: Vec<String>) -> Self {
-        Self { namespaces, identity: None, uses_stored_names: false, is_revoked: watch::Sender::new(false) }
+        Self {
+            namespaces,
+            identity: None,
+            static_key: None,
+            is_console: false,
+            is_revoked: watch::Sender::new(false),
+        }
     }
 
     /// The scope of an identity. It has only what is granted, also in its own namespace.
@@ -36,11 +44,27 @@ impl Scope {
 
     /// The scope of a team in the admin API, which lists stored names and so must accept them.
     pub fn of_console(namespace: &str) -> Self {
-        Self { uses_stored_names: true, ..Self::new(vec![namespace.into()]) }
+        Self { is_console: true, ..Self::new(vec![namespace.into()]) }
+    }
+
+    /// The same scope for the static key of this id, whose redrives end with it.
+    #[must_use]
+    pub fn for_static_key(self, id: &str) -> Self {
+        Self { static_key: Some(id.into()), ..self }
     }
 
     pub(super) fn uses_stored_names(&self) -> bool {
-        self.uses_stored_names
+        self.is_console
+    }
+
+    fn starter(&self) -> Starter {
+        if self.is_console {
+            return Starter::Console;
+        }
+        Starter::Client {
+            identity: self.identity.as_ref().map(Identity::to_string),
+            key: self.static_key.clone(),
+        }
     }
 
     /// None for a scope of namespaces.
@@ -85,9 +109,7 @@ impl Service {
     /// Makes of a command one that changes nothing outside of the scope, or refuses it.
     pub(super) async fn confine(&self, command: CatalogueCommand) -> Result<CatalogueCommand, ServiceError> {
         use CatalogueCommand as C;
-        if self.directory.scope().is_none() {
-            return Ok(command);
-        }
+        let Some(scope) = self.directory.scope() else { return Ok(command) };
         if let C::Redrive { name, target, .. } = &command {
             self.authorize_move(name, target.as_deref()).await?;
         }
@@ -121,7 +143,9 @@ impl Service {
         if let Some(target) = target {
             owners.push((target.clone(), self.needing(Right::Send).owner(target).await?.namespace));
         }
-        Ok(C::IfOwned { owners, command: Box::new(command) })
+        let is_redrive = matches!(command, C::Redrive { .. });
+        let command = C::IfOwned { owners, command: Box::new(command) };
+        if is_redrive { self.with_note(command, &scope.starter()).await } else { Ok(command) }
     }
 
     fn out_of_scope(&self, what: &'static str) -> ServiceError {

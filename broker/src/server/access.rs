@@ -74,6 +74,7 @@ impl AccessFiles {
     ) -> Vec<JoinHandle<()>> {
         let Self { access, identity, deny_list } = self;
         service.observe_grants(Arc::new(GrantLog(access.clone())));
+        service.set_credentials(Arc::new(access.clone()));
         let mut tasks = Vec::new();
         if let Some(source) = identity {
             let apply = move |exchange| access.set_exchange(exchange);

@@ -55,12 +55,15 @@ pub struct RedriveStatus {
     /// Messages a second at most.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<u16>,
+    /// Why the broker stopped it: whoever started it has lost the right to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop_reason: Option<String>,
 }
 
 impl RedriveStatus {
     /// A redrive at `rate`, or at full speed.
     pub fn new(progress: Redrive, rate: Option<u16>) -> Self {
-        Self { progress, rate }
+        Self { progress, rate, stop_reason: None }
     }
 }
 

@@ -29,26 +29,27 @@ pub(super) async fn rewind(call: Call) -> Result<QueueDone, ApiError> {
 pub(super) async fn start_redrive(call: Call) -> Result<RedriveStatus, ApiError> {
     let (queue, to) = (call.path("queue"), redrive_target(&call)?);
     let rate = call.query.number(RATE.name).map(|rate| rate as u16);
-    Ok(progress(queue, call.service()?.redrive(queue, to.as_deref(), rate).await?))
+    progress(&call, call.service()?.redrive(queue, to.as_deref(), rate).await?)
 }
 
 pub(super) async fn redrive_progress(call: Call) -> Result<RedriveStatus, ApiError> {
     let (service, queue) = (call.service()?, call.path("queue"));
     // On a stale replica, a redrive that another broker has just begun would seem to be over.
     service.catch_up().await?;
-    Ok(progress(queue, service.redrive_progress(queue).await?))
+    progress(&call, service.redrive_progress(queue).await?)
 }
 
 pub(super) async fn stop_redrive(call: Call) -> Result<RedriveStatus, ApiError> {
     let queue = call.path("queue");
-    Ok(progress(queue, call.service()?.stop_redrive(queue, None).await?))
+    progress(&call, call.service()?.stop_redrive(queue, None).await?)
 }
 
 pub(super) fn redrive_target(call: &Call) -> Result<Option<String>, ApiError> {
     Ok(call.json_or_default::<RedriveRequest>(r#"nothing, or {"to": name of a queue}"#)?.to)
 }
 
-fn progress(queue: &str, redriven: Redriven) -> RedriveStatus {
+fn progress(call: &Call, redriven: Redriven) -> Result<RedriveStatus, ApiError> {
+    let queue = call.path("queue");
     let RedriveProgress { number, total, moved, kept, is_running, .. } = redriven.progress;
     let state = match (number, is_running, redriven.is_stopped) {
         (0, ..) => RedriveState::None,
@@ -56,8 +57,12 @@ fn progress(queue: &str, redriven: Redriven) -> RedriveStatus {
         (_, false, true) => RedriveState::Stopped,
         (_, false, false) => RedriveState::Done,
     };
-    RedriveStatus::new(
+    let mut status = RedriveStatus::new(
         Redrive { queue: queue.into(), to: redriven.to, state, total, moved, kept },
         redriven.rate,
-    )
+    );
+    if state == RedriveState::Stopped {
+        status.stop_reason = call.service()?.redrive_stop_reason(queue, number).map(Into::into);
+    }
+    Ok(status)
 }

@@ -125,3 +125,29 @@ async fn a_move_task_ends_when_one_of_its_queues_passes_to_another_team() {
         assert_eq!(tasks[0].is_stopped, is_ended, "{key}, {passing}");
     }
 }
+
+#[tokio::test]
+async fn a_move_task_fails_when_its_key_is_removed() {
+    let teams = Teams::start().await;
+    for _ in 0..30 {
+        teams.fill("shop", 16).await;
+    }
+    let asked = json!({"SourceArn": arn("shop"), "DestinationArn": arn("shop-source"), "MaxNumberOfMessagesPerSecond": 1});
+    teams.sqs("shop", "StartMessageMoveTask", asked.clone()).await.unwrap();
+    let (service, (_stop, stopped)) = (&teams.broker.service, tokio::sync::watch::channel(false));
+    let others = cmq_access::keys_in("[{id: AKIDboth, secret: s, namespaces: [bank, shop]}]");
+    service.set_credentials(std::sync::Arc::new(cmq_access::Access::signed(others, cmq_access::LENIENT)));
+    tokio::spawn(cmq_service::dispatch::run(service.clone(), |_, _| async {}, stopped));
+    let ended = async {
+        loop {
+            let task =
+                teams.sqs("both", "ListMessageMoveTasks", asked.clone()).await.unwrap()["Results"][0].take();
+            if task["Status"] != "RUNNING" {
+                break task;
+            }
+        }
+    };
+    let task = tokio::time::timeout(cmq_base::testing::SOON, ended).await.unwrap();
+    assert_eq!(task["Status"], "FAILED");
+    assert!(task["FailureReason"].as_str().unwrap().contains("access key that started it"), "{task}");
+}

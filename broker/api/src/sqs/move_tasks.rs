@@ -158,6 +158,7 @@ impl ListMessageMoveTasks {
                 &task,
                 &source_arn,
                 destination.map(|name| context.service.local_queue_name(name)).as_deref(),
+                context.service.redrive_stop_reason(&source.name, task.progress.number),
             )
         });
         Ok(Tasks { results: tasks.collect() })
@@ -165,11 +166,17 @@ impl ListMessageMoveTasks {
 }
 
 impl Task {
-    fn new(task: &Redriven, source_arn: &str, destination: Option<&str>) -> Self {
+    fn new(
+        task: &Redriven,
+        source_arn: &str,
+        destination: Option<&str>,
+        stop_reason: Option<&'static str>,
+    ) -> Self {
         // Both queues of a task are in one partition, region and account.
         let prefix = source_arn.trim_end_matches(|character| character != ':');
         let (status, failure_reason) = match (task.progress.is_running, task.is_stopped, task.progress.kept) {
             (true, ..) => ("RUNNING", None),
+            (false, true, _) if stop_reason.is_some() => ("FAILED", stop_reason),
             (false, true, _) => ("CANCELLED", None),
             (false, false, 0) => ("COMPLETED", None),
             (false, false, _) => ("FAILED", Some(if task.is_target_gone { TARGET_GONE } else { SOME_STAY })),

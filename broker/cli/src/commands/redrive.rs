@@ -180,7 +180,7 @@ impl Redrive {
         terminal: &Terminal,
     ) -> Result<Outcome> {
         let path = Path::new(["queues", &self.queue, "redrive"]);
-        let mut task = if self.stop {
+        let RedriveStatus { progress: mut task, stop_reason, .. } = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
             follow(client, &path, request, self.rate).await?
@@ -198,24 +198,31 @@ impl Redrive {
             };
             (task.moved, task.kept) = (task.moved + moved, task.kept.saturating_sub(moved));
         }
-        terminal.show(&task, summary(&task))?;
+        let mut shown = RedriveStatus::new(task.clone(), None);
+        shown.stop_reason.clone_from(&stop_reason);
+        terminal.show(&shown, Vec::from_iter(summary(&task).into_iter().chain(stop_reason)))?;
         Ok(Outcome::success_if(self.stop || (task.state == RedriveState::Done && task.kept == 0)))
     }
 }
 
 /// Starts a redrive unless the same one is running, and waits for its end.
-async fn follow(client: &Client, path: &Path, request: &RedriveRequest, rate: Option<u16>) -> Result<Task> {
-    let RedriveStatus { progress: mut task, rate: running_rate, .. } = client.get(path).await?;
-    if task.state != RedriveState::Running
-        || task.to != request.to
-        || (rate.is_some() && rate != running_rate)
+async fn follow(
+    client: &Client,
+    path: &Path,
+    request: &RedriveRequest,
+    rate: Option<u16>,
+) -> Result<RedriveStatus> {
+    let mut task: RedriveStatus = client.get(path).await?;
+    if task.progress.state != RedriveState::Running
+        || task.progress.to != request.to
+        || (rate.is_some() && rate != task.rate)
     {
         task = client.post(&path.clone().with_optional("rate", rate), request).await?;
     }
     let progress = progress("{bar:30} {human_pos} of {human_len} messages (to cancel, run with --stop)");
-    while task.state == RedriveState::Running {
-        progress.set_length(task.total);
-        progress.set_position(task.moved + task.kept);
+    while task.progress.state == RedriveState::Running {
+        progress.set_length(task.progress.total);
+        progress.set_position(task.progress.moved + task.progress.kept);
         tokio::time::sleep(POLL_INTERVAL).await;
         task = client.get(path).await?;
     }

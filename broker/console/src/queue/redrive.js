@@ -121,11 +121,11 @@ function sources(names) {
 }
 
 /** @param {Redrive} redrive */
-function outcome({ state, total, moved, kept, rate }) {
+function outcome({ state, total, moved, kept, rate, stopReason }) {
   const label =
     state === "running"
       ? `Redrive running${rate ? ` at ${rate}/s` : ""}`
       : `Last redrive ${state === "done" ? "finished" : "stopped"}`;
   const rest = kept ? ` ${number(kept)} stayed: their queue is full or deleted, or they came from none.` : "";
-  return `${label}: ${number(moved)} of ${number(total)} moved.${rest}`;
+  return `${label}: ${number(moved)} of ${number(total)} moved.${rest}${stopReason ? ` ${stopReason}` : ""}`;
 }

@@ -9,6 +9,8 @@ use crate::version::EngineVersion;
 
 /// Queues that one command names at most.
 const NAMED_MAX: usize = 2;
+/// Stands in place of a queue's name before the [note](CatalogueCommand::with_note) of a command. No queue has this name.
+const NOTE: &str = "";
 
 /// What a [`CatalogueCommand::Put`] takes for granted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,7 +152,7 @@ pub enum CatalogueCommand {
     /// Another command, if its queues still belong to whom the caller saw; else they are missing. Commands name queues, and a name
     /// may pass to another team while one is on its way. A redrive without a target leaves out former sources, which may be anybody's.
     IfOwned {
-        /// One or two queues: the name on the wire, and the namespace of the object that declares it.
+        /// One or two queues: the name on the wire, and the namespace of the object that declares it. A [note](Self::with_note) may follow.
         owners: Vec<(Box<str>, Box<str>)>,
         /// Of any other kind.
         command: Box<Self>,
@@ -222,7 +224,30 @@ pub enum CatalogueRefusal {
 /// What a command answers: the number of the queue, where there is one.
 pub type CatalogueOutcome = Result<Option<QueueId>, CatalogueRefusal>;
 
+/// Separates the conditions of a [`CatalogueCommand::IfOwned`] from its note.
+pub(super) fn split_note(owners: &[Condition]) -> (&[Condition], Option<&str>) {
+    match owners {
+        [conditions @ .., (name, note)] if **name == *NOTE => (conditions, Some(note)),
+        _ => (owners, None),
+    }
+}
+
+/// The name of a queue, and the namespace that must declare it.
+type Condition = (Box<str>, Box<str>);
+
 impl CatalogueCommand {
+    /// An [`IfOwned`](Self::IfOwned) that stores a text in the step that it takes: [who starts a redrive](Labels::redrive_starter), or
+    /// [why it is stopped](Labels::redrive_stop_cause). It may be sent from [`TENANTS_SINCE`](crate::version::TENANTS_SINCE) on.
+    ///
+    /// The note is carried among the owners, because this type is released and gets no new member. Other commands stay as they are.
+    #[must_use]
+    pub fn with_note(mut self, note: &str) -> Self {
+        if let Self::IfOwned { owners, .. } = &mut self {
+            owners.push((NOTE.into(), note.into()));
+        }
+        self
+    }
+
     /// The command without its condition.
     pub fn unconditional(&self) -> &Self {
         match self {
@@ -339,7 +364,8 @@ impl CatalogueCommand {
     pub fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         match from.u8()? {
             15 => {
-                let owners = from.list(NAMED_MAX, |from| Ok((from.text()?.into(), from.text()?.into())))?;
+                let owners =
+                    from.list(NAMED_MAX + 1, |from| Ok((from.text()?.into(), from.text()?.into())))?;
                 Ok(Self::IfOwned { owners, command: Box::new(Self::decode_unconditional(from.u8()?, from)?) })
             }
             kind => Self::decode_unconditional(kind, from),

@@ -41,7 +41,7 @@ impl Catalogue {
         target: Option<&str>,
         (rate, shards): (Option<u16>, u16),
         ended: Option<&RedriveProgress>,
-        caller: Caller,
+        caller: Caller<'_>,
     ) -> Applied {
         let old = self.find(name)?;
         let target = match target {
@@ -68,23 +68,27 @@ impl Catalogue {
         }
         let number = ended.number + 1;
         let started_ms = self.stamp_ms;
-        let is_by_owner = caller == Caller::Owner;
+        let is_by_owner = caller != Caller::Any;
         let order = Redrive { number, target, is_by_owner, is_stopped: false, started_ms, rate, shards };
         let mut entry = QueueEntry::clone(&old);
         entry.note_redrive(&ended);
         if self.engine.has_sqs_rules() {
             entry.labels = entry.labels.with_redrive_target(number, target.and_then(|id| self.name_of(id)));
         }
+        if self.engine.has_tenants() {
+            entry.labels = entry.labels.with_redrive_starter(number, caller.note());
+        }
         self.store(QueueEntry { redrive: Some(order), ..entry })
     }
 
     /// Stopping twice is stopping once.
-    pub(super) fn stop_redrive(&mut self, name: &str, number: u64) -> Applied {
+    pub(super) fn stop_redrive(&mut self, name: &str, number: u64, cause: Option<&str>) -> Applied {
         let old = self.find(name)?;
         match old.redrive {
             Some(latest) if latest.number == number && !latest.is_stopped => {
                 let redrive = Some(Redrive { is_stopped: true, ..latest });
-                self.store(QueueEntry { redrive, ..QueueEntry::clone(&old) })
+                let labels = old.labels.with_redrive_stop_cause(number, cause);
+                self.store(QueueEntry { redrive, labels, ..QueueEntry::clone(&old) })
             }
             _ => Ok((Some(old.id), None)),
         }
@@ -105,7 +109,7 @@ impl Catalogue {
         let ending = Vec::from_iter(self.queues.values().filter_map(ending));
         let (id, event) = self.store(entry)?;
         for (name, number) in &ending {
-            self.stop_redrive(name, *number)?;
+            self.stop_redrive(name, *number, None)?;
         }
         Ok((id, if ending.is_empty() { event } else { Some(self.reloaded()) }))
     }

@@ -11,6 +11,7 @@ use crate::limits::REDRIVES_MAX;
 const DETACHED: &str = "engine:detached-dead-letter";
 const GRANTS: &str = "engine:grants";
 const PINNED: &str = "engine:pinned";
+const REDRIVE_STARTER: &str = "engine:redrive-starter";
 const RETAINED_BY: &str = "engine:retained-by";
 const TRACE: &str = "engine:trace";
 
@@ -98,6 +99,30 @@ impl Labels {
         let forgotten = redrive_label(number.saturating_sub(REDRIVES_MAX as u64));
         self.with(&[(forgotten, None), (redrive_label(number), target.map(Into::into))])
     }
+
+    /// Who started the latest redrive, in the service's encoding.
+    pub fn redrive_starter(&self) -> Option<&str> {
+        self.get(REDRIVE_STARTER)
+    }
+
+    /// Notes who starts a new redrive, and forgets the stop of the one which drops out of the history.
+    pub(super) fn with_redrive_starter(&self, number: u64, starter: Option<&str>) -> Self {
+        let forgotten = stop_label(number.saturating_sub(REDRIVES_MAX as u64));
+        self.with(&[(forgotten, None), (REDRIVE_STARTER.into(), starter.map(Into::into))])
+    }
+
+    /// Why a broker stopped a recent redrive, in the service's encoding.
+    pub fn redrive_stop_cause(&self, number: u64) -> Option<&str> {
+        self.get(&stop_label(number))
+    }
+
+    pub(super) fn with_redrive_stop_cause(&self, number: u64, cause: Option<&str>) -> Self {
+        self.with(&[(stop_label(number), cause.map(Into::into))])
+    }
+}
+
+fn stop_label(number: u64) -> Box<str> {
+    format!("engine:redrive-stop:{number}").into()
 }
 
 fn redrive_label(number: u64) -> Box<str> {

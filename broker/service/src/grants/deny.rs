@@ -23,15 +23,11 @@ impl DenyList {
         entries.contains(subject) || subject.find('/').is_some_and(|at| entries.contains(&subject[..=at]))
     }
 
-    /// The entries that have an identity in common with any of these subjects.
-    pub(crate) fn overlapping(&self, subjects: &[&str]) -> Vec<String> {
-        let covers =
-            |wide: &str, other: &str| wide == other || wide.ends_with('/') && other.starts_with(wide);
-        let overlaps = |entry: &&String| {
-            let mut prefixes = subjects.iter().map(|subject| subject.trim_end_matches('*'));
-            prefixes.any(|subject| covers(entry, subject) || covers(subject, entry))
-        };
-        self.0.read().unwrap_or_else(PoisonError::into_inner).iter().filter(overlaps).cloned().collect()
+    /// Whether it names any identity that a subject stands for.
+    pub(crate) fn overlaps(&self, subject: &str) -> bool {
+        let Some(prefix) = subject.strip_suffix('*') else { return self.has(subject) };
+        let entries = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        entries.range(prefix.to_owned()..).next().is_some_and(|entry| entry.starts_with(prefix))
     }
 
     /// Whether it names all of a namespace.

@@ -242,7 +242,7 @@ fn explain(cause: &str) -> &'static str {
         "queue_missing" => "The target queue did not exist.",
         "queue_full" => "The target queue was full.",
         "backlog_full" => "The backlog of the subscription was full.",
-        "unfit" => "Too large for the target queue, or too many attributes.",
+        "unfit" => "Empty, too large for the target queue, or too many attributes.",
         "none" => "Sent directly to this queue.",
         _ => "Given up by a subscription.",
     }

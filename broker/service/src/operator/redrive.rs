@@ -95,6 +95,8 @@ impl Service {
         let id = entry.id;
         let progress = self.look_for_redrive(move |driver| driver.redrive_progress(id));
         let mut progress = progress.await.map_err(ServiceError::from)?;
+        // By the entry from before, a redrive that was stopped meanwhile would seem to be complete.
+        let entry = self.directory.find_id(id).unwrap_or(entry);
         if let Some(latest) = entry.redrive {
             if latest.number > progress.number {
                 progress = RedriveProgress { number: latest.number, ..RedriveProgress::default() };
@@ -105,7 +107,7 @@ impl Service {
         Ok(self.redriven(entry.redrive.as_ref(), progress))
     }
 
-    async fn look_for_redrive<R: Send + 'static>(
+    pub(crate) async fn look_for_redrive<R: Send + 'static>(
         &self,
         look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
     ) -> Result<R, QueryError> {

@@ -74,9 +74,13 @@ impl Ledger {
         Err(QuotaExceeded::Backlog(namespace.into(), limit))
     }
 
-    pub(super) fn has_twice_its_backlog(&self, namespace: &str) -> bool {
+    /// What a namespace stores, in percent of twice its backlog quota. 0: it has no such quota.
+    pub(super) fn hard_limit_percent(&self, namespace: &str) -> u32 {
         let (limit, account) = (self.policy.limits(namespace).backlog_bytes, self.accounts.get(namespace));
-        limit.zip(account).is_some_and(|(limit, account)| account.footprint.bytes / 2 >= limit)
+        let percent = limit
+            .zip(account)
+            .map_or(0, |(limit, account)| account.footprint.bytes.saturating_mul(50) / limit);
+        percent.try_into().unwrap_or(u32::MAX)
     }
 
     /// Takes tokens from the share of one of `brokers`. A full bucket admits a batch of any size, and goes into debt for it.

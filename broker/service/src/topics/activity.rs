@@ -104,6 +104,8 @@ pub(super) struct Activity {
     /// Of the whole broker.
     all: Arc<Counters>,
     parked_queue: OnceLock<Arc<QueueEntry>>,
+    /// Of a topic: held from the check of a namespace's share until its subscription is stored.
+    admission: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
@@ -129,7 +131,13 @@ impl State {
 
 impl Activity {
     pub(super) fn new(all: Arc<Counters>) -> Self {
-        Self { own: Counters::default(), all, parked_queue: OnceLock::new(), state: Mutex::default() }
+        Self {
+            own: Counters::default(),
+            all,
+            parked_queue: OnceLock::new(),
+            admission: tokio::sync::Mutex::default(),
+            state: Mutex::default(),
+        }
     }
 
     pub(super) fn published(&self, messages: usize) {
@@ -198,6 +206,10 @@ impl Activity {
         state
             .suspension
             .observe((usage.intake(&allowance) == Intake::Suspended).then_some(suspension), now_ms);
+    }
+
+    pub(super) async fn lock_admission(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.admission.lock().await
     }
 
     pub(super) fn measurement(&self) -> (Usage, Allowance) {

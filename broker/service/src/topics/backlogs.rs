@@ -135,8 +135,11 @@ impl Service {
             policy: if yields {
                 Some(WhenBacklogFull::Suspend)
             } else {
-                topic.and_then(|topic| topic.when_backlog_full())
+                topic.as_ref().and_then(|topic| topic.when_backlog_full())
             },
+            quota_percent: tenant
+                .filter(|_| yields)
+                .map_or(0, |namespace| self.inner.quotas.hard_limit_percent(namespace)),
             backlog,
             parked: backlogs.parked_by(subscription),
             age: backlog.oldest_ms.map(since).unwrap_or_default(),

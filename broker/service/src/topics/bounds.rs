@@ -120,6 +120,8 @@ pub(super) struct Usage {
     /// The hash of the namespace that answers for it. None: there is none, or the broker has no shares.
     pub(super) tenant: Option<u64>,
     pub(super) policy: Option<WhenBacklogFull>,
+    /// What its namespace stores, in percent of twice its quota. Set only on another team's topic, whose publishes that quota cannot refuse.
+    pub(super) quota_percent: u32,
     pub(super) backlog: Counts,
     pub(super) parked: Counts,
     /// Of the oldest copy in the backlog.
@@ -178,7 +180,9 @@ impl Usage {
     pub(super) fn backlog_percent(&self, allowance: &Allowance) -> u32 {
         let messages = stored(&self.backlog) + if self.is_strict() { stored(&self.parked) } else { 0 };
         let bytes = allowance.backlog_bytes.filter(|_| self.is_abandoned());
-        percent(messages, allowance.messages).max(bytes.map_or(0, |most| percent(self.backlog.bytes, most)))
+        percent(messages, allowance.messages)
+            .max(bytes.map_or(0, |most| percent(self.backlog.bytes, most)))
+            .max(self.quota_percent)
     }
 
     pub(super) fn parked_percent(&self, allowance: &Allowance) -> u32 {

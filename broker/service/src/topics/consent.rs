@@ -11,7 +11,6 @@ use futures_util::future::join_all;
 
 use super::declare::ITEMS_AT_ONCE;
 use super::entry::Draft;
-use super::unknown_subscriber::EARLIER_DENIALS;
 use super::{Subscription, SubscriptionSettings, Topic};
 use crate::{Service, grants};
 
@@ -94,7 +93,9 @@ impl Subscription {
 
     /// Whether an identity subscribed under 0.2.0, which did not record who it was.
     pub(super) fn has_unknown_subscriber(&self) -> bool {
-        self.labels.get(AUTHORIZED_QUEUES).is_some() && self.labels.get(SUBSCRIBER).is_none()
+        self.owner.is_none()
+            && self.labels.get(AUTHORIZED_QUEUES).is_some()
+            && self.labels.get(SUBSCRIBER).is_none()
     }
 
     /// The namespace for which a call subscribed a queue.
@@ -238,7 +239,6 @@ impl Service {
             (SUBSCRIBER.into(), identity),
             (AUTHORIZED_QUEUES.into(), None),
             (QUEUE_OWNERS.into(), None),
-            (EARLIER_DENIALS.into(), None),
         ])
     }
 

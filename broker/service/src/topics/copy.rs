@@ -1,6 +1,7 @@
 //! One subscription's copy of a message, and its form in a queue and in an outbox.
 
 pub(super) mod origin;
+mod oversize;
 
 use bytes::Bytes;
 use cmq_engine::attributes::{QueueId, QueueKind};
@@ -114,8 +115,8 @@ pub(super) struct MessageCopy {
     pub(super) source: Option<Source>,
     /// Whether a fan-out of engine version 2 may have delivered it. It then keeps the hash of its source on its way through the outbox.
     pub(super) is_in_doubt: bool,
-    /// Whether it is raw against its subscription's format, because no queue could store the envelope.
-    pub(super) lacks_envelope: bool,
+    /// Set if no queue could store its envelope, so that it is raw and must be parked: the error that tells the subscriber so.
+    pub(super) oversize: Option<&'static str>,
     pub(super) attempts: u32,
 }
 
@@ -126,7 +127,7 @@ impl MessageCopy {
             head: MessageHead::default(),
             source: None,
             is_in_doubt: false,
-            lacks_envelope: false,
+            oversize: None,
             attempts: 1,
         }
     }
@@ -136,16 +137,17 @@ impl MessageCopy {
         self.message.body.len() + self.head.attributes.iter().map(Attribute::size).sum::<usize>()
     }
 
-    /// Whether the message, as it was published, is within the size limit of a queue.
+    /// Whether the message, as it was published, is within the size limits of a queue. No protocol lets consumers expect an empty body.
     pub(super) fn fits(&self, queue: &QueueEntry) -> bool {
         let limit = queue.attributes.max_message_bytes as usize;
-        self.size() <= limit || self.contents().is_some_and(|contents| contents.size() <= limit)
+        !self.message.body.is_empty()
+            && (self.size() <= limit || self.contents().is_some_and(|contents| contents.size() <= limit))
     }
 
     /// Whether it fits its target queue, in the format of its subscription.
     pub(super) fn suits(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
         let can_be_raw = || self.contents().is_none_or(|contents| contents.attributes() <= ATTRIBUTES_MAX);
-        !self.lacks_envelope
+        self.oversize.is_none()
             && self.fits(queue)
             && (subscription.settings.format != Format::Raw || can_be_raw())
     }
@@ -161,8 +163,7 @@ impl MessageCopy {
             // As in SNS, only a standard topic passes groups on to a standard queue.
             head.group.take_if(|_| subscription.is_fifo());
         }
-        // A head keeps an empty body from having the size 0, which receives take for no message.
-        let head = (head != MessageHead::default() || self.message.body.is_empty()).then(|| Box::new(head));
+        let head = (head != MessageHead::default()).then(|| Box::new(head));
         Outgoing { head, ..Outgoing::text(self.message.body.clone()) }
     }
 

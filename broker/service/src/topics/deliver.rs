@@ -106,15 +106,15 @@ impl Service {
         }
     }
 
-    /// Copies that [lack their envelope](MessageCopy::lacks_envelope) are parked at once: the subscriber must decide whether it can read them.
+    /// Copies that [lack their envelope](MessageCopy::oversize) are parked at once: the subscriber must decide whether it can read them.
     pub(super) async fn store_in_outbox(
         &self,
         subscription: &Subscription,
         copies: &[MessageCopy],
     ) -> Result<(), ServiceError> {
-        for run in copies.chunk_by(|one, next| one.lacks_envelope == next.lacks_envelope) {
-            let stored = if run[0].lacks_envelope {
-                self.park_without_envelope(subscription, run).await
+        for run in copies.chunk_by(|one, next| one.oversize == next.oversize) {
+            let stored = if let Some(error) = run[0].oversize {
+                self.park_without_envelope(subscription, run, error).await
             } else {
                 let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
                 self.send_copies(subscription, &subscription.entry, run, form).await
@@ -217,9 +217,6 @@ pub(super) fn queue_missing(subscription: &Subscription) -> String {
         Some(namespace) => {
             format!("queue {name} is not declared in namespace {namespace}, or is being deleted")
         }
-        None if subscription.has_unknown_subscriber() => format!(
-            "queue {name} is missing, has a new owner, or its subscriber's rights have ended; subscribe it again as a ServiceAccount that is allowed"
-        ),
         None => format!(
             "queue {name} does not exist, or is being deleted; if it has a new owner, subscribe it again"
         ),

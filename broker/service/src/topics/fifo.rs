@@ -28,7 +28,7 @@ use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use crate::uuid::Uuids;
 use crate::{Service, send};
 
-/// Bytes of a record: the largest message, and the subscriptions that get it.
+/// Bytes of a record without its subscriptions, which other teams can add. A topic with messages this large has at most 256.
 const RECORD_BYTES_MAX: u32 = *MAX_MESSAGE_BYTES.end() + BESIDE_BYTES_MAX as u32 / 2;
 
 impl Service {
@@ -42,7 +42,8 @@ impl Service {
         let mut by_home: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
         for (at, Routed { original, subscriptions }) in messages.iter().enumerate() {
             let body = record::encode(&original.message, subscriptions);
-            if body.len() > RECORD_BYTES_MAX as usize {
+            let is_too_large = |record: &[u8]| record.len() > RECORD_BYTES_MAX as usize;
+            if is_too_large(&body) && is_too_large(&record::encode(&original.message, &[])) {
                 return Err(TopicError::MessageTooLarge { size: body.len(), limit: RECORD_BYTES_MAX });
             }
             // The sender holds the region, because a broker of 0.2.0 could not read a longer record.

@@ -50,10 +50,10 @@ impl Service {
         &self,
         subscription: &Subscription,
         copies: &[MessageCopy],
+        error: &str,
     ) -> Result<(), ServiceError> {
         let parked = self.parked_queue_of(subscription).await;
         let parked = parked.map_err(|_| ServiceError::QueueMissing(subscription.name.clone()))?;
-        let error = "the envelope would exceed 1 MiB; a redrive delivers the message without it";
         let form = |copy: &MessageCopy| copy.given_up(subscription, &parked, GiveUpReason::Unfit, error);
         self.send_copies(subscription, &parked, copies, form).await
     }
@@ -61,7 +61,8 @@ impl Service {
     /// Notes that the target queue will never take a copy, and returns the error.
     pub(super) fn report_unfit(&self, subscription: &Subscription) -> String {
         let name = subscription.settings.target.endpoint();
-        let error = format!("a message is too large for queue {name}, or has too many attributes");
+        let error =
+            format!("a message is too large for queue {name}, or has too many attributes or an empty body");
         subscription.activity.failed(FailureCause::QueueFull, &error, self.clock().0);
         error
     }

@@ -102,6 +102,12 @@ impl Service {
         self.has_shares()
             && self.naming() == Naming::PerNamespace
             && topic.when_backlog_full() != Some(WhenBacklogFull::Refuse)
+            && self.is_foreign(topic, subscription)
+    }
+
+    /// Whether a subscription is another team's than its topic. With shared names, a topic that nobody declares may be the subscriber's own.
+    pub(super) fn is_foreign(&self, topic: &Topic, subscription: &Subscription) -> bool {
+        (topic.namespace().is_some() || self.naming() == Naming::PerNamespace)
             && subscription.recipient().is_some_and(|namespace| topic.namespace() != Some(namespace))
     }
 }

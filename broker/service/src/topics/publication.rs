@@ -166,26 +166,16 @@ impl Original {
         subscription: &Subscription,
         service: &Service,
     ) -> MessageCopy {
-        let copy = self.render(topic, subscription, subscription.settings.format, service);
-        if copy.size() <= *MAX_MESSAGE_BYTES.end() as usize || !self.can_park_raw(subscription) {
+        let copy = self.render(topic, subscription, service);
+        if copy.is_storable() || !subscription.has_relays() {
             return copy;
         }
-        MessageCopy { lacks_envelope: true, ..self.render(topic, subscription, Format::Raw, service) }
+        copy.without_envelope(self.message.body_for(&subscription.settings.target), &self.message.attributes)
     }
 
-    /// Whether a parked copy without an envelope would keep all attributes.
-    pub(super) fn can_park_raw(&self, subscription: &Subscription) -> bool {
-        subscription.has_relays() && self.message.attributes.len() <= ATTRIBUTES_MAX
-    }
-
-    fn render(
-        &self,
-        topic: &Topic,
-        subscription: &Subscription,
-        format: Format,
-        service: &Service,
-    ) -> MessageCopy {
-        let (message, settings) = (&self.message, &subscription.settings);
+    fn render(&self, topic: &Topic, subscription: &Subscription, service: &Service) -> MessageCopy {
+        let (message, settings, format) =
+            (&self.message, &subscription.settings, subscription.settings.format);
         let body = message.body_for(&settings.target);
         let is_for_queue = matches!(settings.target, Target::Queue(_));
         let has_few_attributes = message.attributes.len() <= ATTRIBUTES_MAX;
@@ -229,7 +219,7 @@ impl Original {
         if self.message.size() <= SURELY_FITS_BYTES {
             return Ok(());
         }
-        let copy = self.render(topic, subscription, subscription.settings.format, service);
+        let copy = self.render(topic, subscription, service);
         let (size, limit) = (copy.size(), *MAX_MESSAGE_BYTES.end());
         if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
     }

@@ -178,11 +178,9 @@ impl Publisher {
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            if let Err(too_large) = original.check_size(&self.topic, subscription, &self.service)
-                && !(self.service.yields_to_publisher(&self.topic, subscription)
-                    && original.can_park_raw(subscription))
-            {
-                return Err(too_large);
+            // Another team's copy is parked if it is unfit, so that team's choice of a format fails no publish.
+            if !(subscription.has_relays() && self.service.is_foreign(&self.topic, subscription)) {
+                original.check_size(&self.topic, subscription, &self.service)?;
             }
             ids.push(subscription.id);
         }

@@ -70,7 +70,7 @@ impl Service {
         };
         let (sender, mut authorized) = (self.needing(Right::Send), String::new());
         for name in std::iter::once(target).chain(&draft.settings.dead_letter_queue) {
-            let agreed = old.and_then(|old| self.agreed_queue(old, name));
+            let agreed = old.and_then(|old| self.queue_of_agreed_owner(old, name));
             let queue = sender.stored_queue(agreed.as_ref().map_or(name.as_str(), |queue| &queue.name))?;
             authorized += &format!("{name} {}\n", queue.namespace().unwrap_or_default());
         }
@@ -92,8 +92,9 @@ impl Service {
         };
         let may_change = subscription.settings.queues().all(|name| {
             let parties = [topic.namespace(), subscription.tenant(), subscription.authorized_namespace(name)];
-            let queue = self.agreed_queue(subscription, name);
-            let is_dead = queue.is_none() || self.is_revoked(topic, subscription);
+            let queue = self.queue_of_agreed_owner(subscription, name);
+            let is_dead =
+                self.agreed_queue(subscription, name).is_none() || self.is_revoked(topic, subscription);
             queue.is_some_and(|queue| grants::allow(&queue, identity, Right::Send))
                 || is_dead && parties.contains(&Some(identity.parts().0))
         });

@@ -231,10 +231,19 @@ impl Service {
                 last_error,
             });
         }
-        let failure = self.target_failure(subscription);
+        let hold = self.hold_notice(subscription).map(|notice| Failure {
+            cause: FailureCause::NamespaceNotAllowed,
+            failing_since_ms: topic.modified_ms,
+            last_error: notice.into(),
+        });
+        let failure = hold.or_else(|| self.target_failure(subscription));
+        let usage = self.usage(subscription, backlogs);
         let is_topic_full = backlogs.messages(topic.id) >= topic.entry.attributes.max_messages;
-        let effect = match self.usage(subscription, backlogs).intake(&subscription.activity.measurement().1) {
+        let effect = match usage.intake(&subscription.activity.measurement().1) {
             Intake::Open if !is_topic_full => return failure,
+            Intake::Suspended if usage.quota_percent >= 100 => {
+                "it is suspended until its namespace stores less than twice its quota"
+            }
             Intake::Suspended => "it is suspended",
             Intake::Open | Intake::Refused => "publishes are refused",
         };

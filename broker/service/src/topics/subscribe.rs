@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cmq_admin::topics::SubscriptionDeletion;
 use cmq_engine::catalogue::{Labels, ObjectRef};
 use cmq_engine::limits::{FAN_OUT_BYTES_MAX, TOPIC_SUBSCRIPTIONS_MAX, tenant_share};
+use tokio::sync::MutexGuard;
 
 use super::consent::subscriber_namespace;
 use super::entry::Draft;
@@ -240,10 +241,10 @@ impl Service {
             !draft.settings.pauses_queue() || old.is_some_and(Subscription::has_relays),
             "the subscription of a queue can be paused once it exists and engine version 3 rules; finish the upgrade",
         )?;
-        match old {
-            Some(old) => self.authorize_change(topic, old)?,
-            None => self.check_share_of_topic(topic, &draft)?,
-        }
+        let _admission = match old {
+            Some(old) => self.authorize_change(topic, old).map(|()| None)?,
+            None => self.check_share_of_topic(topic, &draft).await?,
+        };
         self.authorize_targets(&mut draft, old)?;
         if draft.owner.is_none() {
             draft.labels = self.with_queue_owners(topic, &draft, old);
@@ -260,24 +261,25 @@ impl Service {
         Ok(commit)
     }
 
-    /// Keeps a namespace from taking all subscriptions of another's topic.
-    fn check_share_of_topic(
+    /// Keeps a namespace from taking all subscriptions of another's topic. The guard keeps concurrent calls from passing together.
+    async fn check_share_of_topic<'a>(
         &self,
-        topic: &Topic,
+        topic: &'a Topic,
         new: &Draft<SubscriptionSettings>,
-    ) -> Result<(), TopicError> {
+    ) -> Result<Option<MutexGuard<'a, ()>>, TopicError> {
         let tenant =
             new.owner.as_ref().map(|owner| &*owner.namespace).or_else(|| subscriber_namespace(&new.labels));
         if !self.has_shares() || tenant.is_none() || tenant == topic.namespace() {
-            return Ok(());
+            return Ok(None);
         }
+        let admission = topic.activity.lock_admission().await;
         let capacity = TOPIC_SUBSCRIPTIONS_MAX
             .min((FAN_OUT_BYTES_MAX / u64::from(topic.settings.max_message_bytes)) as usize);
         let all = self.index().subscriptions_of(topic);
         let own = all.iter().filter(|it| it.tenant() == tenant).count();
         let tenants = BTreeSet::from_iter(all.iter().map(|it| it.tenant())).len();
         if own < tenant_share(capacity, all.len() - own, tenants).max(1) {
-            Ok(())
+            Ok(Some(admission))
         } else {
             Err(TopicError::TooManySubscriptions)
         }

@@ -2,67 +2,59 @@
 //!
 //! Such a subscription is judged by the accounts that could make it now. That is an inference, so its copies wait and are not missed.
 
-use cmq_admin::access::Right;
-use cmq_engine::catalogue::QueueEntry;
-use tokio::task::coop::consume_budget;
+use std::collections::BTreeMap;
 
-use super::entry::Draft;
-use super::{Subscription, Topic};
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::QueueEntry;
+
+use super::Subscription;
 use crate::{Service, grants};
 
-/// The entries of the deny list that are older than engine version 3, one a line. The subscription delivered in spite of them, and an
-/// upgrade must not stop it.
-pub(super) const EARLIER_DENIALS: &str = "engine:earlier-denials";
-
-impl Subscription {
-    /// Before engine version 3, a FIFO topic has no outbox in which copies could wait.
-    fn is_judged_by_grants(&self) -> bool {
-        self.has_unknown_subscriber() && self.has_relays()
-    }
-}
+const HELD: &str = "its copies are held, because whoever subscribed under 0.2.0 may be denied or lack its rights; to release them, \
+    repeat Subscribe as a ServiceAccount that is allowed, or declare a Subscription";
+const HELD_SOON: &str = "it delivers only until the upgrade is finished, because whoever subscribed under 0.2.0 may be denied or lack its \
+    rights; to keep it, repeat Subscribe as a ServiceAccount that is allowed, or declare a Subscription";
 
 impl Service {
-    /// Whether an unknown subscriber may have lost its rights. The target's grants decide, or those of `queue` while the target is missing.
+    /// Whether the copies of an unknown subscriber are held. The target's grants decide, or those of `queue` while the target is missing.
     pub(super) fn seems_revoked(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
-        if !subscription.is_judged_by_grants() {
+        // Before engine version 3, a FIFO topic has no outbox in which copies could wait.
+        if !(subscription.has_unknown_subscriber() && subscription.has_relays()) {
             return false;
         }
-        let Some(topic) = self.index().topic_of(subscription) else { return false };
         let target = self.queue_of_agreed_owner(subscription, subscription.settings.target.endpoint());
-        let queue = target.as_deref().unwrap_or(queue);
-        let (subjects, denied) = (grants::possible_subscribers(&topic.entry, queue), &self.inner.denied);
+        self.may_have_lost_rights(subscription, target.as_deref().unwrap_or(queue))
+    }
+
+    fn may_have_lost_rights(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
+        let Some(topic) = self.index().topic_of(subscription) else { return false };
+        let subjects = grants::possible_forwarders(&topic.entry, queue);
         if subjects.is_empty() {
             return queue.namespace().is_some_and(|namespace| !topic.admits_calls_of(namespace));
         }
-        let has_new_denial = subscription.labels.get(EARLIER_DENIALS).is_some_and(|earlier| {
-            denied.overlapping(&subjects).iter().any(|entry| earlier.lines().all(|old| old != entry))
-        });
-        has_new_denial || subjects.iter().all(|subject| denied.has(subject))
+        subjects.iter().any(|subject| self.inner.denied.overlaps(subject))
     }
 
-    /// Records the [`EARLIER_DENIALS`], and forgets those that were lifted.
-    pub(crate) async fn record_earlier_denials(&self) {
-        for old in self.index().subscriptions() {
-            consume_budget().await;
-            if old.is_judged_by_grants()
-                && let Some(topic) = self.index().topic_of(&old)
-            {
-                let denials = self.earlier_denials(&topic, &old).into();
-                let labels = old.labels.with(&[(EARLIER_DENIALS.into(), Some(denials))]);
-                if labels != old.labels {
-                    let put = Draft { labels, ..old.draft() }.into_put(&topic, &old.name, Some(&old));
-                    // The next round repeats a failed write.
-                    _ = self.put_entry(put).await;
-                }
+    /// Explains a hold, with the remedy. It is announced from the rollout on, so a rightful subscriber can avoid it.
+    pub(super) fn hold_notice(&self, subscription: &Subscription) -> Option<&'static str> {
+        if !subscription.has_unknown_subscriber() {
+            return None;
+        }
+        let target = self.queue_of_agreed_owner(subscription, subscription.settings.target.endpoint())?;
+        let notice = if subscription.has_relays() { HELD } else { HELD_SOON };
+        self.may_have_lost_rights(subscription, &target).then_some(notice)
+    }
+
+    /// Logs each notice that is not among the `logged` ones, and returns all.
+    pub(crate) fn log_new_holds(&self, logged: &BTreeMap<QueueId, &str>) -> BTreeMap<QueueId, &'static str> {
+        let notices = self.index().subscriptions().into_iter().filter_map(|subscription| {
+            let notice = self.hold_notice(&subscription)?;
+            if logged.get(&subscription.id) != Some(&notice) {
+                let (topic, name) = (&subscription.topic_name, &subscription.name);
+                tracing::warn!(topic, name, notice, "a subscription must be renewed");
             }
-        }
-    }
-
-    fn earlier_denials(&self, topic: &Topic, subscription: &Subscription) -> String {
-        let denied = &self.inner.denied;
-        match subscription.labels.get(EARLIER_DENIALS) {
-            Some(recorded) => Vec::from_iter(recorded.lines().filter(|entry| denied.has(entry))).join("\n"),
-            None => denied.overlapping(&grants::holders(&topic.entry, Right::Manage)).join("\n"),
-        }
+            Some((subscription.id, notice))
+        });
+        notices.collect()
     }
 }

@@ -343,3 +343,25 @@ async fn a_team_lists_messages_while_its_redrive_waits_for_the_rate() {
     timeout(SOON, tries).await.expect("a list within the pause");
     teams.end().await;
 }
+
+#[tokio::test]
+async fn the_redrive_of_a_team_ends_with_its_self_service() {
+    let teams = Teams::start(false).await;
+    teams.broker.service.set_credentials(Arc::new(teams.access.clone()));
+    for _ in 0..30 {
+        teams.broker.send("shop-dead", &[&b"m"[..]; 16], None).await;
+    }
+    let (_, started) = teams.as_shop("POST queues/shop-dead/redrive?rate=1", r#"{"to": "shop"}"#).await;
+    assert_eq!(started["state"], "running", "{started}");
+    assert!(cmq_service::grants::Credentials::has_self_service(&teams.access, "shop"));
+    teams.set_policy("{selfService: true, selfServiceNamespaces: [bank]}");
+    let status = async || teams.broker.get("queues/shop-dead/redrive").await;
+    let stopped = async {
+        while status().await["state"] != "stopped" {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(SOON, stopped).await.unwrap();
+    assert!(status().await["stopReason"].as_str().unwrap().starts_with("Self-service ended"));
+    teams.end().await;
+}

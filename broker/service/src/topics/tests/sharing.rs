@@ -1,5 +1,7 @@
 //! Subscriptions between teams: revocations, queues that are declared anew, and what 0.2.0 has stored.
 
+mod isolation;
+
 use cmq_admin::access::Right;
 use cmq_admin::names::Naming;
 use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
@@ -129,7 +131,7 @@ async fn a_repeated_subscribe_records_an_unknown_subscriber_and_denial_counts_wh
 }
 
 #[tokio::test]
-async fn copies_for_an_unknown_subscriber_wait_while_nobody_could_subscribe_again() {
+async fn copies_for_an_unknown_subscriber_wait_while_it_may_be_revoked() {
     let (service, _node) = start_engine(3).await;
     let grant_manage = async |accounts: &[&str]| {
         let grant = |name| json!({"namespace": "bank", "serviceAccount": name, "rights": ["manage"]});
@@ -145,7 +147,9 @@ async fn copies_for_an_unknown_subscriber_wait_while_nobody_could_subscribe_agai
         (&["app"][..], "bank/other", true),
         (&["app"], "bank/app", false),
         (&[], "bank/other", false),
-        (&["app", "next"], "bank/app", true),
+        (&["app", "next"], "bank/app", false),
+        (&["*"], "bank/other", false),
+        (&["*"], "banker/app", true),
     ] {
         grant_manage(accounts).await;
         service.deny(&[denied.parse().unwrap()]);
@@ -153,29 +157,42 @@ async fn copies_for_an_unknown_subscriber_wait_while_nobody_could_subscribe_agai
         assert_eq!(cause(&service, "t", "q").await.is_none(), flows);
     }
     let _dispatchers = dispatch::testing::start(&service);
-    assert_eq!(bodies(&service, "q", 2).await, ["m", "m"]);
+    assert_eq!(bodies(&service, "q", 4).await, ["m"; 4]);
 }
 
 #[tokio::test]
-async fn a_denial_after_the_upgrade_holds_the_copies_of_an_unknown_subscriber_under_a_wildcard() {
-    let (service, _node) = start_engine(3).await;
-    declare_topic(&service, Realm::Cluster, json!({})).await;
-    set_queues(&service, &[("bank", "q")]).await;
-    subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
-    store_as_released(&service).await;
-    for (denied, flows) in [
-        (&["bank/earlier"][..], true),
-        (&["bank/earlier", "bank/app"], false),
-        (&["banker/app", "shop/*"], true),
-        (&["bank/earlier"], false),
-    ] {
-        service.deny(&Vec::from_iter(denied.iter().map(|subject| subject.parse().unwrap())));
-        service.record_earlier_denials().await;
-        assert_eq!(reaches(&service, "q").await, flows, "{denied:?}");
+async fn a_hold_is_announced_during_the_upgrade_and_ends_with_any_rightful_renewal() {
+    for (engine, by) in [(2, "identity"), (2, "object"), (3, "identity"), (3, "object"), (3, "key")] {
+        let (service, _node) = start_engine(engine).await;
+        service.deny(&["bank/earlier".parse().unwrap()]);
+        declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
+        set_queues(&service, &[("bank", "q")]).await;
+        subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
+        store_as_released(&service).await;
+        assert_eq!(reaches(&service, "q").await, engine == 2);
+        let notice = status(&service, "t", "q").await.failure.unwrap().last_error;
+        assert!(
+            notice.contains("repeat Subscribe") && notice.contains("are held") == (engine == 3),
+            "{notice}"
+        );
+        assert_eq!(Vec::from_iter(service.log_new_holds(&Default::default()).into_values()), [notice]);
+        match by {
+            "identity" => repeat_subscribe(&caller(&service, "bank/app"), "q").await,
+            "key" => repeat_subscribe(&service, "q").await,
+            _ => {
+                declare(
+                    &service,
+                    Realm::Cluster,
+                    "subscriptions",
+                    declared("bank", "q", &Target::Queue("q".into())),
+                )
+                .await
+            }
+        }
+        assert_eq!(cause(&service, "t", "q").await, None, "{engine}, {by}");
+        let (_dispatchers, held) = (dispatch::testing::start(&service), usize::from(engine == 3));
+        assert_eq!(bodies(&service, "q", held).await, vec!["m"; held]);
     }
-    repeat_subscribe(&caller(&service, "bank/app"), "q").await;
-    let _dispatchers = dispatch::testing::start(&service);
-    assert_eq!(bodies(&service, "q", 2).await, ["m", "m"]);
 }
 
 #[tokio::test]

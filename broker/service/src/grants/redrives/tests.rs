@@ -1,0 +1,152 @@
+use std::path::Path;
+
+use cmq_base::testing::until;
+use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
+use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::limits::REDRIVES_MAX;
+use cmq_replication::driver::Config;
+use serde_json::json;
+
+use super::*;
+use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::testing::TestNode;
+use crate::types::Outgoing;
+use crate::{Rules, Scope, dispatch};
+
+const BOTH: [&str; 2] = ["manage", "send"];
+
+async fn open(dir: &Path, engine: u32) -> TestNode {
+    let config = Config { engines: 1..=engine, ..Config::standalone(1, (1, [7; 32])) };
+    TestNode::start_as(dir, config, Rules::default()).await
+}
+
+/// Declares `dead` and its source `jobs`, each with one right for all of `shop`.
+async fn grant(service: &Service, [on_dead, on_jobs]: [&str; 2]) {
+    let object = |name: &str| Realm::Cluster.object("shop", name);
+    let queues = [("dead", on_dead), ("jobs", on_jobs)].map(|(name, right)| WantedQueue {
+        name: name.into(),
+        owner: Owner { object: object(name), deletion: DeletionPolicy::Delete },
+        attributes: QueueAttributes::default(),
+        dead_letter: (name == "jobs").then(|| (object("dead"), DeadLetterRule::MaxReceiveCount(1))),
+        grants: serde_json::from_value(json!([{"serviceAccount": "*", "rights": [right]}])).unwrap(),
+        takeover: Takeover::Nothing,
+    });
+    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+}
+
+/// Stores enough for a redrive to outlast the test.
+async fn fill(service: &Service) {
+    grant(service, BOTH).await;
+    for _ in 0..30 {
+        service.send("dead", vec![Outgoing::text("m"); 16]).await.unwrap();
+    }
+}
+
+fn web() -> Scope {
+    Scope::of_identity("shop/web".parse().unwrap())
+}
+
+async fn start(service: &Service, scope: Scope) {
+    let caller = service.for_call(Arc::new(scope), Right::Manage).unwrap();
+    caller.redrive("dead", Some("jobs"), Some(1)).await.unwrap();
+}
+
+fn deny(service: &Service, subjects: &[&str]) {
+    service.deny(&Vec::from_iter(subjects.iter().map(|subject| subject.parse().unwrap())));
+}
+
+async fn runs_on(watcher: &mut Watcher, service: &Service) -> bool {
+    watcher.check(service).await.unwrap();
+    service.redrive_progress("dead").await.unwrap().progress.is_running
+}
+
+#[tokio::test]
+async fn a_redrive_stops_with_each_right_of_its_starter_and_survives_an_earlier_denial() {
+    for engine in [2, 3] {
+        let dir = tempfile::tempdir().unwrap();
+        let (node, mut watcher) = (open(dir.path(), engine).await, Watcher::default());
+        let service = &node.service;
+        fill(service).await;
+        let cases = [
+            (BOTH, "shop/web", Cause::Denied),
+            (BOTH, "shop/*", Cause::Denied),
+            (["view", "send"], "bank/*", Cause::Grant),
+            (["manage", "view"], "bank/*", Cause::Grant),
+        ];
+        for (number, (rights, denied, cause)) in (1..).zip(cases) {
+            grant(service, BOTH).await;
+            deny(service, &["shop/old"]);
+            watcher.check(service).await.unwrap();
+            start(service, web()).await;
+            deny(service, &["shop/old", "shopping/web"]);
+            assert!(runs_on(&mut watcher, service).await, "{engine}, {number}");
+            grant(service, rights).await;
+            deny(service, &[denied]);
+            assert!(!runs_on(&mut watcher, service).await, "{engine}, {number}");
+            assert_eq!(service.redrive_stop_reason("dead", number), (engine == 3).then(|| cause.text()));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_denial_during_a_restart_stops_a_redrive() {
+    for (engine, denied, runs) in [(2, "shop/web", false), (3, "shop/web", false), (3, "shop/other", true)] {
+        let dir = tempfile::tempdir().unwrap();
+        let node = open(dir.path(), engine).await;
+        fill(&node.service).await;
+        start(&node.service, web()).await;
+        node.end().await;
+        let node = open(dir.path(), engine).await;
+        deny(&node.service, &[denied]);
+        assert_eq!(runs_on(&mut Watcher::default(), &node.service).await, runs, "{engine}, {denied}");
+    }
+}
+
+#[tokio::test]
+async fn a_denial_at_any_of_three_brokers_stops_a_redrive_and_all_say_why() {
+    let nodes = TestNode::start_cluster(3, Rules::default()).await;
+    let _watchers = Vec::from_iter(nodes.iter().map(|node| dispatch::testing::start(&node.service)));
+    fill(&nodes[0].service).await;
+    for (number, denier) in (1..).zip(&nodes) {
+        start(&nodes[0].service, web()).await;
+        deny(&denier.service, &["shop/web"]);
+        for TestNode { service, .. } in &nodes {
+            until("the stop", || service.redrive_stop_reason("dead", number) == Some(Cause::Denied.text()))
+                .await;
+        }
+        until_over(&nodes[0].service).await;
+        deny(&denier.service, &[]);
+    }
+}
+
+async fn until_over(service: &Service) {
+    let over = async {
+        while service.redrive_progress("dead").await.unwrap().progress.is_running {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(cmq_base::testing::SOON, over).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_denial_touches_neither_a_finished_redrive_nor_a_later_one_and_old_reasons_are_forgotten() {
+    let (node, mut watcher) = (TestNode::start(1, Rules::default()).await, Watcher::default());
+    let service = &node.service;
+    grant(service, BOTH).await;
+    start(service, web()).await;
+    until_over(service).await;
+    deny(service, &["shop/*"]);
+    watcher.check(service).await.unwrap();
+    assert!(!service.redrive_progress("dead").await.unwrap().is_stopped);
+
+    fill(service).await;
+    start(service, Scope::of_console("shop")).await;
+    assert!(!runs_on(&mut watcher, service).await);
+    for _ in 0..REDRIVES_MAX {
+        assert_eq!(service.redrive_stop_reason("dead", 2), Some(Cause::Denied.text()));
+        start(service, Scope::new(vec!["shop".into()])).await;
+        assert!(runs_on(&mut watcher, service).await);
+        service.stop_redrive("dead", None).await.unwrap();
+    }
+    assert_eq!([2, 3].map(|number| service.redrive_stop_reason("dead", number)), [None; 2]);
+}

@@ -1,0 +1,133 @@
+//! Whatever `bank` subscribes to a topic of `shop`, it fails no publish and takes no more than its share.
+
+use cmq_engine::head::{Attribute, AttributeValue};
+use cmq_engine::limits::tenant_share;
+
+use super::*;
+use crate::operator::MessageOrder;
+use crate::quotas::Policy;
+use crate::topics::tests::parking::everything;
+
+const MIB: usize = 1 << 20;
+
+/// A topic with shared names, and the queues `q` and `dead` of `bank`.
+async fn start_teams(name: &str) -> (Service, (TestNode, tempfile::TempDir)) {
+    let (service, node) = start_engine(3).await;
+    let mut item = json!({"object": object("shop", "t"), "topicName": name, "subscribers": ["bank"], "maxMessageBytes": MIB});
+    if name == "t.fifo" {
+        (item["fifo"], item["contentBasedDeduplication"]) = (json!(DeduplicationScope::Queue), true.into());
+    }
+    declare(&service, Realm::Cluster, "topics", item).await;
+    let mut queues = ["q", "dead"].map(|name| wanted("bank", name));
+    queues[0].attributes.max_message_bytes = MIB as u32;
+    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+    (service, node)
+}
+
+/// Each has 11 bytes.
+fn attributes(count: usize) -> Vec<Attribute> {
+    let attribute = |at| Attribute {
+        name: format!("a{at:03}").into(),
+        data_type: "String".into(),
+        value: AttributeValue::Text("v".into()),
+    };
+    (0..count).map(attribute).collect()
+}
+
+/// Waits until one copy is parked, and returns what a peek shows of it.
+async fn parked(service: &Service, topic: &str) -> String {
+    until_status(service, topic, "q", |it| (it.row.backlog, it.parked) == (0, 1)).await;
+    let parker = subscription(service, topic, "q").await;
+    format!("{:?}", service.parked_messages(&parker, everything(), MessageOrder::Stored).await.unwrap())
+}
+
+#[tokio::test]
+async fn an_oversize_envelope_with_many_attributes_is_parked_and_can_be_redriven() {
+    let surplus = r#"{"a009":{"Type":"String","Value":"v"},"a010":{"Type":"String","Value":"v"}}"#;
+    let merged = Attribute {
+        name: "MessageAttributes".into(),
+        data_type: "String".into(),
+        value: AttributeValue::Text(surplus.into()),
+    };
+    let all = [vec![merged], attributes(9)].concat();
+    for (name, format) in
+        [("t", Format::Sns), ("t", Format::Raw), ("t", Format::Cmq), ("t.fifo", Format::Sns)]
+    {
+        let (service, _node) = start_teams(name).await;
+        subscribe(&service, name, "q", |it| it.format = format).await;
+        let _dispatchers = dispatch::testing::start(&service);
+        for (bytes, error, kept) in
+            [(MIB / 2, "the others as JSON", &all), (MIB - 11 * 11, "only the ten largest", &attributes(10))]
+        {
+            let body = "\"".repeat(bytes);
+            publish(&service, name, Publication { attributes: attributes(11), ..message(&body) })
+                .await
+                .unwrap();
+            assert!(parked(&service, name).await.contains(error));
+            service.redrive_parked(&*subscription(&service, name, "q").await, everything()).await.unwrap();
+            let received = take(&service, "q", 1).await.remove(0);
+            assert!(received.body == body);
+            assert_eq!(received.head.attributes, *kept);
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_empty_raw_copy_is_parked_and_reaches_no_consumer() {
+    for name in ["t", "t.fifo"] {
+        let (service, _node) = start_teams(name).await;
+        subscribe(&service, name, "q", |it| {
+            (it.format, it.dead_letter_queue) = (Format::Raw, Some("dead".into()))
+        })
+        .await;
+        let _dispatchers = dispatch::testing::start(&service);
+        publish(&service, name, Publication { http_body: Some("hook".into()), ..message("") }).await.unwrap();
+        publish(&service, name, message("next")).await.unwrap();
+        assert_eq!(bodies(&service, "q", 1).await, ["next"]);
+        assert!(parked(&service, name).await.contains("empty body"));
+        assert!(bodies(&service, "dead", 0).await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn a_subscription_does_not_lower_the_largest_message_of_a_fifo_topic() {
+    let (service, _node) = start_teams("t.fifo").await;
+    let sized =
+        |bytes: usize| Publication { attributes: attributes(600), ..message(&"m".repeat(bytes - 600 * 11)) };
+    let refusal = service.publisher("t.fifo").await.unwrap().publish(vec![sized(MIB)]).await;
+    let Err(TopicError::MessageTooLarge { size, limit }) = refusal else { panic!("{refusal:?}") };
+    subscribe(&service, "t.fifo", "q", |_| ()).await;
+    publish(&service, "t.fifo", sized(MIB + limit as usize - size)).await.unwrap();
+    let _dispatchers = dispatch::testing::start(&service);
+    parked(&service, "t.fifo").await;
+}
+
+#[tokio::test]
+async fn copies_take_a_namespace_to_twice_its_quota_and_no_further() {
+    let (service, _node) = start_teams("t").await;
+    subscribe(&service, "t", "q", |it| it.format = Format::Raw).await;
+    service.set_naming(Naming::PerNamespace);
+    service.inner.quotas.set_policy(Policy::parse("[{namespace: bank, backlog: 1000}]").unwrap());
+    let matched = async || {
+        service.measure_backlogs().await.unwrap();
+        service.refresh_quota_usage().await;
+        service.measure_backlogs().await.unwrap();
+        publish(&service, "t", message(&"m".repeat(1_100))).await.unwrap().matched
+    };
+    assert_eq!([matched().await, matched().await, matched().await], [1, 1, 0]);
+    let shown = whole_status(&service, "t", "q").await;
+    assert_eq!(shown.missed, 1);
+    assert!(shown.row.failure.unwrap().last_error.contains("twice its quota"));
+    take(&service, "q", 1).await;
+    assert_eq!(matched().await, 1);
+}
+
+#[tokio::test]
+async fn concurrent_declarations_stay_within_the_share_of_a_topic() {
+    let (service, _node) = start_teams("t").await;
+    service.set_naming(Naming::PerNamespace);
+    let items = Value::from_iter((0..256).map(|at| declared("bank", &format!("s{at}"), &endpoint(""))));
+    let request = serde_json::from_value(json!({"subscriptions": items})).unwrap();
+    service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+    assert_eq!(service.index().subscriptions().len(), tenant_share(256, 0, 1));
+}
