@@ -13,12 +13,7 @@ build_access() (
     install_node "$SDKS/node" "$SDKS_BUILT/node"
     cp "$ACCESS_TESTS/sender.mjs" "$SDKS_BUILT/node"
     ! command -v go >/dev/null || go -C "$ACCESS_TESTS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go-access" .
-    if command -v mvn >/dev/null && ! cmp -s {"$ACCESS_TESTS","$SDKS_BUILT"}/java/pom.xml; then
-        rm -rf "$SDKS_BUILT/java"
-        mvn --quiet --batch-mode --file "$ACCESS_TESTS/java" -DoutputDirectory="$PWD/$SDKS_BUILT/java" \
-            org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
-        cp {"$ACCESS_TESTS","$SDKS_BUILT"}/java/pom.xml
-    fi
+    install_java "$ACCESS_TESTS/java" "$SDKS_BUILT/java"
 )
 
 step_access() {

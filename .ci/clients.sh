@@ -36,11 +36,16 @@ build_api3_clients() {
     built=$(realpath "$built")
     install_node "$API3_SDKS/node" "$built/node"
     ! command -v go >/dev/null || go -C "$API3_SDKS/go" build -buildvcs=false -o "$built/go" .
-    if command -v mvn >/dev/null && ! cmp -s {"$API3_SDKS","$built"}/java/pom.xml; then
-        rm -rf "$built/java"
-        mvn --quiet --batch-mode --file "$API3_SDKS/java" -DoutputDirectory="$built/java" \
+    install_java "$API3_SDKS/java" "$built/java"
+}
+
+# install_java SOURCE TARGET: copies the libraries that a Java test depends on.
+install_java() {
+    if command -v mvn >/dev/null && ! cmp -s {"$1","$2"}/pom.xml; then
+        rm -rf "$2"
+        mvn --quiet --batch-mode --file "$1" -DoutputDirectory="$(realpath -m "$2")" \
             org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
-        cp {"$API3_SDKS","$built"}/java/pom.xml
+        cp {"$1","$2"}/pom.xml
     fi
 }
 

@@ -29,6 +29,10 @@ struct Site {
 impl Site {
     /// Declares the Topics `t` and `t.fifo`, the Queue `q`, and these Subscriptions, in which `ENDPOINT` stands for its address.
     async fn start(subscriptions: &[&str]) -> Self {
+        Self::start_with(&[], subscriptions).await
+    }
+
+    async fn start_with(flags: &[&str], subscriptions: &[&str]) -> Self {
         let (dir, endpoint) = (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
         let object = |kind: &str, name: &str, spec: &str| {
             format!(
@@ -48,7 +52,8 @@ impl Site {
             "--manifests",
             file.to_str().unwrap(),
         ]);
-        let broker = program.start(&dir.path().join("data"), &dir.path().join("log")).await.unwrap();
+        let broker =
+            program.with(flags).start(&dir.path().join("data"), &dir.path().join("log")).await.unwrap();
         Self { broker, endpoint, dir }
     }
 
@@ -62,6 +67,10 @@ impl Site {
     /// A signed call about the topic `t`.
     async fn call(&self, action: &str, parameters: &[(&str, &str)]) -> Result<String, String> {
         self.send(&signed("sns", &request(action, &[&[("TopicArn", ARN)], parameters].concat()))).await
+    }
+
+    async fn admin(&self, method: &str, path: &str, body: Value) -> Value {
+        admin::call(&mut Client::new(self.broker.admin.unwrap()), method, path, &body).await.unwrap()
     }
 
     async fn set(&self, name: &str, value: &str) -> Result<String, String> {
@@ -139,6 +148,70 @@ async fn declared_subscriptions_get_the_arn_of_the_publisher_and_the_address_of_
         head.contains(&format!("topic-arn: {ARN}\r")) && head.contains(&format!("subscription-arn: {ARN}:")),
         "{head}"
     );
+}
+
+#[tokio::test]
+async fn a_broker_with_a_region_has_one_arn_whoever_publishes() {
+    let subscriptions = [
+        "topicRef: {name: t}, queueRef: {name: q}, format: Sns",
+        "topicRef: {name: t}, http: {url: 'http://ENDPOINT/'}",
+    ];
+    let site = Site::start_with(&["--region=cn-north-1"], &subscriptions).await;
+    let arn = "arn:aws-cn:sns:cn-north-1:000000000000:t";
+    assert_eq!(text(&site.call("CreateTopic", &[("Name", "t")]).await.unwrap(), "TopicArn"), arn);
+    assert_eq!(site.admin("GET", "topics/t", Value::Null).await["arn"], arn);
+    let listed = site.admin("GET", "subscriptions", Value::Null).await;
+    assert!(listed["subscriptions"][0]["arn"].as_str().unwrap().starts_with(arn), "{listed}");
+
+    site.call("Publish", &[("Message", "m")]).await.unwrap();
+    site.send(&get("/?Action=PublishMessage&topicName=t&msgBody=m")).await.unwrap();
+    site.admin("POST", "topics/t/messages", json!({"body": {"text": "m"}})).await;
+    for _publisher in 0..3 {
+        assert_eq!(site.receive().await.parse::<Value>().unwrap()["TopicArn"], arn);
+        let (head, _) = site.pushed().await;
+        assert!(head.contains(&format!("topic-arn: {arn}\r")), "{head}");
+        assert!(head.contains(&format!("subscription-arn: {arn}:")), "{head}");
+    }
+}
+
+#[tokio::test]
+async fn a_subscription_of_the_admin_api_follows_the_publisher_with_any_retry_policy() {
+    let (site, arn) = (Site::start(&[]).await, format!("{ARN}2"));
+    site.admin("PUT", "topics/t2", json!({})).await;
+    let target = json!({"http": {"url": format!("http://{}/", site.endpoint.local_addr().unwrap())}});
+    let made =
+        site.admin("PUT", "topics/t2/subscriptions/s", json!({"target": target, "format": "Sns"})).await;
+    let policy = [
+        ("SubscriptionArn", made["arn"].as_str().unwrap()),
+        ("AttributeName", "DeliveryPolicy"),
+        ("AttributeValue", r#"{"healthyRetryPolicy": {"numRetries": 5}}"#),
+    ];
+    site.call("SetSubscriptionAttributes", &policy).await.unwrap();
+    site.send(&request("Publish", &[("TopicArn", &arn), ("Message", "m")])).await.unwrap();
+    assert_eq!(site.pushed().await.1["TopicArn"], arn);
+}
+
+#[tokio::test]
+async fn ignored_tags_roles_and_retentions_cause_warnings() {
+    let site = Site::start(&[]).await;
+    site.call("CreateTopic", &[("Name", "t"), ("Tags.member.1.Key", "team")]).await.unwrap();
+    let arn = site.subscribe("").await;
+    let role =
+        [("SubscriptionArn", &*arn), ("AttributeName", "SubscriptionRoleArn"), ("AttributeValue", "r")];
+    site.call("SetSubscriptionAttributes", &role).await.unwrap();
+    for (action, fields) in [
+        ("CreateCmqQueue", json!({"QueueName": "n", "RetentionSizeInMB": 10_240})),
+        ("CreateCmqTopic", json!({"TopicName": "n", "MsgRetentionSeconds": 60})),
+    ] {
+        let request =
+            String::from_utf8(post("/", "application/json", fields.to_string().as_bytes())).unwrap();
+        let headers = format!("\r\nX-TC-Version: 2020-02-17\r\nX-TC-Action: {action}\r\n");
+        site.send(request.replacen("\r\n", &headers, 1).as_bytes()).await.unwrap();
+    }
+    let log = site.final_log().await;
+    for warning in ["stores no tags", "assume no role", "RetentionSizeInMB", "retention of a topic"] {
+        assert!(log.contains(warning), "{warning}: {log}");
+    }
 }
 
 #[tokio::test]

@@ -1804,6 +1804,11 @@ spec:
                 maximum: 60
                 minimum: 0
                 type: integer
+              region:
+                description: "AWS region in all ARNs, also those of SNS envelopes and statuses, and in binding Secrets. Default: that of the caller, or else `us-east-1`. A change restarts the pods. Not in the `spec.broker` of a Queue."
+                maxLength: 64
+                pattern: ^[-0-9A-Z_a-z]+$
+                type: string
               replicas:
                 default: 1
                 description: >-

@@ -99,7 +99,7 @@ impl Access {
         Self { allows_plain_api3, ..self }
     }
 
-    /// Whether Tencent Cloud API 3.0 may change things without TLS, although its signatures do not cover the action.
+    /// Whether Tencent Cloud API 3.0 is served without TLS, although its signed calls can be replayed.
     pub fn allows_plain_api3(&self) -> bool {
         self.allows_plain_api3
     }

@@ -61,8 +61,29 @@ struct Call {
     action: Action,
     parameters: Parameters,
     names: Names,
-    is_signed: bool,
+    credential: Credential,
     trace: Option<Box<str>>,
+}
+
+/// What a request was let in with.
+#[derive(Debug)]
+enum Credential {
+    /// The broker has no keys, and takes any signature or none.
+    Unchecked { is_signed: bool },
+    /// A valid signature.
+    Key,
+    /// The token of a link in a message, which the action must check.
+    Token,
+}
+
+impl Credential {
+    fn is_signature(&self) -> bool {
+        matches!(self, Self::Key | Self::Unchecked { is_signed: true })
+    }
+
+    fn is_checked(&self) -> bool {
+        !matches!(self, Self::Unchecked { .. })
+    }
 }
 
 /// What an action needs besides its parameters.
@@ -71,8 +92,7 @@ struct Context {
     service: Service,
     /// How the caller addresses the broker, and hence what its ARNs look like.
     origin: Origin,
-    /// Whether the request has a signature. A broker without keys takes any.
-    is_signed: bool,
+    credential: Credential,
     /// The header `X-Amzn-Trace-Id`.
     trace: Option<Box<str>>,
 }
@@ -95,14 +115,22 @@ impl Request {
         let action = Action::named(&name);
         let (method, path, headers) = (head.method.as_str(), head.uri.path(), &head.headers);
         let signed = signature::Head { method, path, query, headers, now_s };
-        let authenticated = authenticate(access, action, &signed, body);
+        let is_link = action == Some(Action::ConfirmSubscription)
+            || action == Some(Action::Unsubscribe) && parameters.has("Token");
+        let authenticated = authenticate(access, action, is_link, &signed, body);
         let key = authenticated.as_ref().ok().cloned().flatten();
         let call = authenticated.map_err(Error::from).and_then(|_| {
             Ok(Call {
                 action: action.ok_or_else(|| Error::unknown_action(&name))?,
                 parameters,
                 names: Names::new(headers, pages::host(head), is_tls, signature::region(headers, query)),
-                is_signed: key.is_some() || signature::service(headers, query).is_some(),
+                credential: match key {
+                    Some(_) => Credential::Key,
+                    None if access.is_open() => {
+                        Credential::Unchecked { is_signed: signature::service(headers, query).is_some() }
+                    }
+                    None => Credential::Token,
+                },
                 trace: sqs::trace(headers),
             })
         });
@@ -138,13 +166,14 @@ impl Request {
 fn authenticate(
     access: &Access,
     action: Option<Action>,
+    is_link: bool,
     head: &signature::Head<'_>,
     body: &[u8],
 ) -> Result<Option<Arc<Key>>, sqs::Error> {
     let Some((keys, policy)) = access.keys() else { return Ok(None) };
     let (key, signer) = match signature::verify_for(SERVICE, &keys, policy, head, body) {
-        // An endpoint has no key. The token in its `SubscribeURL` is its credential.
-        Err(Refused::MissingAuthenticationToken) if action == Some(Action::ConfirmSubscription) => {
+        // An endpoint has no key. The token in its `SubscribeURL` or `UnsubscribeURL` is its credential.
+        Err(Refused::MissingAuthenticationToken) if is_link => {
             return Ok(None);
         }
         verified => verified?,
@@ -161,11 +190,12 @@ impl Call {
     async fn serve(self, service: &Service, key: Option<&Key>) -> Result<Value, Error> {
         let service =
             rules::restrict(service, key, self.action.rules().right)?.unwrap_or_else(|| service.clone());
-        if self.action.is_management() {
+        // A token is unchecked so far, and must not use up the rate of those who have a key.
+        if self.action.is_management() && !matches!(self.credential, Credential::Token) {
             service.admit_management()?;
         }
-        let origin = self.names.in_account(service.account()).into_origin();
-        let context = Context { service, origin, is_signed: self.is_signed, trace: self.trace };
+        let origin = self.names.at(&service).into_origin();
+        let context = Context { service, origin, credential: self.credential, trace: self.trace };
         self.action.serve(&context, self.parameters).await
     }
 }

@@ -248,7 +248,7 @@ impl Request {
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
     pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
         let Self { asked, action, client, call } = self;
-        let client = Client { names: client.names.in_account(service.account()), ..client };
+        let client = Client { names: client.names.at(service), ..client };
         let mut restricted = None;
         // What may not be done costs others nothing.
         let call = call.and_then(|call| {

@@ -280,7 +280,9 @@ impl Catalogue {
                 {
                     return Err(CatalogueRefusal::Changed);
                 }
-                if self.engine.number >= TOPICS_ENGINE_VERSION && command.only_replaces_policy() {
+                if self.engine.number >= TOPICS_ENGINE_VERSION && command.only_replaces_policy()
+                    || self.engine.has_declared_annotations() && command.only_annotates()
+                {
                     return self.relabel(name, labels);
                 }
                 self.patch(name, patch, labels, *sources_max)

@@ -39,6 +39,7 @@ pub const TENANTS_SINCE: u32 = 3;
 pub const OVERLAP_SINCE: u32 = 3;
 
 const DECLARED_TRACE_SINCE: u32 = 3;
+const DECLARED_ANNOTATIONS_SINCE: u32 = 3;
 const SCHEDULES_SINCE: u32 = 3;
 
 /// The version that rules a state machine.
@@ -95,6 +96,11 @@ impl EngineVersion {
     /// Whether a declaration switches the trace of a queue that exists.
     pub(crate) fn has_declared_trace(&self) -> bool {
         self.number >= DECLARED_TRACE_SINCE
+    }
+
+    /// Whether calls may change the tags and encryption attributes of a declared queue.
+    pub(crate) fn has_declared_annotations(&self) -> bool {
+        self.number >= DECLARED_ANNOTATIONS_SINCE
     }
 
     pub(crate) fn has_schedules(&self) -> bool {

@@ -1,4 +1,4 @@
-//! The AWS account that the broker stands in for.
+//! The AWS account and region that the broker stands in for.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,6 +6,7 @@ use std::str::FromStr;
 use super::Service;
 
 const DIGITS: usize = 12;
+const REGION_CHARS_MAX: usize = 64;
 /// Prefixes of the regions outside the partition `aws`, each with its partition.
 const PARTITIONS: [(&str, &str); 7] = [
     ("cn-", "aws-cn"),
@@ -53,6 +54,32 @@ impl fmt::Display for AccountId {
     }
 }
 
+/// The name of an AWS region. It needs no escaping in ARNs, links and headers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Region(Box<str>);
+
+/// A text is not the name of a region.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("allowed: 1 to {REGION_CHARS_MAX} letters, digits, - and _, such as eu-west-1")]
+#[non_exhaustive]
+pub struct InvalidRegion;
+
+impl Region {
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for Region {
+    type Err = InvalidRegion;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let is_valid = (1..=REGION_CHARS_MAX).contains(&text.len())
+            && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        is_valid.then(|| Self(text.into())).ok_or(InvalidRegion)
+    }
+}
+
 impl Service {
     /// The same service with another account in its URLs and ARNs.
     #[must_use]
@@ -75,6 +102,14 @@ mod tests {
         assert_eq!("001122223333".parse::<AccountId>().unwrap().to_string(), "001122223333");
         for invalid in ["", "1", "+11122223333", "1111222233334", "1111-2222-33"] {
             assert_eq!(invalid.parse::<AccountId>(), Err(InvalidAccountId), "{invalid}");
+        }
+    }
+
+    #[test]
+    fn a_region_is_one_word() {
+        assert_eq!("eu-west-1".parse::<Region>().unwrap().as_str(), "eu-west-1");
+        for invalid in ["", "eu:west", "eu west", &"r".repeat(65)] {
+            assert_eq!(invalid.parse::<Region>(), Err(InvalidRegion), "{invalid}");
         }
     }
 

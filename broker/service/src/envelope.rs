@@ -55,6 +55,17 @@ impl Notification<'_> {
 
     /// The envelope for one subscription. Its links begin with `base_url`: the scheme, host and port of the broker.
     pub fn render(&self, base_url: &str, subscription_arn: &str, signature: Option<&Signature>) -> Vec<u8> {
+        self.render_with_token(base_url, subscription_arn, None, signature)
+    }
+
+    /// [`Notification::render`], with a token in the `UnsubscribeURL`. The ARN stays at its end, where consumers cut it out.
+    pub(crate) fn render_with_token(
+        &self,
+        base_url: &str,
+        subscription_arn: &str,
+        token: Option<&str>,
+        signature: Option<&Signature>,
+    ) -> Vec<u8> {
         #[derive(Serialize)]
         #[serde(rename_all = "PascalCase")]
         struct Document<'a> {
@@ -74,6 +85,7 @@ impl Notification<'_> {
             #[serde(skip_serializing_if = "BTreeMap::is_empty")]
             message_attributes: BTreeMap<&'a str, TypedValue<'a>>,
         }
+        let token = token.map(|token| format!("&Token={token}")).unwrap_or_default();
         json(&Document {
             r#type: Self::TYPE,
             message_id: self.message_id,
@@ -83,7 +95,9 @@ impl Notification<'_> {
             message: self.message,
             timestamp: timestamp(self.timestamp_ms),
             signature: signature.map(|signature| signature.members(base_url)),
-            unsubscribe_url: format!("{base_url}/?Action=Unsubscribe&SubscriptionArn={subscription_arn}"),
+            unsubscribe_url: format!(
+                "{base_url}/?Action=Unsubscribe{token}&SubscriptionArn={subscription_arn}"
+            ),
             message_attributes: self.attributes.iter().map(typed_value).collect(),
         })
     }

@@ -123,7 +123,7 @@ impl Service {
                 }
                 (name, None)
             }
-            C::Patch { name, .. } if command.only_replaces_policy() => (name, None),
+            C::Patch { name, .. } if command.only_annotates() => (name, None),
             // Every queue of a scope is declared.
             C::Patch { name, .. } | C::Delete { name, .. } => {
                 return Err(ServiceError::Declared(name.to_string(), self.owner(name).await?.to_string()));

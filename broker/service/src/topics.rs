@@ -80,9 +80,11 @@ use std::fmt::Debug;
 use std::sync::{Arc, OnceLock};
 
 use super::Service;
+use crate::account::Region;
 use crate::envelope::Signer;
 
 pub use activity::GiveUpReason;
+pub use address::admin_api_labels;
 pub use bounds::RETRYING_MAX;
 pub use cmq_admin::DeduplicationScope;
 pub use cmq_admin::topics::{
@@ -96,6 +98,7 @@ pub(crate) use consumer::TRANSFER_MESSAGES_MAX;
 pub(crate) use copy::origin::take_origin;
 pub use copy::{MessageKind, PushMessage};
 pub use credentials::ENDPOINT_USER;
+pub use deactivate::with_unsubscribe_token;
 pub use declare::{check_declared_subscription, check_declared_topic};
 pub use entry::{BACKLOG_MESSAGES_MAX, BACKLOG_RETENTION, OUTBOX_IN_FLIGHT_MAX, Subscription, Topic};
 pub use error::TopicError;
@@ -129,6 +132,7 @@ pub trait Endpoints: Debug + Send + Sync {
 pub(super) struct Shared {
     signer: Signer,
     client_url: OnceLock<String>,
+    region: OnceLock<Region>,
     endpoints: OnceLock<Arc<dyn Endpoints>>,
     push_memory: memory::Pool,
     queue_memory: memory::Pool,

@@ -17,6 +17,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "deny",
             "audit",
             "account",
+            "region",
             "clock-skew",
             "replay",
             "strict",

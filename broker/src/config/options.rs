@@ -3,6 +3,7 @@
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cmq_admin::names::Naming;
+use cmq_service::account::Region;
 
 /// How the broker serves, beside its [`Config`](super::Config).
 #[derive(Clone, Debug, Default, Args)]
@@ -13,13 +14,17 @@ pub struct Options {
     #[arg(long, env = "CMQ_NAMING", default_value = "shared", value_parser = naming())]
     pub naming: Naming,
 
+    /// The AWS region in all ARNs, also in SNS envelopes. Calls may name any region. Give all brokers the same. Default: that of the caller.
+    #[arg(long, env = "CMQ_REGION", value_name = "NAME")]
+    pub region: Option<Region>,
+
     /// Memory for the events of traced queues and topics, on top of --memory; at least 1MiB. Default: a sixteenth of --memory.
     #[arg(long, env = "CMQ_TRACE_MEMORY", value_name = "SIZE", value_parser = |text: &str| super::size_from(1 << 20, text))]
     pub trace_memory: Option<u64>,
     /// Write the events of traced queues and topics to standard output as JSON lines.
     #[arg(long, env = "CMQ_TRACE_LOG")]
     pub trace_log: bool,
-    /// Take signed changes by Tencent Cloud API 3.0 from other machines without TLS. Only for a network that encrypts, such as a service mesh.
+    /// Take signed calls of Tencent Cloud API 3.0 from other machines without TLS. Only for a network that encrypts, such as a service mesh.
     /// --identity-allow-plain-http implies it.
     #[arg(long, env = "CMQ_API3_ALLOW_PLAIN_HTTP")]
     pub api3_allow_plain_http: bool,

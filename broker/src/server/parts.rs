@@ -169,6 +169,9 @@ impl Parts {
         let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
         service.set_naming(self.options.naming);
+        if let Some(region) = &self.options.region {
+            service.set_region(region.clone());
+        }
         let trace_bytes = self.options.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
         let log = self.options.trace_log.then(|| Box::new(std::io::stdout()) as _);
         let tracing =

@@ -18,6 +18,11 @@ pub struct Sharing {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Naming")]
     pub naming: Option<Naming>,
+    /// AWS region in all ARNs, also those of SNS envelopes and statuses, and in binding Secrets. Default: that of the caller, or else
+    /// `us-east-1`. A change restarts the pods. Not in the `spec.broker` of a Queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64), regex(pattern = "^[-0-9A-Z_a-z]+$"))]
+    pub region: Option<String>,
     /// Lets those who may edit a namespace use `kubectl cmq` and the console for its queues and topics. Needs
     /// `access.serviceAccounts`, and the chart's value `rbac.selfService`. Switching it on or off restarts the pods. Not in the
     /// `spec.broker` of a Queue.

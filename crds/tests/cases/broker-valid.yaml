@@ -67,7 +67,7 @@ spec: {paused: true, maxVoters: 5, purgeWaitSeconds: 60, recreateWaitSeconds: 30
 apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: on-demand}
-spec: {accountId: "123456789012", backup: {volumeClaimName: backups}}
+spec: {accountId: "123456789012", region: eu-west-1, backup: {volumeClaimName: backups}}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

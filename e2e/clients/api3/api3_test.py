@@ -77,13 +77,13 @@ def from_the_network():
     return mock.patch.object(connection, "create_connection", as_proxy)
 
 
-def changes_need_tls():
+def signed_calls_need_tls():
     with start() as site:
         site.call("CreateCmqQueue", QueueName="kept")
-        with from_the_network():
-            site.call("SendCmqMsg", QueueName="kept", MsgContent="m")
-            with refused("AuthFailure.UnauthorizedOperation", "--api3-allow-plain-http"):
-                site.call("ClearCmqQueue", QueueName="kept")
+        site.call("SendCmqMsg", QueueName="kept", MsgContent="m")
+        for action, fields in [("ClearCmqQueue", {}), ("SendCmqMsg", {"MsgContent": "m"}), ("DescribeCmqQueues", {})]:
+            with from_the_network(), refused("AuthFailure.UnauthorizedOperation", "--api3-allow-plain-http"):
+                site.call(action, QueueName="kept", **fields)
             has(site.queue("kept"), ActiveMsgNum=1)
     for flag in ("--api3-allow-plain-http", "--identity-allow-plain-http"):
         with start(flag) as site, from_the_network():
@@ -114,7 +114,7 @@ def main():
             if keys:
                 signatures(site)
             print(f"ok: {len(site.served)} actions, tccli and {len(sys.argv) - 1} other clients; {count=} {keys=}")
-    for check in (changes_need_tls, flags_apply):
+    for check in (signed_calls_need_tls, flags_apply):
         check()
         print("ok:", check.__name__)
 

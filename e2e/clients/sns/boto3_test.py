@@ -212,11 +212,60 @@ class Endpoints(Case):
         self.assertEqual(headers["x-amz-sns-message-id"], sent["MessageId"])
         self.assertEqual(headers["x-amz-sns-subscription-arn"], arn)
         self.assertEqual(verified(body)["Message"], '"你好"\n')
-        self.assertRaisesRegex(HTTPError, "403", fetch, json.loads(body)["UnsubscribeURL"])
         sns.unsubscribe(SubscriptionArn=arn)
         notice = verified(endpoint.next()[1])
         self.assertEqual(notice["Type"], "UnsubscribeConfirmation")
         self.assertRaisesRegex(HTTPError, "400", fetch, notice["SubscribeURL"])
+
+    def linked(self, **confirmation):
+        """A confirmed endpoint, the ARN of its subscription, and its UnsubscribeURL."""
+        endpoint = Endpoint()
+        self.subscribe(endpoint.url)
+        token = verified(endpoint.next()[1])["Token"]
+        arn = sns.confirm_subscription(TopicArn=self.topic, Token=token, **confirmation)["SubscriptionArn"]
+        self.publish("m")
+        return endpoint, arn, verified(endpoint.next()[1])["UnsubscribeURL"]
+
+    def deactivate(self, endpoint, link):
+        """Returns the link that restores the subscription."""
+        fetch(link)
+        while (notice := verified(endpoint.next()[1]))["Type"] == "Notification":
+            pass
+        self.assertEqual(notice["Type"], "UnsubscribeConfirmation")
+        self.assertEqual(self.attribute("SubscriptionsConfirmed"), "0")
+        return notice["SubscribeURL"]
+
+    def test_a_token_undoes_the_link(self):
+        endpoint, arn, link = self.linked()
+        restore = self.deactivate(endpoint, link)
+        self.publish("missed")
+        self.assertIn(arn.encode(), fetch(restore))
+        self.publish("again")
+        # A push that the deactivation interrupted is repeated.
+        while (message := verified(endpoint.next()[1])["Message"]) == "m":
+            pass
+        self.assertEqual(message, "again")
+
+    def test_the_owner_removes_a_deactivated_subscription_for_good(self):
+        endpoint, _, link = self.linked()
+        restore = self.deactivate(endpoint, link)
+        [listed] = sns.list_subscriptions_by_topic(TopicArn=self.topic)["Subscriptions"]
+        sns.unsubscribe(SubscriptionArn=listed["SubscriptionArn"])
+        self.assertRaisesRegex(HTTPError, "400", fetch, restore)
+
+    def test_the_link_deletes_no_subscription(self):
+        endpoint, _, link = self.linked()
+        self.deactivate(endpoint, link)
+        self.subscribe(endpoint.url)
+        self.assertRaisesRegex(HTTPError, "403", fetch, link)
+        self.assertEqual(self.attribute("SubscriptionsPending"), "1")
+
+    def test_the_link_needs_its_own_token_and_no_protection(self):
+        _, arn, link = self.linked()
+        _, other, protected = self.linked(AuthenticateOnUnsubscribe="true")
+        for refused in (protected, protected.replace(other, arn), link.replace("&Token=", "&Other=")):
+            self.assertRaisesRegex(HTTPError, "403", fetch, refused)
+        self.assertEqual(self.attribute("SubscriptionsConfirmed"), "2")
 
     def test_password_and_authenticated_confirmation(self):
         endpoint = Endpoint()

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use cmq_admin::AccessKey;
 use cmq_crds::broker::Broker;
 
-use crate::names;
 use crate::wakes::Key;
+use crate::{names, sharing};
 
-/// Any region will do for a broker, but SDKs do not start without one.
-const REGION: &str = "us-east-1";
+/// For a Broker without `spec.region`: SDKs do not start without a region.
+const DEFAULT_REGION: &str = "us-east-1";
 /// The account in the URLs of queues, unless the Broker has `spec.accountId`.
 const DEFAULT_ACCOUNT: &str = "000000000000";
 /// Where pods mount their token and the CA certificates.
@@ -49,9 +49,10 @@ impl Target<'_> {
         let Self { broker, at, destination } = self;
         let address = address(broker, at);
         let external = broker.spec.tls.external_host().map(str::to_owned);
+        let region = sharing::of(broker).region.unwrap_or_else(|| DEFAULT_REGION.into());
         let mut entries = vec![
-            ("AWS_REGION", REGION.to_owned()),
-            ("AWS_DEFAULT_REGION", REGION.into()),
+            ("AWS_REGION", region.clone()),
+            ("AWS_DEFAULT_REGION", region),
             ("provider", "cmq".into()),
             ("host", external.unwrap_or_else(|| names::client_host(&at.name, &at.namespace))),
             ("port", names::CLIENT_PORT.to_string()),

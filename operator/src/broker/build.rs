@@ -20,6 +20,7 @@ pub mod overrides;
 pub mod pod;
 pub(crate) mod policy;
 pub(super) mod push;
+pub(super) mod region;
 mod scheduling;
 pub(super) mod self_service;
 pub mod services;

@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::advance::{end_pod, restart_pods};
-use super::build::{pod, policy, self_service, stateful_set};
+use super::build::{pod, policy, region, self_service, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
 use super::pods::{PodView, Trouble};
@@ -83,6 +83,7 @@ pub(super) async fn ensure(
         kube::Error::Service(message.into())
     })?;
     policy::add_naming(broker, &mut template);
+    region::add(broker, &mut template);
     self_service::mark_pods(broker, &mut template);
     let mut wanted = digest(&template);
     let Some(set) = &observed.set else {
@@ -459,7 +460,7 @@ fn pod_inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> String {
     digest(&inputs(model, wanted))
 }
 
-/// [`pod::inputs`], the naming and self-service. Brokers without the latter two keep the hashes that earlier operators stored.
+/// [`pod::inputs`], the naming, self-service and the region. Brokers without the latter three keep the hashes that earlier operators stored.
 fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
     let mut inputs = pod::inputs(model);
     if wanted.spec.as_ref().is_some_and(policy::qualifies_names) {
@@ -467,6 +468,9 @@ fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
     }
     if note(wanted, SELF_SERVICE).is_some() {
         inputs = json!({ "selfService": inputs });
+    }
+    if let Some(region) = region::of(wanted) {
+        inputs = json!({ "region": [region, inputs] });
     }
     inputs
 }

@@ -34,7 +34,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "calls are refused, or served at another time or in another form",
-        "stopped paused accountId purgeWaitSeconds recreateWaitSeconds delaySeconds visibilityTimeoutSeconds retryBackoff/* \
+        "stopped paused accountId region purgeWaitSeconds recreateWaitSeconds delaySeconds visibilityTimeoutSeconds retryBackoff/* \
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
          http/maxConcurrency",
     ),

@@ -18,7 +18,7 @@ use crate::condition::{self, ConditionType};
 use crate::queue::{declare, status};
 use crate::reason::AnyReason;
 use crate::wakes::Key;
-use crate::{finalizer, labels, naming};
+use crate::{finalizer, labels, naming, sharing};
 
 /// What neighbours need to know of a Queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,6 +119,7 @@ impl BrokerFacts {
             status.address,
             broker.spec.access,
             broker.spec.account_id,
+            sharing::of(broker).region,
             // Binding Secrets have the authorities, which change with a rotation.
             certificates.map(|certificates| &certificates.reason),
             serves,

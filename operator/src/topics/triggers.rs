@@ -32,6 +32,7 @@ pub(super) async fn run(context: &Context) {
         topics = requeue_changed(context, &topics, |topic: &Topic, hasher| {
             hash_broker(context, &broker_key(topic), hasher);
             hash_binding(context, topic, hasher);
+            hash_rollout(context, &broker_key(topic), hasher);
             subscribers.get(&Key::of(topic)).hash(hasher);
         });
         subscriptions = requeue_changed(context, &subscriptions, |subscription: &Subscription, hasher| {
@@ -78,6 +79,16 @@ fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
     references::check_serving(&broker).is_ok().hash(hasher);
     is_open(&broker).hash(hasher);
     broker.status.as_ref().map(|status| (&status.address, &status.cluster_id, status.shards)).hash(hasher);
+}
+
+/// The ARN of a topic has the account and region of the pods, which lag behind the spec until a rollout ends.
+fn hash_rollout(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
+    if let Some(broker) = context.brokers.get(key)
+        && let Some(status) = &broker.status
+    {
+        let replicas = condition::find(&status.conditions, ConditionType::AllReplicasReady);
+        replicas.map(|found| (&found.status, found.observed_generation)).hash(hasher);
+    }
 }
 
 /// A binding Secret follows the keys and the CAs that the pods have.

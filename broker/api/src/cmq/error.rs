@@ -270,8 +270,7 @@ impl From<TopicError> for Error {
             T::TopicInUse(_) => Self::TOPIC_IN_USE,
             T::TooManyTopics => Self::TOPICS,
             T::TooManySubscriptions => Self::SUBSCRIPTIONS.because(&error),
-            // No key could do what this flag forbids.
-            T::Forbidden(reason) if reason.contains("--api-queues") => {
+            T::Forbidden(_) if error == T::ONLY_DECLARED => {
                 Self::AUTHENTICATION_FAILED.because(&error).in_api3(Code::FailedOperation)
             }
             T::Forbidden(_) => Self::AUTHENTICATION_FAILED.because(&error),

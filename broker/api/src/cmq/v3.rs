@@ -17,7 +17,7 @@ mod translate;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cmq_access::{Access, Key, Signed};
+use cmq_access::{Access, Key};
 use cmq_base::answers::AnswerShare;
 use cmq_service::Service;
 use hyper::Method;
@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 use super::error::Error;
 use super::parameters::Parameters;
-use crate::rules::{self, CallSummary, Class, Replay, Right};
+use crate::rules::{self, CallSummary, Class, Right};
 use action::Action;
 
 pub(crate) use action::ACTIONS;
@@ -78,13 +78,13 @@ impl Request {
         let action = Action::named(header(head, "x-tc-version"), header(head, ACTION));
         self.action = action.as_ref().ok().copied();
         if let Some((keys, policy)) = access.keys() {
-            let signer = signature::verify(&keys, policy, head, arrival.now_s, body)?;
-            self.key = Some(signer.key);
-            if let Some(action) = self.action
-                && !arrival.is_private
-                && !access.allows_plain_api3()
-            {
-                check_exposed(action, signer.with_action, access, arrival.now_s)?;
+            self.key = Some(signature::verify(&keys, policy, head, arrival.now_s, body)?);
+            // A signature covers neither the action nor a nonce, so the replay guard could not tell a recorded call from a new one.
+            if !arrival.is_private && !access.allows_plain_api3() {
+                return Err(Code::Unauthorized.error(
+                    "a signed call of API 3.0 can be replayed, so it needs TLS: give the broker --client-tls (in Kubernetes, \
+                     spec.tls.client), or behind a service mesh --api3-allow-plain-http (CMQ_API3_ALLOW_PLAIN_HTTP)",
+                ));
             }
         }
         action?;
@@ -126,26 +126,6 @@ impl Request {
             Class::Read => describe::serve(action, &fields, service).await,
             Class::Change | Class::Message => translate::serve(action.base, fields, service, share).await,
         }
-    }
-}
-
-/// Refuses a change that could have been made from a call which somebody recorded on the network, such as a purge from a read.
-fn check_exposed(
-    action: &Action,
-    with_action: Option<Signed>,
-    access: &Access,
-    now_s: u64,
-) -> Result<(), Error> {
-    let rules = action.rules();
-    match with_action {
-        // There is no nonce, so equal sends within a second have one signature.
-        _ if rules.class != Class::Change => Ok(()),
-        Some(_) if rules.replay == Replay::Allowed => Ok(()),
-        Some(signed) => access.first_time(&signed, now_s).map_err(|repeated| Code::SignatureExpire.error(repeated.to_string())),
-        None => Err(Code::Unauthorized.error(
-            "the signature does not cover the action, so a change needs TLS: give the broker --client-tls (in Kubernetes, \
-             spec.tls.client), or behind a service mesh --api3-allow-plain-http (CMQ_API3_ALLOW_PLAIN_HTTP)",
-        )),
     }
 }
 

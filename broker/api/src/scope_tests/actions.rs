@@ -33,8 +33,8 @@ pub(super) fn sqs_row(action: &str, queue: &str, handle: &str, task: Uuid) -> (V
         "SendMessage" => (message, None),
         "SendMessageBatch" => (json!({"Entries": [message]}), None),
         "SetQueueAttributes" => (json!({"Attributes": {"DelaySeconds": "1"}}), DECLARED),
-        "TagQueue" => (json!({"Tags": {"a": "b"}}), DECLARED),
-        "UntagQueue" => (json!({"TagKeys": ["a"]}), DECLARED),
+        "TagQueue" => (json!({"Tags": {"a": "b"}}), None),
+        "UntagQueue" => (json!({"TagKeys": ["a"]}), None),
         _ => panic!("{action} needs a row"),
     };
     asked["QueueUrl"] = queue.into();
@@ -139,4 +139,25 @@ async fn a_key_of_a_team_creates_no_queue() {
     let teams = Teams::start().await;
     assert_refused(teams.sqs("shop", "CreateQueue", json!({"QueueName": "BANK"})).await, "AccessDenied");
     assert_refused(teams.cmq("shop", "CreateQueue", "queueName=new").await, "may not create queues");
+}
+
+#[tokio::test]
+async fn a_framework_annotates_a_declared_queue() {
+    let teams = Teams::start().await;
+    let call = async |action: &str, field: &str, value: Value| {
+        teams.sqs("shop", action, json!({"QueueName": "shop", "QueueUrl": "shop", field: value})).await
+    };
+    call("TagQueue", "Tags", json!({"team": "shop", "stage": "test"})).await.unwrap();
+    call("UntagQueue", "TagKeys", json!(["stage"])).await.unwrap();
+    let attributes = json!({"KmsMasterKeyId": "k", "DelaySeconds": "0"});
+    call("CreateQueue", "Attributes", attributes.clone()).await.unwrap();
+    call("SetQueueAttributes", "Attributes", attributes.clone()).await.unwrap();
+    let other = json!({"KmsMasterKeyId": "other", "DelaySeconds": "1"});
+    assert_refused(call("SetQueueAttributes", "Attributes", other).await, "is declared by");
+
+    teams.declare("shop", "shop", None).await;
+    let shown = call("GetQueueAttributes", "AttributeNames", json!(["KmsMasterKeyId", "DelaySeconds"])).await;
+    assert_eq!(shown.unwrap()["Attributes"], attributes);
+    let tags = teams.sqs("shop", "ListQueueTags", json!({"QueueUrl": "shop"})).await;
+    assert_eq!(tags.unwrap()["Tags"], json!({"team": "shop"}));
 }

@@ -11,7 +11,7 @@ const REGION_CHARS_MAX: usize = 64;
 /// A parsed `SubscriptionArn`.
 pub(super) struct SubscriptionArn {
     pub(super) topic: String,
-    uuid: String,
+    pub(super) uuid: String,
 }
 
 impl SubscriptionArn {

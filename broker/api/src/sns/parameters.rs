@@ -20,6 +20,10 @@ impl Parameters {
         Ok(Self(query::tree(query, body)?))
     }
 
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.0.has(name)
+    }
+
     /// A parameter, even if its value is empty.
     pub(super) fn take(&mut self, name: &str) -> Option<String> {
         self.0.remove(name).map(Node::into_text)

@@ -5,12 +5,15 @@ pub(super) mod endpoint;
 
 use cmq_admin::access::Right;
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{Dialect, Format, Subscribed, SubscriptionSettings, Target, TopicError};
+use cmq_service::topics::{
+    Dialect, Format, Subscribed, Subscription, SubscriptionSettings, Target, TopicError,
+    with_unsubscribe_token,
+};
 use serde_json::{Value, json};
 
 use super::labels::ATTRIBUTES;
 use super::parameters::boolean;
-use super::{Code, Context, Error, Parameters, arn, page};
+use super::{Code, Context, Credential, Error, Parameters, arn, page};
 use crate::sqs::names::of_arn as queue_of_arn;
 
 const WAS_AUTHENTICATED: &str = "ConfirmationWasAuthenticated";
@@ -83,8 +86,12 @@ pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Re
     let protects = parameters.optional(AUTHENTICATE_ON_UNSUBSCRIBE);
     let protects = protects.map_or(Ok(false), |value| boolean(AUTHENTICATE_ON_UNSUBSCRIBE, &value))?;
     // Neither is ever cleared, or fetching the link again would end the protection.
-    let label = |labels: &mut Labels| {
-        for (name, holds) in [(WAS_AUTHENTICATED, context.is_signed), (AUTHENTICATE_ON_UNSUBSCRIBE, protects)]
+    let label = |labels: &mut Labels, was_pending: bool| {
+        if was_pending && context.credential.is_checked() {
+            *labels = with_unsubscribe_token(labels);
+        }
+        for (name, holds) in
+            [(WAS_AUTHENTICATED, context.credential.is_signature()), (AUTHENTICATE_ON_UNSUBSCRIBE, protects)]
         {
             if holds {
                 ATTRIBUTES.set(labels, name, Some("true"));
@@ -92,6 +99,9 @@ pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Re
         }
     };
     match context.service.confirm_and_label(arn::resource("TopicArn", &topic_arn)?, &token, label).await {
+        Ok(subscription) if context.service.region().is_some() => {
+            Ok(json!({"SubscriptionArn": context.subscription_arn(&subscription)}))
+        }
         // An unsigned request names its region only in this ARN.
         Ok(subscription) => Ok(json!({"SubscriptionArn": format!("{topic_arn}:{}", subscription.uuid)})),
         // The caller may have no key, and must not learn which topics exist.
@@ -102,12 +112,23 @@ pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Re
 
 pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (service, arn) = (&context.service, parameters.subscription()?);
+    let is_by_token = matches!(context.credential, Credential::Token);
+    if is_by_token {
+        service.check_unsubscribe_token(&arn.uuid, &parameters.required("Token")?)?;
+        service.admit_management()?;
+    }
     let outcome = match service.subscription(&arn.topic, arn.key()).await {
-        Ok(_) if context.is_signed => service.unsubscribe(&arn.topic, arn.key()).await,
+        Ok(_) if context.credential.is_signature() => service.unsubscribe(&arn.topic, arn.key()).await,
         Ok(found) if ATTRIBUTES.get(&found.labels, AUTHENTICATE_ON_UNSUBSCRIBE).is_some() => {
             let text = "The subscription was confirmed with AuthenticateOnUnsubscribe; sign the request";
             return Err(Error::new(Code::AuthorizationError, text));
         }
+        Ok(_) if is_by_token => match service.deactivate_subscription(&arn.topic, arn.key()).await {
+            Ok(false) => Err(TopicError::Forbidden(
+                "the subscription is declared or pending, or an upgrade is not finished; ask its owner to remove it",
+            )),
+            outcome => outcome.map(drop),
+        },
         Ok(_) => service.unsubscribe_by_link(&arn.topic, arn.key()).await,
         Err(error) => Err(error),
     };
@@ -115,6 +136,12 @@ pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -
         Ok(()) | Err(TopicError::TopicMissing(_) | TopicError::SubscriptionMissing) => Ok(Value::Null),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Where keys decide who subscribes, a deactivated subscription stays in sight. Otherwise its endpoint could hide while the owner removes
+/// subscribers, and return afterwards.
+fn is_shown(context: &Context, subscription: &Subscription) -> bool {
+    !subscription.is_deactivated() || context.credential.is_checked()
 }
 
 pub(super) async fn list_all(context: &Context, parameters: Parameters) -> Result<Value, Error> {
@@ -127,12 +154,12 @@ pub(super) async fn list_by_topic(context: &Context, mut parameters: Parameters)
 
 async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters) -> Result<Value, Error> {
     let mut all = context.service.subscriptions(topic).await?;
-    all.retain(|subscription| !subscription.is_deactivated());
+    all.retain(|subscription| is_shown(context, subscription));
     let (page, next_token) =
         page::select(&all, |one| vec![one.topic_name.clone(), one.name.clone()], &mut parameters)?;
     let rows = page.iter().map(|subscription| {
         let mut row = attributes::summary(context, subscription);
-        if subscription.settings.is_pending {
+        if subscription.settings.is_pending && !subscription.is_deactivated() {
             row["SubscriptionArn"] = "PendingConfirmation".into();
         }
         row
@@ -143,7 +170,7 @@ async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters
 pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (service, arn) = (&context.service, parameters.subscription()?);
     match tokio::try_join!(service.topic(&arn.topic), service.subscription(&arn.topic, arn.key())) {
-        Ok((topic, subscription)) if !subscription.is_deactivated() => {
+        Ok((topic, subscription)) if is_shown(context, &subscription) => {
             Ok(json!({"Attributes": attributes::show(context, &topic, &subscription)}))
         }
         Ok(_) | Err(TopicError::TopicMissing(_)) => Err(TopicError::SubscriptionMissing.into()),

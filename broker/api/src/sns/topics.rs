@@ -54,10 +54,11 @@ fn check_same(context: &Context, topic: &Topic, given: &Attributes, tags: &Label
     if !attributes::are_in_force(context, topic, given) {
         return Err(Error::invalid("Attributes Reason: Topic already exists with different attributes"));
     }
-    if topic.owner.is_none()
-        && TAGS.iter(tags).any(|(key, value)| TAGS.get(&topic.labels, key) != Some(value))
-    {
-        return Err(Error::invalid("Tags Reason: Topic already exists with different tags"));
+    if TAGS.iter(tags).any(|(key, value)| TAGS.get(&topic.labels, key) != Some(value)) {
+        if topic.owner.is_none() {
+            return Err(Error::invalid("Tags Reason: Topic already exists with different tags"));
+        }
+        crate::rules::warn_once("CreateTopic stores no tags on a declared Topic: use TagResource");
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ mod read;
 
 use std::collections::BTreeMap;
 
-use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueKind};
+use cmq_engine::attributes::{AttributesPatch, DeadLetterRule, DeduplicationScope, QueueKind};
 use cmq_service::Service;
 use cmq_service::types::{QueueDescription, ServiceError};
 use serde::{Deserialize, Serialize};
@@ -48,6 +48,8 @@ const KMS_KEY: &str = "KmsMasterKeyId";
 const KMS_REUSE: &str = "KmsDataKeyReusePeriodSeconds";
 const KMS_REUSE_DEFAULT: &str = "300";
 const SSE: &str = "SqsManagedSseEnabled";
+/// Attributes without effect that no declaration can state. `CreateQueue` does not compare them with a declared queue.
+pub(super) const ANNOTATIONS: [&str; 4] = [POLICY, KMS_KEY, KMS_REUSE, SSE];
 const THROUGHPUT: &str = "FifoThroughputLimit";
 /// Every attribute that a queue can have.
 const NAMES: [&str; 22] = [
@@ -140,8 +142,12 @@ impl SetQueueAttributes {
                 | ServiceError::AccessDenied(_)
                 | ServiceError::DeadLetterQueueMissing(_)),
             ) => {
-                let queue = context.service.needing(Right::View).describe_queue(&queue.name).await?;
-                if changes.are_in_force(context.service, &queue) { Ok(()) } else { Err(refusal.into()) }
+                let present = context.service.needing(Right::View).describe_queue(&queue.name).await?;
+                let labels = changes.remaining_labels(context.service, &present).ok_or(refusal)?;
+                if !labels.is_empty() {
+                    context.service.change_queue(&queue.name, AttributesPatch::default(), labels).await?;
+                }
+                Ok(())
             }
             Err(ServiceError::KindIsFixed(_)) => {
                 let text = "DeduplicationScope cannot change before the upgrade from 0.1 is finished, or if the message groups of the \

@@ -1,5 +1,6 @@
 //! What queues are called: by name, by URL, by ARN.
 
+use cmq_service::Service;
 use cmq_service::account::{AccountId, partition};
 use cmq_service::topics::Origin;
 use cmq_service::types::NAME_BYTES_MAX;
@@ -49,9 +50,10 @@ impl Names {
         }
     }
 
-    /// The same names in another account.
-    pub(crate) fn in_account(self, account: AccountId) -> Self {
-        Self { account, ..self }
+    /// The same names in the account of a broker, and in its region if it has one.
+    pub(crate) fn at(self, service: &Service) -> Self {
+        let region = service.region().map_or(self.region, str::to_owned);
+        Self { base: self.base, region, account: service.account() }
     }
 
     /// The same address, as subscriptions store it.

@@ -83,6 +83,10 @@ fn text(encoded: &[u8]) -> Result<String, Error> {
 }
 
 impl Node {
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.parts.contains_key(name)
+    }
+
     pub(crate) fn remove(&mut self, name: &str) -> Option<Self> {
         self.parts.remove(name)
     }

@@ -7,7 +7,7 @@ use cmq_service::types::{IfInUse, ServiceError};
 use serde::{Deserialize, Serialize};
 
 use super::Context;
-use super::attributes::{Changes, GivenAttributes, Texts, find_difference};
+use super::attributes::{ANNOTATIONS, Changes, GivenAttributes, Texts, find_difference};
 use super::error::{Error, Kind};
 use super::tags::{self, GivenTags};
 use super::value::{Integer, is_word};
@@ -88,7 +88,7 @@ pub(super) struct Sources {
 impl CreateQueue {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Url, Error> {
         let name = self.queue_name.ok_or_else(|| Error::lacking("QueueName"))?;
-        let given = self.attributes.map_or(Ok(Texts::new()), GivenAttributes::of_queue)?;
+        let mut given = self.attributes.map_or(Ok(Texts::new()), GivenAttributes::of_queue)?;
         let is_fifo = given.get("FifoQueue").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         // The qualified name of a declared queue may be longer than a client could choose.
         let short = split(&name).filter(|_| context.service.naming() == Naming::PerNamespace);
@@ -115,6 +115,14 @@ impl CreateQueue {
                     queue => queue?,
                 };
                 // Programs create their queues whenever they start.
+                if context.service.find(&name).await?.owner.is_some() {
+                    given.retain(|name, _| !ANNOTATIONS.contains(&name.as_str()));
+                    if queue.labels.with(&tags) != queue.labels {
+                        crate::rules::warn_once(
+                            "CreateQueue stores no tags on a declared Queue: use TagQueue",
+                        );
+                    }
+                }
                 if let Some(attribute) = find_difference(context.service, &queue, &given)? {
                     let text = format!(
                         "A queue already exists with the same name and a different value for attribute {attribute}"

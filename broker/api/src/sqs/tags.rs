@@ -45,7 +45,7 @@ impl TagQueue {
         let queue = context.queue_to_repeat(self.queue_url.as_deref()).await?;
         let changes = labels(self.tags.ok_or_else(|| Error::lacking("Tags"))?)?;
         let after = queue.labels.with(&changes);
-        // Setting equal tags succeeds even on a declared queue.
+        // Setting equal tags needs only the right `view`.
         if after == queue.labels {
             return Ok(());
         }

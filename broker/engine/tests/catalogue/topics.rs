@@ -140,11 +140,20 @@ fn the_outbox_of_a_subscription_whose_topic_is_lost_becomes_a_queue() {
 }
 
 #[test]
-fn a_declared_queue_takes_a_policy_from_version_2_on() {
-    for (version, outcome) in [(1, Err(CatalogueRefusal::Declared(object("owner")))), (2, queue(0))] {
+fn a_declared_queue_takes_a_policy_from_version_2_on_and_other_annotations_from_3() {
+    let refused = || Err(CatalogueRefusal::Declared(object("owner")));
+    for (version, label, outcome) in [
+        (1, "Policy", refused()),
+        (2, "Policy", queue(0)),
+        (2, "tag:team", refused()),
+        (2, "KmsMasterKeyId", refused()),
+        (3, "tag:team", queue(0)),
+        (3, "KmsMasterKeyId", queue(0)),
+        (3, "RedriveAllowPolicy", refused()),
+    ] {
         let mut catalogue = of_version(version);
         _ = catalogue.apply(&Put { mode: PutMode::Declare, owner: Some("owner"), ..create("q") }.into(), 0);
-        let labels = vec![("Policy".into(), Some("{}".into()))];
+        let labels = vec![(label.into(), Some("{}".into()))];
         let command = CatalogueCommand::Patch {
             name: "q".into(),
             patch: no_change(),

@@ -1,16 +1,19 @@
 //! The ARNs and links in a subscriber's messages.
 //!
-//! Consumers choose their handler by the topic's ARN, and a topic has one in every region. A subscriber gets the ARN that it named in
-//! `Subscribe`. One that named none gets the region of the publisher.
+//! Consumers choose their handler by the topic's ARN. On a broker with a region, a topic has one ARN. On any other it has one in every
+//! region: a subscriber gets the ARN that it named in `Subscribe`, and one that named none gets the region of the publisher.
 
 use cmq_engine::catalogue::Labels;
 
 use super::settings::DEFAULT_BASE_URL;
-use super::{Dialect, Origin, PushMessage, Retry, Subscription, Topic};
+use super::{Dialect, PushMessage, Subscription, Topic};
 use crate::Service;
+use crate::account::Region;
 
 /// On a subscription whose call left out the namespace of the topic's name.
 const SHORT_TOPIC_NAME: &str = "engine:short-topic-name";
+/// On a subscription that the admin API made, whose caller named no ARN.
+const BY_ADMIN_API: &str = "engine:by-admin-api";
 /// Begins the tag of a copy whose push headers need another ARN than its subscription has. A publisher's tags are shorter.
 pub(super) const ARN_TAG: &str = "x-amz-sns-topic-arn=";
 
@@ -19,34 +22,30 @@ pub(super) fn with_topic_name(labels: &Labels, topic: &Topic, name: &str) -> Lab
     labels.with(&[(SHORT_TOPIC_NAME.into(), (name.len() < topic.name.len()).then(|| name.into()))])
 }
 
+/// The labels of a subscription that the admin API makes. Its messages have the ARNs and links of a declared one.
+pub fn admin_api_labels() -> Labels {
+    Labels::from_iter([(BY_ADMIN_API.into(), Box::default())])
+}
+
+/// The labels of a declared subscription that keeps the ARNs of the one it adopts.
+pub(super) fn with_address_of(labels: &Labels, adopted: &Subscription) -> Labels {
+    labels.with(
+        &[SHORT_TOPIC_NAME, BY_ADMIN_API].map(|name| (name.into(), adopted.labels.get(name).map(Into::into))),
+    )
+}
+
 impl Subscription {
-    /// Whether its origin is that of an SNS call. The admin API sets a retry policy that SNS cannot express.
+    /// Whether its origin is that of an SNS call.
     fn has_own_origin(&self) -> bool {
-        let is_of_admin_api =
-            self.owner.is_none() && self.settings.delivery.retry == Some(Retry::ExponentialDecay);
-        self.was_made_by_client() && self.settings.dialect == Dialect::Sns && !is_of_admin_api
+        self.was_made_by_client()
+            && self.settings.dialect == Dialect::Sns
+            && self.labels.get(BY_ADMIN_API).is_none()
     }
 
     /// What its subscriber calls the topic. Other namespaces may use that name too, so it must not stand where it proves the sender: under
     /// a signature, or in a push.
     pub(super) fn topic_alias(&self) -> &str {
         self.labels.get(SHORT_TOPIC_NAME).unwrap_or(&self.topic_name)
-    }
-
-    /// The ARN for a `name` of the topic, in the copy of a message that was published in a `region`.
-    pub(super) fn topic_arn_in_copy(&self, name: &str, region: Option<&str>) -> String {
-        let origin = &self.settings.origin;
-        match region.filter(|region| *region != origin.region && !self.has_own_origin()) {
-            Some(region) => Origin { region: region.into(), ..origin.clone() }.topic_arn(name),
-            None => origin.topic_arn(name),
-        }
-    }
-
-    /// The tag for [`PushMessage::topic_arn`]. A broker of 0.2.0 can read an outbox with it.
-    pub(super) fn arn_tag(&self, region: &str) -> Option<Box<str>> {
-        let arn = self.topic_arn_in_copy(&self.topic_name, Some(region));
-        (self.settings.dialect == Dialect::Sns && arn != self.topic_arn())
-            .then(|| format!("{ARN_TAG}{arn}").into())
     }
 }
 
@@ -58,6 +57,43 @@ impl PushMessage {
 }
 
 impl Service {
+    /// Gives all ARNs this region, whichever a caller names. The first one stays. Like the address, it is not stored.
+    pub fn set_region(&self, region: Region) {
+        _ = self.inner.topics.region.set(region);
+    }
+
+    /// The region of all ARNs. None: each caller has its own.
+    pub fn region(&self) -> Option<&str> {
+        self.inner.topics.region.get().map(Region::as_str)
+    }
+
+    /// The ARN for a `name` of the topic, in the copy of a message whose publisher named a `region`.
+    pub(super) fn topic_arn_in_copy(
+        &self,
+        subscription: &Subscription,
+        name: &str,
+        region: Option<&str>,
+    ) -> String {
+        let region = self.region().or(region.filter(|_| !subscription.has_own_origin()));
+        subscription.settings.origin.topic_arn_in(region, name)
+    }
+
+    /// The ARN of a subscription's topic, apart from any publish.
+    pub(super) fn topic_arn_of(&self, subscription: &Subscription) -> String {
+        self.topic_arn_in_copy(subscription, &subscription.topic_name, None)
+    }
+
+    pub(super) fn subscription_arn(&self, subscription: &Subscription) -> String {
+        format!("{}:{}", self.topic_arn_of(subscription), subscription.uuid)
+    }
+
+    /// The tag for [`PushMessage::topic_arn`]. A broker of 0.2.0 can read an outbox with it.
+    pub(super) fn arn_tag(&self, subscription: &Subscription, region: &str) -> Option<Box<str>> {
+        let arn = self.topic_arn_in_copy(subscription, &subscription.topic_name, Some(region));
+        (subscription.settings.dialect == Dialect::Sns && arn != self.topic_arn_of(subscription))
+            .then(|| format!("{ARN_TAG}{arn}").into())
+    }
+
     /// Says where clients reach this broker, for subscriptions that were given no address. The first one stays.
     pub fn set_client_url(&self, url: &str) {
         _ = self.inner.topics.client_url.set(url.trim_end_matches('/').into());

@@ -43,9 +43,17 @@ impl Tokens {
 
     pub(super) fn issue(&self, subscription: QueueId, expires_ms: u64) -> String {
         let claim = format!("{:08x}{expires_ms:016x}", subscription.0);
+        format!("{claim}{}", self.mac(&claim))
+    }
+
+    /// The token in the `UnsubscribeURL` of a subscription. It confirms nothing, and does not expire, because copies can wait for days.
+    pub(super) fn for_unsubscribe(&self, uuid: &str) -> String {
+        self.mac(&format!("unsubscribe:{uuid}"))
+    }
+
+    fn mac(&self, claim: &str) -> String {
         let mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes keys of any length");
-        let mac = mac.chain_update(&claim).finalize().into_bytes();
-        claim + &hex::encode(&mac)
+        hex::encode(&mac.chain_update(claim).finalize().into_bytes())
     }
 
     /// The subscription that a valid token names.
@@ -67,10 +75,10 @@ impl Service {
         topic: &str,
         token: &str,
     ) -> Result<Arc<Subscription>, TopicError> {
-        self.confirm_and_label(topic, token, |_| ()).await
+        self.confirm_and_label(topic, token, |_, _| ()).await
     }
 
-    /// [`Service::confirm_subscription`], with a change of the labels in the same step.
+    /// [`Service::confirm_subscription`], with a change of the labels in the same step. `edit` is told whether it was pending.
     ///
     /// # Errors
     /// The same.
@@ -78,16 +86,16 @@ impl Service {
         &self,
         topic: &str,
         token: &str,
-        edit: impl Fn(&mut Labels),
+        edit: impl Fn(&mut Labels, bool),
     ) -> Result<Arc<Subscription>, TopicError> {
         let stored = self.topic(topic).await?;
         let named = self.tokens()?.verify(token, self.clock().0).and_then(|id| self.index().subscription(id));
         let named = named.filter(|named| named.topic_name == stored.name).ok_or(TopicError::TokenInvalid)?;
         let key = SubscriptionKey::Uuid(&named.uuid);
         self.update_subscription::<TopicError>(topic, key, |settings, labels| {
+            edit(labels, settings.is_pending);
             settings.is_pending = false;
             *labels = deactivate::restored(labels);
-            edit(labels);
             Ok(())
         })
         .await?;
@@ -138,8 +146,8 @@ impl Service {
             kind,
             message_id: &id.to_string(),
             token: &self.tokens()?.issue(subscription.id, now_ms + CONFIRM_WITHIN.as_millis() as u64),
-            topic_arn: &subscription.topic_arn(),
-            subscription_arn: &subscription.arn(),
+            topic_arn: &self.topic_arn_of(subscription),
+            subscription_arn: &self.subscription_arn(subscription),
             timestamp_ms: now_ms,
         };
         let (can_restore, base_url) = (subscription.is_deactivated(), self.base_url(subscription));
@@ -151,7 +159,7 @@ impl Service {
         Ok(PushMessage { id, kind, body, tags: Vec::new() })
     }
 
-    fn tokens(&self) -> Result<Tokens, ServiceError> {
+    pub(super) fn tokens(&self) -> Result<Tokens, ServiceError> {
         self.index().tokens().ok_or(ServiceError::Busy("the cluster is being founded"))
     }
 }

@@ -2,8 +2,11 @@
 //! pending again, and a token restores it with its backlog until it expires.
 //!
 //! Any other unsubscription is final. Otherwise an endpoint could undo its removal by the topic's owner.
+//!
+//! On a broker with access keys the link carries a token, since an ARN is no secret.
 
 use cmq_engine::catalogue::Labels;
+use subtle::ConstantTimeEq;
 
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit, TRIES_MAX};
@@ -13,6 +16,13 @@ use crate::Service;
 const DEACTIVATED: &str = "engine:deactivated";
 /// The text of that label from a new `Subscribe` until its confirmation.
 const RESUBSCRIBED: &str = "resubscribed";
+/// A subscription that 0.2.0 confirmed lacks this label: it may have asked for `AuthenticateOnUnsubscribe`, which was not stored.
+const UNSUBSCRIBE_TOKEN: &str = "engine:unsubscribe-token";
+
+/// The labels of a subscription whose `UnsubscribeURL` carries a token.
+pub fn with_unsubscribe_token(labels: &Labels) -> Labels {
+    labels.with(&[(UNSUBSCRIBE_TOKEN.into(), Some(Box::default()))])
+}
 
 pub(super) fn restored(labels: &Labels) -> Labels {
     labels.with(&[(DEACTIVATED.into(), None)])
@@ -53,19 +63,52 @@ impl Service {
         self.put_subscription(topic, &old.name, Some(old), draft).await
     }
 
+    /// The token in the `UnsubscribeURL` of a subscription, if it has one.
+    pub(super) fn unsubscribe_token(&self, subscription: &Subscription) -> Option<String> {
+        subscription.labels.get(UNSUBSCRIBE_TOKEN)?;
+        Some(self.index().tokens()?.for_unsubscribe(&subscription.uuid))
+    }
+
+    /// Checks the token of an `UnsubscribeURL`. It looks nothing up, so its caller does not learn what exists.
+    ///
+    /// # Errors
+    /// It is not the token of the subscription with this UUID, or the broker cannot take the call now.
+    pub fn check_unsubscribe_token(&self, uuid: &str, token: &str) -> Result<(), TopicError> {
+        let is_valid = self.tokens()?.for_unsubscribe(uuid).as_bytes().ct_eq(token.as_bytes());
+        bool::from(is_valid).then_some(()).ok_or(TopicError::Forbidden(
+            "the token is not that of this subscription; use the UnsubscribeURL as it is, or sign the request",
+        ))
+    }
+
     /// [`Service::unsubscribe`] for an anonymous caller. An SNS endpoint is sent a token that restores the subscription.
     ///
     /// # Errors
     /// As [`Service::unsubscribe`].
     pub async fn unsubscribe_by_link(&self, name: &str, key: SubscriptionKey<'_>) -> Result<(), TopicError> {
+        if self.deactivate_subscription(name, key).await? {
+            Ok(())
+        } else {
+            self.unsubscribe(name, key).await
+        }
+    }
+
+    /// Deactivates a subscription, and sends its endpoint a token that restores it. False: no token could, so nothing was done.
+    ///
+    /// # Errors
+    /// As [`Service::unsubscribe`].
+    pub async fn deactivate_subscription(
+        &self,
+        name: &str,
+        key: SubscriptionKey<'_>,
+    ) -> Result<bool, TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
             let old = self.known_subscription(&topic, key)?;
             if old.is_deactivated() {
-                return Ok(());
+                return Ok(true);
             }
             if !old.can_be_deactivated() {
-                return self.unsubscribe(name, key).await;
+                return Ok(false);
             }
             self.authorize_change(&topic, &old)?;
             let mut draft = old.draft();
@@ -73,7 +116,7 @@ impl Service {
             draft.settings.is_pending = true;
             if self.put_entry(draft.into_put(&topic, &old.name, Some(&old))).await? == Commit::Done {
                 self.index().subscription(old.id).inspect(|new| self.push_unsubscription(&topic, new));
-                return Ok(());
+                return Ok(true);
             }
         }
         Err(CONTENDED)

@@ -187,7 +187,7 @@ impl<'a> Declaration<'a> {
         let mut settings = declared_settings(wanted, old.as_deref(), self.service.account());
         let mut labels = policy::with_deletion_policy(&Labels::default(), item.deletion_policy);
         if let Some(old) = old.as_ref().filter(|old| old.was_made_by_client()) {
-            labels = address::with_topic_name(&policy::adopted(&labels), &topic, old.topic_alias());
+            labels = address::with_address_of(&policy::adopted(&labels), old);
         }
         if item.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());

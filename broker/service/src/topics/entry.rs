@@ -170,11 +170,7 @@ impl Subscription {
 
     /// Its ARN, with the region and account of its origin.
     pub fn arn(&self) -> String {
-        format!("{}:{}", self.topic_arn(), self.uuid)
-    }
-
-    pub(super) fn topic_arn(&self) -> String {
-        self.settings.origin.topic_arn(&self.topic_name)
+        format!("{}:{}", self.settings.origin.topic_arn(&self.topic_name), self.uuid)
     }
 
     pub(super) fn draft(&self) -> Draft<SubscriptionSettings> {

@@ -69,3 +69,9 @@ pub enum TopicError {
         limit: u32,
     },
 }
+
+impl TopicError {
+    /// The refusal by `--api-queues deny`, which no key could overcome. It is no variant because the enum is released.
+    pub const ONLY_DECLARED: Self =
+        Self::Forbidden("this broker takes only declared topics and subscriptions (--api-queues deny)");
+}

@@ -62,8 +62,8 @@ impl PushSettings {
             content_type: delivery.content_type,
             has_dead_letter_queue: settings.dead_letter_queue.is_some(),
             namespace: service.push_reach(subscription.owner.as_ref(), Some(subscription)).map(Into::into),
-            topic_arn: subscription.topic_arn(),
-            subscription_arn: subscription.arn(),
+            topic_arn: service.topic_arn_of(subscription),
+            subscription_arn: service.subscription_arn(subscription),
         })
     }
 }

@@ -163,9 +163,7 @@ impl Service {
 
     pub(super) fn check_calls_may_create(&self) -> Result<(), TopicError> {
         if !self.inner.rules.creates_queues {
-            return Err(TopicError::Forbidden(
-                "this broker takes only declared topics and subscriptions (--api-queues deny)",
-            ));
+            return Err(TopicError::ONLY_DECLARED);
         }
         Ok(())
     }

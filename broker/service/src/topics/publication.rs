@@ -196,7 +196,7 @@ impl Original {
             Format::Cmq => (MessageKind::Envelope, self.cmq_notification(subscription, body)),
         };
         let region = self.region.as_deref().filter(|_| !is_for_queue);
-        let arn_tag = region.and_then(|region| subscription.arn_tag(region));
+        let arn_tag = region.and_then(|region| service.arn_tag(subscription, region));
         let tags = arn_tag.map_or_else(|| message.tags.clone(), |tag| vec![tag]);
         let message = PushMessage { id: self.id, kind, body, tags };
         MessageCopy { head, source: self.source, ..MessageCopy::new(message) }
@@ -233,7 +233,7 @@ impl Original {
         service: &Service,
     ) -> Bytes {
         let name = if is_signed { &topic.name } else { subscription.topic_alias() };
-        let topic_arn = subscription.topic_arn_in_copy(name, self.region.as_deref());
+        let topic_arn = service.topic_arn_in_copy(subscription, name, self.region.as_deref());
         let sequence_number = self.source.map(|source| sequence_number(source.id()));
         let notification = Notification {
             message_id: &self.id.to_string(),
@@ -246,7 +246,8 @@ impl Original {
         };
         let signature = if is_signed { self.signature(&notification, body, service.signer()) } else { None };
         let arn = format!("{topic_arn}:{}", subscription.uuid);
-        notification.render(service.base_url(subscription), &arn, signature.as_ref()).into()
+        let (base_url, token) = (service.base_url(subscription), service.unsubscribe_token(subscription));
+        notification.render_with_token(base_url, &arn, token.as_deref(), signature.as_ref()).into()
     }
 
     fn signature(&self, notification: &Notification<'_>, body: &Bytes, signer: &Signer) -> Option<Signature> {

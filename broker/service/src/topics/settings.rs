@@ -161,6 +161,12 @@ impl Origin {
 
     /// The ARN of a topic.
     pub fn topic_arn(&self, topic: &str) -> String {
-        format!("arn:{}:sns:{}:{}:{topic}", partition(&self.region), self.region, self.account)
+        self.topic_arn_in(None, topic)
+    }
+
+    /// The ARN of a topic in another region, if one is given.
+    pub(super) fn topic_arn_in(&self, region: Option<&str>, topic: &str) -> String {
+        let region = region.unwrap_or(&self.region);
+        format!("arn:{}:sns:{region}:{}:{topic}", partition(region), self.account)
     }
 }

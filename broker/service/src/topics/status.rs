@@ -152,7 +152,7 @@ impl Service {
         TopicRow {
             grants: topic.grants(),
             name: topic.name.clone(),
-            arn: self.default_origin().topic_arn(&topic.name),
+            arn: self.default_origin().topic_arn_in(self.region(), &topic.name),
             declared_by: topic.owner.as_ref().map(declared_by),
             fifo: topic.settings.fifo.is_some(),
             filter_type: topic.settings.filter_type,
@@ -196,7 +196,7 @@ impl Service {
         SubscriptionRow {
             topic: subscription.topic_name.clone(),
             name: subscription.name.clone(),
-            arn: subscription.arn(),
+            arn: self.subscription_arn(subscription),
             declared_by: subscription.owner.as_ref().map(declared_by),
             // The query of a URL often holds a credential.
             endpoint: settings.target.endpoint().split('?').next().unwrap_or_default().into(),

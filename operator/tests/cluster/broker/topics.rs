@@ -23,6 +23,8 @@ pub(crate) struct Topics {
     pub(crate) statuses: BTreeMap<String, SubscriptionStatus>,
     /// Whether the brokers run 0.2.0, which refuses newer fields and drops backlogs.
     pub(crate) is_old: bool,
+    /// The region of the pod that was last called, with a colon.
+    arn_prefix: String,
     /// Whether the upgrade to engine version 2 is unfinished.
     pub(crate) engine_waits: bool,
 }
@@ -34,7 +36,10 @@ impl Brokers {
         request: &Declarations,
     ) -> Result<Outcomes, CallError> {
         let naming = self.serving(address)?.0.naming();
+        let region = self.serving(address)?.0.environment.get("CMQ_REGION").cloned();
+        let arn_prefix = region.map(|region| format!("{}:", region.as_str().unwrap())).unwrap_or_default();
         let topics = self.topics.entry(address.broker.clone()).or_default();
+        topics.arn_prefix = arn_prefix;
         if topics.is_old
             && let Err(error) = from_value::<DeclareRequest>(json!(request))
         {
@@ -156,7 +161,7 @@ impl Topics {
         let subscriptions =
             self.subscriptions.values().filter(|found| found.base.topic == topic.base.object).count() as u32;
         Outcome::Done(TopicRow {
-            arn: format!("arn:{}", topic.base.topic_name),
+            arn: format!("arn:{}{}", self.arn_prefix, topic.base.topic_name),
             subscriptions,
             ..TopicRow::default()
         })

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{broker, condition, decoded, delete, get, messages, orders, queue, ready, secret, set};
+use super::{apply, broker, condition, decoded, delete, get, messages, orders, queue, ready, secret, set};
 use crate::api::admission::KUBERNETES_1_31;
 use crate::api::kinds::named;
 use crate::scenario::Scenario;
@@ -87,6 +87,23 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         let client = json!({ "dnsNames": ["queues.example"], "omitServiceNames": true });
         broker(world, "bus", json!({ "tls": { "client": client } }));
         queue(world, "work", json!({ "brokerRef": { "name": "bus" }, "bindingSecretName": "work" }));
+    }]),
+    Scenario::new(
+        "spec: the region reaches the pods, statuses and bindings",
+        &[|world| set(world, "Broker", "bus", "/spec/region", json!("eu-west-1"))],
+        |world| {
+            assert_eq!(world.brokers().setting("shop/bus-cmq-0", "CMQ_REGION"), "eu-west-1");
+            assert_eq!(get(world, "Topic", "events")["status"]["arn"], "arn:eu-west-1:events");
+            let entry = |secret, name: &str| decoded(&get(world, "Secret", secret)["data"][name]);
+            assert_eq!(entry("events", "TOPIC_ARN"), "arn:eu-west-1:events");
+            assert_eq!([entry("events", "AWS_REGION"), entry("work", "AWS_REGION")], ["eu-west-1"; 2]);
+        },
+    )
+    .after(&[|world| {
+        broker(world, "bus", json!({ "replicas": 3 }));
+        for (kind, name) in [("Queue", "work"), ("Topic", "events")] {
+            apply(world, kind, name, json!({ "brokerRef": { "name": "bus" }, "bindingSecretName": name }));
+        }
     }]),
     Scenario::new(
         "spec: backups need no schedule",

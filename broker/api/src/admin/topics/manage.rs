@@ -5,7 +5,7 @@ use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
 use cmq_service::topics::{
     DeduplicationScope, Dialect, Format, IfSubscribed, Retry, SubscriptionKey, SubscriptionSettings, Target,
-    TopicError, TopicSettings,
+    TopicError, TopicSettings, admin_api_labels,
 };
 use hyper::StatusCode;
 
@@ -65,7 +65,7 @@ pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus
         settings.origin.base_url = url.trim_end_matches('/').into();
     }
     if !service
-        .subscribe(call.path("topic"), Some(call.path("name")), settings, Labels::default())
+        .subscribe(call.path("topic"), Some(call.path("name")), settings, admin_api_labels())
         .await?
         .is_new
     {

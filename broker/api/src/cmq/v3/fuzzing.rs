@@ -67,7 +67,7 @@ fn signed(input: &[u8]) {
     let Ok(request) = request.body(()) else { return };
     let keys = keys_of([("AKIDexample", "made-up-secret-for-api3-check")]);
     match signature::verify(&keys, &LENIENT, &request.into_parts().0, 0, body) {
-        Ok(signer) => assert!(timestamp == b"1798792829" && body == b"{}" && signer.with_action.is_none()),
+        Ok(_) => assert!(timestamp == b"1798792829" && body == b"{}"),
         Err(_) => assert_ne!(input, SIGNED.as_bytes()),
     }
 }

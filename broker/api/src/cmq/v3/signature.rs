@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_access::{Key, Keys, Policy, Signed};
+use cmq_access::{Key, Keys, Policy};
 use cmq_base::hex;
 use hmac::Mac;
 use hyper::http::request::Parts;
@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 use time::OffsetDateTime;
 
-use super::{ACTION, Code, Error, header};
+use super::{Code, Error, header};
 use crate::cmq::signature::without_port;
 
 const ALGORITHM: &str = "TC3-HMAC-SHA256";
@@ -20,12 +20,6 @@ const SERVICE_BYTES_MAX: usize = 128;
 /// Bounds what a caller without a secret can have hashed.
 const SIGNED_HEADERS_MAX: usize = 16;
 
-pub(super) struct Signer {
-    pub(super) key: Arc<Key>,
-    /// The call for the replay guard, if `X-TC-Action` is signed. The vendor's SDKs leave it out.
-    pub(super) with_action: Option<Signed>,
-}
-
 /// Checks that a static key signed the request, and when.
 pub(super) fn verify(
     keys: &Keys,
@@ -33,7 +27,7 @@ pub(super) fn verify(
     head: &Parts,
     now_s: u64,
     body: &[u8],
-) -> Result<Signer, Error> {
+) -> Result<Arc<Key>, Error> {
     let claim = Claim::read(header(head, "authorization")).ok_or_else(|| {
         Code::InvalidAuthorization.error(format!(
             "this broker takes only signed calls; Authorization must be {ALGORITHM} Credential=ID/DATE/SERVICE/tc3_request, \
@@ -49,16 +43,13 @@ pub(super) fn verify(
         Code::SecretIdNotFound
             .error("this broker does not know the SecretId; check it, or add the key to --access-keys")
     })?;
-    let timestamp_s = claim.check_time(header(head, TIMESTAMP), policy, now_s)?;
+    claim.check_time(header(head, TIMESTAMP), policy, now_s)?;
     if !claim.is_by(key, head, body) {
         return Err(Code::SignatureFailure.error(
             "the signature is not right; check the SecretKey, and that no proxy changes the host or the Content-Type",
         ));
     }
-    let signature =
-        u64::from_str_radix(&claim.signature[..16], 16).expect("a right signature is 64 hex digits");
-    let signed = Signed { key: key.tag, signature, timestamp_s };
-    Ok(Signer { key: key.clone(), with_action: claim.covers(ACTION).then_some(signed) })
+    Ok(key.clone())
 }
 
 /// What `Authorization` says, unchecked.
@@ -89,8 +80,7 @@ impl<'a> Claim<'a> {
         self.signed_headers.split(';').any(|name| name == header)
     }
 
-    /// Returns the time of the signature.
-    fn check_time(&self, timestamp: &str, policy: &Policy, now_s: u64) -> Result<u64, Error> {
+    fn check_time(&self, timestamp: &str, policy: &Policy, now_s: u64) -> Result<(), Error> {
         let malformed = || {
             Code::InvalidAuthorization
                 .error("X-TC-Timestamp must be Unix seconds, and Credential must have its date in UTC")
@@ -102,7 +92,7 @@ impl<'a> Claim<'a> {
             return Err(Error::clock(signed_s.into(), now_s, allowed_s).in_api3(Code::SignatureExpire));
         }
         match OffsetDateTime::from_unix_timestamp(signed_s.into()) {
-            Ok(time) if time.date().to_string() == self.date => Ok(signed_s.into()),
+            Ok(time) if time.date().to_string() == self.date => Ok(()),
             _ => Err(malformed()),
         }
     }

@@ -49,9 +49,9 @@ fn a_signature_covers_host_type_time_and_body() {
         (("x-tc-timestamp", ""), Some(Code::InvalidAuthorization)),
         (("x-tc-content-sha256", "UNSIGNED-PAYLOAD"), Some(Code::InvalidAuthorization)),
     ] {
-        assert_eq!(refusal(&access, false, &[changed], "{}"), code, "{changed:?}");
+        assert_eq!(refusal(&access, true, &[changed], "{}"), code, "{changed:?}");
     }
-    assert_eq!(refusal(&access, false, &[], "{ }"), Some(Code::SignatureFailure));
+    assert_eq!(refusal(&access, true, &[], "{ }"), Some(Code::SignatureFailure));
 }
 
 #[test]
@@ -72,11 +72,10 @@ fn authorization_is_checked_part_by_part() {
 }
 
 #[test]
-fn a_recorded_read_is_no_change_where_others_can_record() {
+fn no_signed_call_is_served_where_others_can_record_it() {
     for action in ACTIONS.iter().filter(|action| !action.is_legacy()) {
-        let is_change = !["Describe", "Send", "Publish"].iter().any(|verb| action.name.starts_with(verb));
         let refusal = |access, is_private| refusal(&access, is_private, &[(ACTION, action.name)], "{}");
-        assert_eq!(refusal(access(), false), is_change.then_some(Code::Unauthorized), "{action:?}");
+        assert_eq!(refusal(access(), false), Some(Code::Unauthorized), "{action:?}");
         assert_eq!(refusal(access(), true), None);
         assert_eq!(refusal(access().with_plain_api3(true), false), None);
         assert_eq!(refusal(Access::open(), false), None);
@@ -84,16 +83,16 @@ fn a_recorded_read_is_no_change_where_others_can_record() {
 }
 
 #[test]
-fn a_signed_action_needs_no_tls_and_counts_once() {
+fn a_signed_action_is_checked_and_needs_tls_too() {
     let access = access();
     let signed = "TC3-HMAC-SHA256 Credential=AKIDexample/2027-01-01/127/tc3_request, SignedHeaders=content-type;host;x-tc-action, \
         Signature=989288a0dd855aca0356b33ca8b63e02541b358527272189450b9673b98da0bb";
-    for (action, code) in [
-        ("ClearCmqQueue", None),
-        ("ClearCmqQueue", Some(Code::SignatureExpire)),
-        ("DeleteCmqQueue", Some(Code::SignatureFailure)),
+    for (action, is_private, code) in [
+        ("ClearCmqQueue", true, None),
+        ("ClearCmqQueue", false, Some(Code::Unauthorized)),
+        ("DeleteCmqQueue", true, Some(Code::SignatureFailure)),
     ] {
-        assert_eq!(refusal(&access, false, &[("authorization", signed), (ACTION, action)], "{}"), code);
+        assert_eq!(refusal(&access, is_private, &[("authorization", signed), (ACTION, action)], "{}"), code);
     }
 }
 

@@ -58,6 +58,7 @@ pub(super) async fn serve(
     share: &mut AnswerShare,
 ) -> Result<Value, Error> {
     let present = Present::look_up(action, &fields, service).await?;
+    warn_of_ignored_retention(action, &fields);
     let (call, labels) = read(action, fields, &present)?;
     Ok(match execute(call, &labels, service, share).await? {
         Outcome::QueueCreated(id) => fields::capitalized(json!(QueueCreated::from(id))),
@@ -96,6 +97,22 @@ pub(super) fn read(
     };
     labels.extend(trace(&fields)?);
     Ok((Call::read(action, &mut fields)?, labels))
+}
+
+fn warn_of_ignored_retention(action: Action, fields: &Parameters<'_>) {
+    let (field, warning) = match action {
+        Action::CreateQueue | Action::SetQueueAttributes => {
+            ("RetentionSizeInMB", "a client sets RetentionSizeInMB, which has no effect: use RewindSeconds")
+        }
+        Action::CreateTopic | Action::SetTopicAttributes => (
+            "msgRetentionSeconds",
+            "a client sets the retention of a topic, which has no effect: see docs/guarantees.md",
+        ),
+        _ => return,
+    };
+    if matches!(fields.integer(field), Ok(Some(1..))) {
+        crate::rules::warn_once(warning);
+    }
 }
 
 fn refuse_transactions(fields: &Parameters<'_>) -> Result<(), Error> {

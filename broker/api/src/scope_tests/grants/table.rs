@@ -33,17 +33,13 @@ const TABLE: &[(Right, Option<&str>, &str)] = &[
     ),
     (View, Some("4460"), "cmq:CreateQueue cmq:CreateTopic"),
     (View, Some("TCP"), "QueryQueueRoute QueryTopicRoute"),
-    (Manage, None, "PurgeQueue ClearQueue RewindQueue StartMessageMoveTask"),
+    (Manage, None, "PurgeQueue ClearQueue RewindQueue StartMessageMoveTask TagQueue UntagQueue"),
     (Manage, None, "Subscribe Unsubscribe SetSubscriptionAttributes ClearSubscriptionFilterTags"),
     (Manage, None, "TagResource UntagResource sns:SetTopicAttributes sns:AddPermission sns:RemovePermission"),
     (Manage, Some("Task does not exist"), "CancelMessageMoveTask"),
     (Manage, Some("token is invalid"), "ConfirmSubscription"),
     (Manage, Some("can't find label"), "sqs:RemovePermission"),
-    (
-        Manage,
-        Some("is declared by"),
-        "SetQueueAttributes DeleteQueue TagQueue UntagQueue UnbindDeadLetterQueue AddPermission",
-    ),
+    (Manage, Some("is declared by"), "SetQueueAttributes DeleteQueue UnbindDeadLetterQueue AddPermission"),
     (Manage, Some("is declared by"), "SetTopicAttributes DeleteTopic"),
 ];
 

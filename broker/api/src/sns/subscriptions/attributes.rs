@@ -57,7 +57,14 @@ impl Editor<'_> {
                 self.settings.delivery = delivery_policy::parse(value)?;
                 ATTRIBUTES.set(self.labels, name, (!value.is_empty()).then_some(value));
             }
-            "SubscriptionRoleArn" => ATTRIBUTES.set(self.labels, name, (!value.is_empty()).then_some(value)),
+            "SubscriptionRoleArn" => {
+                if !value.is_empty() {
+                    crate::rules::warn_once(
+                        "a client sets SubscriptionRoleArn, but deliveries assume no role: leave it out",
+                    );
+                }
+                ATTRIBUTES.set(self.labels, name, (!value.is_empty()).then_some(value));
+            }
             "ReplayPolicy" => refuse_archive(name, value)?,
             _ => return Err(Error::invalid("AttributeName")),
         }

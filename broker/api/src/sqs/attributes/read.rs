@@ -98,6 +98,15 @@ impl Changes {
 
     /// Whether a queue is so already.
     pub(super) fn are_in_force(&self, service: &Service, queue: &QueueDescription) -> bool {
+        self.remaining_labels(service, queue).is_some_and(|labels| labels.is_empty())
+    }
+
+    /// The changes of labels that a queue does not have yet. None: more than labels differs.
+    pub(super) fn remaining_labels(
+        &self,
+        service: &Service,
+        queue: &QueueDescription,
+    ) -> Option<Vec<LabelChange>> {
         let mut attributes = queue.attributes.clone();
         self.patch.apply(&mut attributes);
         let is_bound = match &self.patch.dead_letter {
@@ -115,9 +124,8 @@ impl Changes {
             }
             (one, other) => one == other,
         };
-        attributes == queue.attributes
-            && is_bound
-            && self.labels.iter().filter(|(name, _)| &**name != TARGET_ARN).all(is_kept)
+        let remaining = self.labels.iter().filter(|label| &*label.0 != TARGET_ARN && !is_kept(label));
+        (attributes == queue.attributes && is_bound).then(|| remaining.cloned().collect())
     }
 
     /// Checks that the dead-letter queue, where a call names one, takes messages of this queue.
