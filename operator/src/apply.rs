@@ -59,13 +59,25 @@ where
 ///
 /// # Errors
 /// As [`child`].
-pub async fn child_at<O, K>(api: &Api<K>, kind: &str, owner: &O, mut object: K) -> Result<K, ApplyError>
+pub async fn child_at<O, K>(api: &Api<K>, kind: &str, owner: &O, object: K) -> Result<K, ApplyError>
 where
     O: Resource<DynamicType = ()>,
     K: Resource + Clone + Debug + DeserializeOwned + Serialize,
 {
+    child_of(api, kind, owner_reference(owner), object).await
+}
+
+/// [`child_at`] with the owner reference that the child is to have.
+pub(crate) async fn child_of<K>(
+    api: &Api<K>,
+    kind: &str,
+    reference: OwnerReference,
+    mut object: K,
+) -> Result<K, ApplyError>
+where
+    K: Resource + Clone + Debug + DeserializeOwned + Serialize,
+{
     let name = object.name_any();
-    let reference = owner_reference(owner);
     let existing = metadata(api, &name).await?;
     // An object of ours that vanished meanwhile must not come back under a new UID with half of what it was.
     let uid = match &existing {
@@ -209,6 +221,15 @@ where
 {
     let seen = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
     delete_if(api, name, seen, PropagationPolicy::Orphan).await
+}
+
+/// As [`delete`], but the object stays until its children with `blockOwnerDeletion` are gone.
+pub(crate) async fn delete_in_foreground<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
+where
+    K: Resource + Clone + Debug + DeserializeOwned,
+{
+    let seen = Preconditions { uid: Some(uid.to_owned()), resource_version: None };
+    delete_if(api, name, seen, PropagationPolicy::Foreground).await
 }
 
 /// Deletes exactly the object of this UID, if it is still as it was seen; says whether it is gone or goes.

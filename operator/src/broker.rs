@@ -44,6 +44,7 @@ mod keeper;
 mod members;
 pub mod model;
 mod observe;
+mod pause;
 mod pods;
 mod quorum;
 pub mod refusal;
@@ -235,7 +236,7 @@ async fn reconcile_once(watched: &Broker, context: &Context) -> Result<Option<Du
     let observed = observe::observe(context, broker).await?;
     let mut outcome = Outcome { paused, queues: queues(broker, context), ..seen(broker, &observed) };
     if paused {
-        outcome.is_open = served::read(context, broker, &observed).await?.is_open;
+        pause::inspect(context, broker, &observed, &mut outcome).await?;
         set::end_turn(context, &Key::of(broker)).await;
     } else {
         advance(broker, context, &observed, &mut outcome).await?;
@@ -409,6 +410,8 @@ async fn leave(broker: &Broker, context: &Context) -> Result<Option<Duration>, F
     if serves_on {
         finalizer::take_from_foreground(&api(broker, context), broker).await?;
         advance(broker, context, &observed, &mut outcome).await?;
+    } else if matches!(outcome.leaving, Some(Some(_))) {
+        pause::inspect(context, broker, &observed, &mut outcome).await?;
     }
     write_status(broker, context, &outcome).await?;
     Ok(Some(retry::jittered(retry::WAITING).min(wait(broker, context, &outcome))))

@@ -30,7 +30,8 @@ pub(crate) async fn enforce(context: &Context, broker: &Key, request: &GrantsReq
     verdict.detail = format!("{}; changes of grants may not be in force: {cause}", verdict.detail);
 }
 
-async fn send(context: &Context, broker: &Key, request: &GrantsRequest) -> Result<(), CallError> {
+/// Sends a request to the first pod that takes it.
+pub(crate) async fn send(context: &Context, broker: &Key, request: &GrantsRequest) -> Result<(), CallError> {
     let mut result = Ok(());
     for pod in context.pods(broker).await? {
         result = context.connector.set_grants(&pod, request).await.map(drop);

@@ -42,6 +42,7 @@ mod fixtures;
 mod inheritance;
 mod missed_rename;
 pub mod neighbours;
+mod orphans;
 mod own_broker;
 mod schedules;
 mod status;
@@ -168,8 +169,14 @@ async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
     own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
     if labels::is_paused(queue) {
         let status = status::paused(queue, broker.as_deref(), context.clock.now());
-        write_status(queue, context, status).await?;
-        return Ok(Action::requeue(retry::jittered(retry::SETTLED)));
+        return match write_status(queue, context, status).await {
+            // A report of this refusal would replace the conditions, which alone record that the paused spec is in force.
+            Err(kube::Error::Api(refusal)) if refusal.is_forbidden() => {
+                tracing::warn!(queue = %Key::of(queue), error = refusal.message, "the API server refuses a call");
+                Ok(Action::requeue(retry::FORBIDDEN))
+            }
+            written => written.map(|()| Action::requeue(retry::jittered(retry::SETTLED))),
+        };
     }
     let mut name = status::stored_name(queue).to_owned();
     let (mut verdict, broker) = advance(queue, context, &mut name).await?;

@@ -315,6 +315,8 @@ reasons! {
         => "Consume or drop the old messages: see docs/gitops.md#a-missed-rename.",
     OtherSubscriptionDeclares: "Another Subscription of this namespace delivers the same messages to the same target."
         => "Delete one of the two. If that is the older one, the newer takes over with its backlog.",
+    RevocationPaused: "The object is paused, and its spec is not in force. Callers may have access that the spec has taken away."
+        => "Remove the annotation cmq.dev/paused, or the deprecated spec.paused of the Broker.",
     TickRefused: "A schedule cannot store the tick that is due. It is retried until its deadline."
         => "Remove the cause that the message names: see docs/schedules.md#missed-ticks.",
     TicksMissed: "Ticks of a schedule were not stored before their deadline. status.schedules counts them."

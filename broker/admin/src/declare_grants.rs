@@ -28,6 +28,9 @@ pub struct GrantsRequest {
     /// For a Queue: its schedules end too, until it is declared again.
     #[serde(default, rename = "endSchedules", skip_serializing_if = "std::ops::Not::not")]
     pub end_schedules: bool,
+    /// For a Queue: `grants` is ignored, and the queue keeps those that it has.
+    #[serde(default, rename = "keepGrants", skip_serializing_if = "std::ops::Not::not")]
+    pub keep_grants: bool,
 }
 
 impl GrantsRequest {
@@ -42,6 +45,7 @@ impl GrantsRequest {
             publishers: Vec::new(),
             subscribers: Vec::new(),
             end_schedules: false,
+            keep_grants: false,
         }
     }
 }

@@ -68,6 +68,10 @@
 - apiGroups: [""]
   resources: [pods/portforward]
   verbs: [get, create]
+# The Role blocks the deletion of the Secret that owns it.
+- apiGroups: [""]
+  resources: [secrets/finalizers]
+  verbs: [update]
 {{- end }}
 {{- end -}}
 

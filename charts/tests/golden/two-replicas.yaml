@@ -283,6 +283,12 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - secrets/finalizers
+  verbs:
+  - update
+- apiGroups:
+  - ''
+  resources:
   - namespaces
   verbs:
   - get

@@ -135,7 +135,9 @@ async fn pods_and_volumes(
     });
     let pods = decide::pod_count(pods, model.restore.is_some(), observed);
     let growth = resize::grow(context, broker, model, observed).await?;
-    let done = set::ensure(context, broker, model, observed, &growth, pods, may_start).await;
+    // A team could forward a port to a pod of the new template, and keep it open after the guard of the metrics has ended.
+    let may_roll = may_start && !outcome.role_remains;
+    let done = set::ensure(context, broker, model, observed, &growth, pods, may_roll).await;
     let growth = outcome.growth.insert(growth);
     let done = done?;
     let members_settled = outcome.members == Some(members::Step::Settled);

@@ -10,17 +10,20 @@ use cmq_crds::broker::Broker;
 use futures_util::future;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::rbac::v1::Role;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use kube::ResourceExt;
 use tokio::time::timeout;
 
 use super::Error;
 use super::build::self_service as build;
 use super::model::Model;
+use super::pods::PodView;
 use super::refusal::Refusal;
 use super::status::Outcome;
 use crate::context::Context;
 use crate::queue::dereference::consents;
 use crate::reason::Reason;
-use crate::{apply, sharing, succession};
+use crate::{apply, labels, sharing, succession};
 
 /// How long a reconcile waits for the first lists of the other kinds.
 const LIST_WAIT: Duration = Duration::from_secs(5);
@@ -35,9 +38,15 @@ pub(super) async fn prepare(
 ) {
     if sharing::of(broker).self_service {
         outcome.teams = teams(context, broker, model, &mut outcome.notes).await;
-    } else if let Err(error) = revoke(context, broker, model).await {
-        outcome.notes.push(refusal(error));
+        return;
     }
+    let note = match revoke(context, broker, model, outcome.pods).await {
+        Ok(true) => return,
+        Ok(false) => waits_for_removal("self-service ends and the pods change", model),
+        Err(error) => refusal(error),
+    };
+    outcome.role_remains = true;
+    outcome.notes.push(note);
 }
 
 /// Keeps the Role and its binding for a spec with `selfService`, and notes what keeps that from being in force.
@@ -56,26 +65,28 @@ async fn follow_pods(
     outcome: &Outcome<'_>,
 ) -> Result<Option<Refusal>, Error> {
     if !succession::is_supported(broker) {
-        revoke(context, broker, model).await?;
+        revoke(context, broker, model, outcome.pods).await?;
         return Ok(Some(Refusal::new(Reason::Invalid, "spec.selfService needs a broker of 0.3.0 or later")));
     }
     let is_granted = match apply::metadata(&context.api::<Role>(model.namespace), &build::name(model)).await {
         // The binding could no longer follow who is let in.
         Err(kube::Error::Api(status)) if status.is_forbidden() => {
-            revoke(context, broker, model).await?;
+            revoke(context, broker, model, outcome.pods).await?;
             let message =
                 format!("spec.selfService needs the chart's value rbac.selfService: {}", status.message);
             return Ok(Some(Refusal::new(Reason::Forbidden, message)));
         }
-        role => role?.is_some() && context.without_roles.since(&model.key()).is_none(),
+        role => role?.is_some(),
     };
     let loaded = ask_pods(context, broker, outcome).await;
+    // Until a rollout has ended, it can go back to a revision without the mark.
+    let is_rolled_out = outcome.set.as_ref().is_some_and(|set| set.observed && set.current == set.update);
     // A pod without the mark would outlast self-service, and so would its port forwards.
     if loaded.contains(&false) || !outcome.pods.iter().all(|pod| pod.is_for_teams) {
-        revoke(context, broker, model).await?;
-    } else if is_granted || (!loaded.is_empty() && loaded.len() == outcome.pods.len()) {
+        revoke(context, broker, model, outcome.pods).await?;
+    } else if is_granted || (is_rolled_out && !loaded.is_empty() && loaded.len() == outcome.pods.len()) {
         // A pod that is down takes no access away: teams need it most in an outage.
-        return grant(context, broker, model, &outcome.teams).await.map(|()| None);
+        return grant(context, broker, model, &outcome.teams).await;
     }
     let message = "spec.selfService begins when all pods have loaded it";
     Ok(outcome.is_rolled_out().then(|| Refusal::waiting(Reason::Changing, message)))
@@ -92,21 +103,72 @@ async fn ask_pods(context: &Context, broker: &Broker, outcome: &Outcome<'_>) -> 
     future::join_all(ordinals.into_iter().map(ask)).await.into_iter().flatten().collect()
 }
 
-async fn grant(context: &Context, broker: &Broker, model: &Model<'_>, teams: &[String]) -> Result<(), Error> {
+async fn grant(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    teams: &[String],
+) -> Result<Option<Refusal>, Error> {
     context.without_roles.forget(&model.key());
     let owner = apply::child(&context.client, broker, build::owner(model)).await?;
-    apply::child(&context.client, &owner, build::role(model)).await?;
-    apply::child(&context.client, &owner, build::binding(model, teams.to_vec())).await?;
-    Ok(())
+    // A new Role could outlast an owner that is being deleted.
+    if owner.metadata.deletion_timestamp.is_some() {
+        return Ok(Some(waits_for_removal("spec.selfService begins again", model)));
+    }
+    let owner = OwnerReference { block_owner_deletion: Some(true), ..apply::owner_reference(&owner) };
+    apply::child_of(&context.api(model.namespace), "Role", owner.clone(), build::role(model)).await?;
+    apply::child_of(
+        &context.api(model.namespace),
+        "RoleBinding",
+        owner,
+        build::binding(model, teams.to_vec()),
+    )
+    .await?;
+    Ok(None)
 }
 
-/// Looks only once for each Broker, because most never have self-service.
-async fn revoke(context: &Context, broker: &Broker, model: &Model<'_>) -> Result<(), Error> {
-    if context.without_roles.since(&model.key()).is_none() {
-        apply::remove(&context.api::<Secret>(model.namespace), broker, &build::name(model)).await?;
-        context.without_roles.note(&model.key());
+/// Has the Role removed, and says whether it is gone. That result is cached, because most Brokers never have self-service.
+async fn revoke(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    pods: &[PodView],
+) -> Result<bool, Error> {
+    if context.without_roles.since(&model.key()).is_some() {
+        return Ok(true);
     }
-    Ok(())
+    let (secrets, name) = (context.api::<Secret>(model.namespace), build::name(model));
+    // By label, because the Role of a former Broker of this name opens the same pods.
+    if let Some(owner) = apply::metadata(&secrets, &name).await?.filter(|owner| is_labelled(owner, model)) {
+        if owner.metadata.deletion_timestamp.is_none()
+            && let Ok(uid) = apply::owned(&owner.metadata, "Secret", &apply::owner_reference(broker))
+        {
+            apply::delete_in_foreground(&secrets, &name, &uid).await?;
+        }
+        return Ok(false);
+    }
+    // Somebody else may have deleted the Secret, and not in the foreground.
+    if pods.iter().any(|pod| pod.is_for_teams) {
+        match apply::metadata(&context.api::<Role>(model.namespace), &name).await {
+            Ok(Some(role)) if is_labelled(&role, model) => return Ok(false),
+            Err(kube::Error::Api(status)) if status.is_forbidden() => {}
+            result => _ = result?,
+        }
+    }
+    context.without_roles.note(&model.key());
+    Ok(true)
+}
+
+fn is_labelled(object: &impl ResourceExt, model: &Model<'_>) -> bool {
+    object.labels().get(labels::INSTANCE).is_some_and(|instance| instance == model.name)
+}
+
+fn waits_for_removal(what: &str, model: &Model<'_>) -> Refusal {
+    let name = build::name(model);
+    let message = format!(
+        "{what} when the Role, RoleBinding and Secret {name} are gone; if they stay, delete them in that order"
+    );
+    Refusal::waiting(Reason::Changing, message)
 }
 
 fn refusal(error: Error) -> Refusal {

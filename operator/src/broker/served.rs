@@ -94,18 +94,22 @@ pub(crate) async fn former_secrets(context: &Context, broker: &Broker) -> kube::
     if !lags_behind_spec(broker) {
         return Ok(ClientSecrets::default());
     }
-    let pod = last_pod(context, broker).await?;
+    Ok(client_secrets(last_pod(context, broker).await?))
+}
+
+/// The [`ClientSecrets`] that a pod mounts. Pure.
+pub(super) fn client_secrets(pod: Option<PodSpec>) -> ClientSecrets {
     let checks_tokens = pod.as_ref().is_some_and(policy::checks_tokens);
     let volumes = pod.and_then(|pod| pod.volumes).unwrap_or_default();
     let secret = |name: &str| volumes.iter().find(|volume| volume.name == name)?.secret.clone();
     let keys = |keys: SecretVolumeSource| {
         Some(SecretKeyRef { name: keys.secret_name?, key: keys.items?.pop()?.key })
     };
-    Ok(ClientSecrets {
+    ClientSecrets {
         keys: secret(ACCESS_VOLUME).and_then(keys),
         tls: secret(CLIENT_TLS_VOLUME).and_then(|tls| tls.secret_name),
         checks_tokens,
-    })
+    }
 }
 
 /// The pod spec of the last revision that served.

@@ -17,6 +17,7 @@ use crate::condition::{AnyFinding, ConditionType, Finding, State, find, merge_an
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
 use crate::reason::{AnyReason, Reason};
+use crate::verdict::told;
 use crate::{consent, labels};
 
 /// Bytes of what a pod said that are shown.
@@ -63,6 +64,10 @@ pub(super) struct Outcome<'a> {
     pub(super) queues: usize,
     /// The namespaces that have self-service.
     pub(super) teams: Vec<String>,
+    /// Whether teams may still have the Role of self-service, though the spec has it off.
+    pub(super) role_remains: bool,
+    /// A field of the spec that takes access away, and that a pause keeps from the pods.
+    pub(super) paused_revocation: Option<&'static str>,
     /// Whether pods take any call, though the spec has `access`.
     pub(super) is_open: bool,
     /// See [`super::served::lacks_policy`].
@@ -223,6 +228,14 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
 /// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
 fn with_holds(broker: &Broker, outcome: &Outcome<'_>, findings: Vec<Finding>) -> Vec<AnyFinding> {
     let mut findings = Vec::from_iter(findings.into_iter().map(AnyFinding::from));
+    if let Some(field) = outcome.paused_revocation.filter(|_| findings[0].state == State::True) {
+        let reason = AnyReason::RevocationPaused;
+        let message = told(
+            reason,
+            &format!("the Broker is paused, so its pods still admit callers that {field} shuts out"),
+        );
+        findings[0] = AnyFinding::new(ConditionType::Ready, State::False, reason, message);
+    }
     if let Some(lost) = &outcome.certificates.lost_authority {
         let state = if lost.reason == AnyReason::AuthorityMissing { State::False } else { State::True };
         findings

@@ -273,7 +273,7 @@ fn plan(facts: &Facts) -> Step {
         _ if facts.forced => {
             return done(
                 AnyReason::ForceDeleted,
-                format!("whatever is on Broker {broker} was left as it is"),
+                format!("whatever is on Broker {broker} was left as it is; only its schedules end"),
             );
         }
         BrokerState::Missing => {

@@ -11,10 +11,11 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::coarse::Coarse;
 use super::status::late_consumers;
-use super::{carried, declare, schedules};
+use super::{carried, declare, orphans, schedules};
 use crate::admin::{CallError, PodAddress};
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
+use crate::succession;
 use crate::wakes::Key;
 
 /// Time between two walks over the queues of a Broker.
@@ -28,7 +29,7 @@ pub(super) const PAGES_MAX: usize = 1_000;
 /// Time of one walk at most: the next walks of all Brokers wait for it.
 const WALK_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What the last walks found. Bounded by the number of Queue objects.
+/// What the last walks found. Bounded by the number of Brokers and Queues.
 #[derive(Debug, Default)]
 pub struct Counts(Mutex<HashMap<Key, Walk>>);
 
@@ -96,7 +97,9 @@ pub async fn keep(context: Arc<Context>) {
             .metrics
             .troubles()
             .set("queue", &context.queues.filter(|_| true), |queue| Some(&queue.status.as_ref()?.conditions));
-        let due = context.counts.due(&context.neighbours.brokers(), Instant::now());
+        // A Broker without Queues may still have the schedules of one that is gone.
+        let brokers = context.brokers.filter(|_| true).iter().map(|broker| Key::of(&**broker)).collect();
+        let due = context.counts.due(&brokers, Instant::now());
         let in_time = |broker: Key| {
             let context = &context;
             async move {
@@ -137,9 +140,12 @@ async fn walk(context: &Context, broker: &Key) {
     }
 }
 
-/// Reads the schedules of a Broker, and wakes the Queues whose status shows others.
+/// Reads the schedules of a Broker, wakes the Queues whose status shows others, and ends those of orphans.
 async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known: &HashSet<Key>) {
-    let found = match schedules::read(context, pod, known).await {
+    if !context.brokers.get(broker).is_some_and(|broker| succession::is_supported(&broker)) {
+        return;
+    }
+    let (found, candidates) = match schedules::read(context, broker, pod, known).await {
         Ok(found) => found,
         Err(error) => return tracing::debug!(%broker, %error, "cannot read the schedules"),
     };
@@ -149,6 +155,7 @@ async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known
             context.wake_queue(key);
         }
     }
+    orphans::end_schedules(context, broker, candidates).await;
 }
 
 /// The counts by the objects that declare the queues: another team may want a name that is taken. Only `known` objects are kept,
@@ -158,6 +165,9 @@ async fn read(
     pod: &PodAddress,
     known: &HashSet<Key>,
 ) -> Result<HashMap<Key, Coarse>, CallError> {
+    if known.is_empty() {
+        return Ok(HashMap::new());
+    }
     // Queues that clients made themselves have no object to show their counts.
     let ours = |queue: &QueueRow| {
         let key = object_of(queue).filter(|key| known.contains(key))?;

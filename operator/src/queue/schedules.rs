@@ -10,8 +10,8 @@ use cmq_crds::queue::schedule::ScheduleStatus;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::carried;
 use super::counts::PAGES_MAX;
+use super::{carried, orphans};
 use crate::admin::{CallError, PodAddress};
 use crate::context::Context;
 use crate::reason::AnyReason;
@@ -21,28 +21,30 @@ use crate::wakes::Key;
 /// The schedules in force, by Queue.
 pub(super) type Statuses = HashMap<Key, Vec<ScheduleStatus>>;
 
-/// An entry for each of the `known` Queues that has or had schedules. Without any, the pod gets no call.
+/// An entry for each of the `known` Queues that has or had schedules, and the owners of schedules that may be [`orphans`].
 pub(super) async fn read(
     context: &Context,
+    broker: &Key,
     pod: &PodAddress,
     known: &HashSet<Key>,
-) -> Result<Statuses, CallError> {
+) -> Result<(Statuses, Vec<Key>), CallError> {
     let scheduled = known
         .iter()
         .filter(|key| context.queues.get(key).is_some_and(|queue| carried::has_schedules(&queue)));
     let mut statuses = Statuses::from_iter(scheduled.map(|key| (key.clone(), Vec::new())));
-    if statuses.is_empty() {
-        return Ok(statuses);
-    }
-    let mut cursor = None;
+    let (mut candidates, mut cursor) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
         let page = context.connector.schedules(pod, cursor.as_deref()).await?;
         for queue in page.queues {
-            let owner = queue.declared_by.filter(|owner| owner.realm == Realm::Cluster);
-            if let Some(entry) =
-                owner.and_then(|owner| statuses.get_mut(&Key::new(&*owner.namespace, &*owner.name)))
-            {
+            let Some(owner) = queue.declared_by.filter(|owner| owner.realm == Realm::Cluster) else {
+                continue;
+            };
+            let owner = Key::new(&*owner.namespace, &*owner.name);
+            if let Some(entry) = statuses.get_mut(&owner) {
                 *entry = queue.schedules.iter().take(SCHEDULES_MAX).map(status).collect();
+            }
+            if candidates.len() < orphans::CANDIDATES_MAX && orphans::is_candidate(context, broker, &owner) {
+                candidates.push(owner);
             }
         }
         cursor = page.cursor;
@@ -50,7 +52,7 @@ pub(super) async fn read(
             break;
         }
     }
-    Ok(statuses)
+    Ok((statuses, candidates))
 }
 
 /// A pod may run any image, so its texts are cut to what the API server takes.

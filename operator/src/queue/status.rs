@@ -116,16 +116,32 @@ fn attributes(queue: &Queue, verdict: &Verdict) -> Option<EffectiveAttributes> {
 pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> QueueStatus {
     let before = queue.status.clone().unwrap_or_default();
     let generation = queue.metadata.generation.unwrap_or_default();
+    let may_revoke = broker.is_some_and(|broker| may_hold_revocation(queue, broker));
     let situation = Situation {
-        was_ready: serves(&before.conditions),
+        was_ready: serves(&before.conditions) && !may_revoke,
         serves_earlier_spec: broker.is_some_and(|broker| declare::serves(broker) && !is_open(broker)),
         failing_for: Duration::ZERO,
         deleting: false,
     };
-    let verdict = Verdict::paused();
+    let reason = if may_revoke { AnyReason::RevocationPaused } else { AnyReason::Paused };
+    let verdict = Verdict { reason, ..Verdict::paused() };
     let findings = verdict.findings(situation, &verdict.message());
     let conditions = condition::merge_any(&before.conditions, findings, generation, now);
     QueueStatus { observed_generation: Some(generation), conditions, ..before }
+}
+
+/// Whether the pause of a Queue may keep a revocation from its Broker. The status has no grants, so any change of the spec counts.
+fn may_hold_revocation(queue: &Queue, broker: &Broker) -> bool {
+    let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+    // A paused Queue has no `InSync`, so the reason of `Paused` carries on what that said.
+    let is_unchanged = condition::find(conditions, ConditionType::Paused).is_some_and(|paused| {
+        paused.reason == AnyReason::Paused.as_str() && paused.observed_generation == queue.metadata.generation
+    });
+    let is_in_force = (was_in_sync(queue) || is_unchanged)
+        && !(queue.has_own_broker() && ready_reason(broker) == Some(AnyReason::RevocationPaused));
+    let has_access =
+        broker.spec.access.is_some() || queue.spec.broker.as_ref().is_some_and(|own| own.access.is_some());
+    has_access && was_declared(queue) && !is_in_force
 }
 
 /// Whether the broker has the queue, as far as its status knows.
@@ -257,6 +273,7 @@ fn unenforced(queue: &Queue, broker: &Broker) -> Option<(AnyReason, String)> {
     let passed_on = |reason: AnyReason| Some((reason, of_broker(queue, reason, reason.meaning())));
     match ready_reason(broker) {
         Some(reason @ AnyReason::CallsNotChecked) => passed_on(reason),
+        Some(reason @ AnyReason::RevocationPaused) if queue.has_own_broker() => passed_on(reason),
         Some(reason @ AnyReason::PolicyNotEnforced)
             if queue.has_own_broker() || !queue.spec.grants.is_empty() =>
         {

@@ -27,6 +27,7 @@ use crate::api::{Body, Call, Server, refused};
 use crate::broker::Brokers;
 use crate::end::{self, End};
 use crate::faults::{Faults, WriteFailure};
+use crate::scenarios::get;
 use crate::world::World;
 
 /// The image of brokers that name none.
@@ -34,6 +35,9 @@ pub(crate) const IMAGE: &str = "registry.test/cmq-broker:1";
 
 /// A namespace in which no role gives the operator any right.
 pub(crate) const CLOSED: &str = "closed";
+
+/// While a ConfigMap of this name is in the shop, the operator has no rights on Roles and RoleBindings.
+pub(crate) const NO_ROLES: &str = "no-roles";
 
 /// The life of one operator process. Once it has ended, none of its calls goes anywhere, whoever makes it.
 #[derive(Clone)]
@@ -197,7 +201,9 @@ impl Life {
         if self.ended() {
             return std::future::pending().await;
         }
-        if self.is_confined && !self.has_rights(request.uri().path()) {
+        let lacks_role_rights = request.uri().path().starts_with("/apis/rbac.")
+            && get(&self.world, "ConfigMap", NO_ROLES).is_object();
+        if lacks_role_rights || (self.is_confined && !self.has_rights(request.uri().path())) {
             return Ok(refused(&Refusal::forbidden("the operator cannot do that there")));
         }
         if let Some(delay) = self.faults.delay(request.uri().path()).filter(|_| !request.method().is_safe()) {

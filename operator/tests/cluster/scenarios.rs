@@ -53,6 +53,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         topics::undelivered::SCENARIOS,
         trust::SCENARIOS,
         teams::SCENARIOS,
+        teams::revocation::SCENARIOS,
         access::SCENARIOS,
         bindings::SCENARIOS,
         children::SCENARIOS,

@@ -15,10 +15,20 @@ use crate::types::ServiceError;
 
 /// The command that carries out a request on one of `queues`. None: its object declares none of them, or nothing changes.
 pub fn queue_command(queues: &[Arc<QueueEntry>], request: &GrantsRequest) -> Option<CatalogueCommand> {
+    queue_change(queues, request).map(|(command, _)| command)
+}
+
+/// [`queue_command`], and the grants that it leaves the queue with.
+fn queue_change(
+    queues: &[Arc<QueueEntry>],
+    request: &GrantsRequest,
+) -> Option<(CatalogueCommand, Option<String>)> {
     let object = Realm::Cluster.object(&request.namespace, &request.name);
     let queue =
         queues.iter().find(|queue| queue.owner.as_ref().is_some_and(|owner| owner.object == object))?;
-    with_grants(queue, encode(&request.grants, &request.namespace).as_deref(), request.end_schedules, queues)
+    let requested = encode(&request.grants, &request.namespace);
+    let grants = if request.keep_grants { queue.labels.grants() } else { requested.as_deref() };
+    Some((with_grants(queue, grants, request.end_schedules, queues)?, grants.map(str::to_owned)))
 }
 
 fn with_grants(
@@ -44,11 +54,13 @@ impl Service {
         self.refresh().await?;
         match request.kind {
             HandoverKind::Queue => {
-                let Some(command) = queue_command(&self.queues(), request) else { return Ok(false) };
+                let Some((command, grants)) = queue_change(&self.queues(), request) else { return Ok(false) };
                 self.check_engine_has_grants().await?;
-                self.change_declared_queue(command, encode(&request.grants, &request.namespace).as_deref())
-                    .await?;
+                self.change_declared_queue(command, grants.as_deref()).await?;
                 Ok(true)
+            }
+            HandoverKind::Topic if request.keep_grants => {
+                Err(TopicError::Invalid("keepGrants is for a Queue; leave it out".into()))
             }
             HandoverKind::Topic => self.replace_topic_rights(request).await,
             other => Err(TopicError::Invalid(format!("a {other:?} has no grants; name a Queue or a Topic"))),

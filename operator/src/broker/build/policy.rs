@@ -21,7 +21,7 @@ pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
     let flags = [
         (accounts.is_some(), identity_flag()),
         (accounts.is_some_and(|accounts| accounts.allow_plain_http), "--identity-allow-plain-http".into()),
-        (has_deny_file(spec), format!("--deny={CONFIG_DIR}/{VOLUME}/{DENY_FILE}")),
+        (has_deny_file(spec), deny_flag()),
         (!spec.quotas.is_empty(), format!("--quotas={CONFIG_DIR}/{VOLUME}/{QUOTAS_FILE}")),
         (spec.audit == Some(Audit::Changes), "--audit=changes".into()),
         (spec.audit == Some(Audit::All), "--audit=all".into()),
@@ -60,9 +60,18 @@ pub(crate) fn checks_tokens(pod: &PodSpec) -> bool {
     has_flag(pod, &identity_flag())
 }
 
+/// Whether a pod reads the deny list.
+pub(crate) fn reads_denials(pod: &PodSpec) -> bool {
+    has_flag(pod, &deny_flag())
+}
+
 /// With ServiceAccounts the file exists from the start, so that the first denial needs no restart.
 fn has_deny_file(spec: &BrokerSpec) -> bool {
     spec.access.as_ref().is_some_and(|access| access.service_accounts.is_some() || !access.deny.is_empty())
+}
+
+fn deny_flag() -> String {
+    format!("--deny={CONFIG_DIR}/{VOLUME}/{DENY_FILE}")
 }
 
 fn identity_flag() -> String {

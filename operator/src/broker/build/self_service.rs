@@ -25,7 +25,7 @@ pub(crate) fn name(model: &Model<'_>) -> String {
 }
 
 /// The empty owner of the Role and its binding. The operator may always delete a Secret, so it can have the garbage collector remove
-/// them even after it has lost its rights on Roles.
+/// them even after it has lost its rights on Roles. The Secret is deleted in the foreground, so its end shows theirs.
 pub(crate) fn owner(model: &Model<'_>) -> Secret {
     Secret { metadata: meta(model, name(model)), ..Secret::default() }
 }

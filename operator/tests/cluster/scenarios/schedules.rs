@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{SHOP, apply_in, condition, delete, get, queue, ready, says, set, shared};
+use super::{
+    SHOP, annotate, apply_in, broker, condition, delete, get, messages, queue, ready, says, set, shared,
+};
 use crate::api::kinds::named;
 use crate::scenario::Scenario;
 use crate::world::World;
@@ -82,7 +84,68 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         apply_in(world, "default", "Queue", "theirs", scheduled("theirs"));
         set(world, "Queue", "dead", "/spec/schedules", scheduled("dead")["schedules"].take());
     }]),
+    Scenario::new(
+        "a schedule ends without the last Queue of its Broker, and comes back with it",
+        &[remove_by_force, |world| {
+            assert!(get(world, "Queue", "work").is_null() && !is_ticking(world, "work"));
+            assert_eq!(messages(world, "work"), Some(7));
+            assert!(world.brokers().contents()[0].1["work"].labels.grants().is_some());
+            queue(world, "work", scheduled("work"));
+        }],
+        |world| assert!(is_ticking(world, "work")),
+    )
+    .after(&[alone, |world| world.brokers().put_messages("work", 7)]),
+    Scenario::new(
+        "a schedule does not stay behind when its Queue is forced to another Broker",
+        &[|world| {
+            remove_by_force(world);
+            queue(world, "work", json!({ "brokerRef": { "name": "other" } }));
+        }],
+        |world| assert!(!is_ticking(world, "work")),
+    )
+    .after(&[alone]),
+    Scenario::new(
+        "a schedule of a paused Queue ends only when its namespace is shut out",
+        &[|world| {
+            assert!(is_ticking(world, "theirs"));
+            set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({ "names": [SHOP] }));
+        }],
+        |world| assert!(is_ticking(world, "work") && !is_ticking(world, "theirs")),
+    )
+    .after(&[
+        alone,
+        |world| {
+            set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({ "names": ["default"] }));
+            apply_in(world, "default", "Queue", "theirs", scheduled("theirs"));
+        },
+        |world| {
+            annotate(world, "Queue", "work", "cmq.dev/paused", json!("true"));
+            let pause = |queue: &mut Value| {
+                queue["metadata"]["annotations"]["cmq.dev/paused"] = json!("true");
+                Ok(())
+            };
+            world
+                .server
+                .write(|store| {
+                    store.change(named("Queue"), "default", "theirs", "kubectl-annotate", false, pause)
+                })
+                .unwrap();
+        },
+    ]),
 ];
+
+/// A Broker whose only Queue has a schedule and a grant.
+fn alone(world: &World) {
+    broker(world, "bus", json!({}));
+    queue(world, "work", scheduled("work"));
+    set(world, "Queue", "work", "/spec/grants", json!([{ "serviceAccount": "web", "rights": ["send"] }]));
+}
+
+fn remove_by_force(world: &World) {
+    assert!(is_ticking(world, "work"));
+    set(world, "Queue", "work", "/metadata/finalizers", Value::Null);
+    delete(world, "Queue", "work");
+}
 
 fn scheduled(binding: &str) -> Value {
     let schedule = json!({ "name": "daily", "cron": "@daily", "body": "report" });

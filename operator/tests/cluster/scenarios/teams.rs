@@ -14,6 +14,8 @@ use crate::api::store::Deletion;
 use crate::scenario::{Act, Scenario};
 use crate::world::World;
 
+pub(super) mod revocation;
+
 /// The namespace of the other team.
 const BANK: &str = "bank";
 const ROLE: &str = "bus-cmq-self-service";

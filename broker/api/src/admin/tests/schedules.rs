@@ -34,9 +34,9 @@ async fn a_schedule_outlasts_a_bad_expression_new_grants_and_a_handover_until_it
     let after = broker.get("queues/q/schedules").await;
     assert_eq!((&after["declaredBy"]["name"], &after["schedules"]), (&json!("heir"), &before));
 
-    let end =
-        json!({"kind": "Queue", "namespace": "shop", "name": "heir", "grants": grants, "endSchedules": true});
+    let end = json!({"kind": "Queue", "namespace": "shop", "name": "heir", "grants": [], "keepGrants": true, "endSchedules": true});
     broker.call("POST declare/grants", end).await;
+    assert_eq!(broker.get("queues/q").await["grants"][0]["rights"], grants[0]["rights"]);
     assert_eq!(broker.get("queues/q/schedules").await["schedules"], json!([]));
     broker.end().await;
 }

@@ -1,0 +1,68 @@
+//! Whom the pods of a paused Broker admit against its spec. Nothing is written here.
+
+use cmq_admin::access::{TOKEN_POLICY_FILE, TokenPolicy};
+use cmq_crds::broker::Broker;
+use k8s_openapi::api::core::v1::{PodSpec, Secret};
+use serde::de::DeserializeOwned;
+
+use super::build::policy::{self, DENY_FILE};
+use super::observe::Observed;
+use super::served;
+use super::status::Outcome;
+use crate::context::Context;
+use crate::pki::identity::text;
+use crate::queue::dereference::consents;
+use crate::wakes::Key;
+use crate::{names, sharing};
+
+/// Notes what keeps a paused Broker from being ready although it serves.
+pub(super) async fn inspect(
+    context: &Context,
+    broker: &Broker,
+    observed: &Observed,
+    outcome: &mut Outcome<'_>,
+) -> kube::Result<()> {
+    let served = served::read(context, broker, observed).await?;
+    outcome.is_open = served.is_open;
+    if let Some(pod) = served.pod {
+        outcome.paused_revocation = pending_revocation(context, broker, observed, pod).await?;
+    }
+    Ok(())
+}
+
+/// The first field of the spec that shuts out a caller whom `pod` admits.
+async fn pending_revocation(
+    context: &Context,
+    broker: &Broker,
+    observed: &Observed,
+    pod: PodSpec,
+) -> kube::Result<Option<&'static str>> {
+    let (key, spec) = (Key::of(broker), &broker.spec);
+    let Some(access) = &spec.access else { return Ok(None) };
+    let secret = context.api::<Secret>(&key.namespace).get_opt(&names::access_secret(&key.name)).await?;
+    let denied: Vec<String> = file(secret.as_ref().filter(|_| policy::reads_denials(&pod)), DENY_FILE);
+    if access.deny.iter().any(|identity| !denied.contains(identity)) {
+        return Ok(Some("spec.access.deny"));
+    }
+    let mounted = served::client_secrets(Some(pod));
+    if mounted.keys.is_some_and(|keys| spec.access_keys() != Some(&keys))
+        || (mounted.checks_tokens && spec.service_accounts().is_none())
+    {
+        return Ok(Some("spec.access"));
+    }
+    let tokens: TokenPolicy = file(secret.as_ref(), TOKEN_POLICY_FILE);
+    if !sharing::of(broker).self_service {
+        let is_on = tokens.self_service || observed.pods.iter().any(|pod| pod.is_for_teams);
+        return Ok(is_on.then_some("spec.selfService"));
+    }
+    for team in tokens.self_service_namespaces.unwrap_or_default() {
+        if !consents(&context.client, broker, &team).await? {
+            return Ok(Some("spec.allowedNamespaces"));
+        }
+    }
+    Ok(None)
+}
+
+fn file<T: DeserializeOwned + Default>(secret: Option<&Secret>, name: &str) -> T {
+    secret.and_then(|secret| serde_json::from_str(&text(secret, name).ok()?).ok()).unwrap_or_default()
+}
