@@ -181,13 +181,18 @@ async fn an_invalid_publish_delivers_nothing() {
 }
 
 #[tokio::test]
-async fn only_a_confirmation_needs_no_key() {
+async fn only_the_links_in_messages_take_a_token_for_a_key() {
     let broker = Broker::start(Setup { keys: Some(ONE_KEY), ..Setup::default() }).await;
+    let subscription = format!("SubscriptionArn=arn:aws:sns:r:0:t:{}", uuid::Uuid::nil());
     for &action in super::ACTIONS {
-        let reason =
-            if action == "ConfirmSubscription" { "Token Reason" } else { "MissingAuthenticationToken" };
-        assert_refused(&broker, &format!("{action}&{TOPIC}&Token=00"), reason).await;
+        let reason = match action {
+            "ConfirmSubscription" => "Token Reason",
+            "Unsubscribe" => "token is not that of this subscription",
+            _ => "MissingAuthenticationToken",
+        };
+        assert_refused(&broker, &format!("{action}&{TOPIC}&{subscription}&Token=00"), reason).await;
     }
+    assert_refused(&broker, &format!("Unsubscribe&{subscription}"), "MissingAuthenticationToken").await;
 }
 
 #[tokio::test]
