@@ -257,6 +257,7 @@ impl<T: Token> Driver<T> {
                     }
                 }
                 Input::Lost(peer) => {
+                    self.leads.disconnected(peer);
                     self.groups.iter_mut().for_each(|group| group.disconnected(peer, &mut self.shared));
                 }
                 Input::Persisted(batch) => self.persisted(batch),
@@ -409,6 +410,7 @@ impl<T: Token> Driver<T> {
 
     fn stop(&mut self) {
         self.shared.is_stopping = true;
+        self.announce_stop();
         for waiter in self.shared.receives.drain() {
             self.shared.confirm_empty(waiter);
         }

@@ -30,6 +30,10 @@ impl Leads {
             probation: Probation::new(calm_ms),
         }
     }
+
+    pub(super) fn disconnected(&mut self, node: NodeId) {
+        self.probation.disconnected(node);
+    }
 }
 
 /// Whether this node leaves the lead to others that reach more members.

@@ -39,6 +39,12 @@ impl<T: Token> Driver<T> {
         to.iter().for_each(|node| self.shared.send(*node, GroupId::CATALOGUE, PeerBody::Pulse(pulse)));
     }
 
+    /// Tells the others at once that this node stops, or balancing would return the shards that it hands over.
+    pub(super) fn announce_stop(&mut self) {
+        let others = self.groups[0].raft().others();
+        self.send_pulse(self.pulse(), &others);
+    }
+
     /// Answers a node that has just started: it must know the time before it leads, and an only voter asks for no votes first.
     pub(super) fn welcome(&mut self, node: NodeId) {
         let pulse = self.pulse();

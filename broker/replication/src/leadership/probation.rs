@@ -99,6 +99,11 @@ impl Probation {
         }
     }
 
+    /// Restarts the time for which a node must be healthy. If the node has ended, its last pulse expires meanwhile.
+    pub(crate) fn disconnected(&mut self, node: NodeId) {
+        self.healthy_since_ms.remove(&node);
+    }
+
     /// Whether a node may be given shards.
     pub(crate) fn trusts(&self, node: NodeId, now_ms: u64) -> bool {
         let healthy_for_ms = HEALTHY_FOR_MS.min(self.calm_ms);

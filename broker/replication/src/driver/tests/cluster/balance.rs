@@ -65,6 +65,33 @@ fn leaders_spread_after_a_start_and_after_a_rollout() {
     }
 }
 
+#[test]
+fn no_shard_is_offered_to_a_node_that_has_just_stopped() {
+    for is_announced in [true, false] {
+        for phase_ms in [0, 250, 500, 750] {
+            let mut cluster = Cluster::new(3, &[3; 3]);
+            cluster.pass(10_000 + phase_ms);
+            assert_eq!(cluster.led_by(3), 1);
+            if is_announced {
+                cluster.settle(3, Some(Input::Stop));
+            } else {
+                // Release 0.2.0 only hands over, and closes its connections.
+                cluster.node(3).driver.shared.is_stopping = true;
+                cluster.pass(TICK_MS);
+                cluster.settle(1, Some(Input::Lost(3)));
+                cluster.settle(2, Some(Input::Lost(3)));
+            }
+            cluster.nodes.remove(&3);
+            for _ in 0..4_000 / TICK_MS {
+                cluster.pass(TICK_MS);
+                for group in cluster.nodes.values().flat_map(|bench| &bench.driver.groups) {
+                    assert_ne!(group.raft().transferee(), Some(3), "{is_announced}, {phase_ms} ms");
+                }
+            }
+        }
+    }
+}
+
 fn scale(from: u8, to: u8) {
     let mut cluster = Cluster::new(from, &vec![9; from.max(to).into()]);
     cluster.pass(10_000);
