@@ -48,6 +48,8 @@ pub(crate) struct Fitness {
     syncs_ms: [u64; SYNCS],
     /// The stalls of the last [`STALLS_KEPT_MS`].
     stalls: VecDeque<Stall>,
+    /// When the newest slow sync that was counted ended.
+    slow_until_ms: u64,
     /// For how long the disk hangs; 0: it does not.
     hung_ms: u64,
     clock_off: Option<Skew>,
@@ -55,8 +57,16 @@ pub(crate) struct Fitness {
 
 impl Fitness {
     pub(crate) fn synced(&mut self, took_ms: u64, now_ms: u64) {
+        self.hung_ms = 0;
+        if took_ms > SLOW_SYNC_MS {
+            // One stall delays all syncs that overlap. Counted for each, it would look like a disk that stays slow.
+            if now_ms.saturating_sub(took_ms) < self.slow_until_ms {
+                return;
+            }
+            self.slow_until_ms = now_ms;
+        }
         self.syncs_ms.rotate_right(1);
-        (self.syncs_ms[0], self.hung_ms) = (took_ms, 0);
+        self.syncs_ms[0] = took_ms;
         if took_ms > SLOW_SYNC_MS && took_ms <= STALL_MS_MAX {
             self.stalls.push_back(Stall { ended_ms: now_ms, took_ms });
         }
@@ -114,5 +124,19 @@ impl Fitness {
         let stays_off =
             self.clock_off.is_some_and(|Skew { since_ms, seen_ms }| since_ms + CLOCK_OFF_FOR_MS <= seen_ms);
         self.syncs_ms.iter().all(is_slower) || stays_off && other.is_fit()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_counts_once_however_many_syncs_it_delays() {
+        let mut fitness = Fitness::default();
+        for (stalls, sync_ms, stall_ms) in [(1, 0, 0), (2, 0, 600), (3, 0, 600), (4, 600, 600)] {
+            (0..8).for_each(|later_ms| fitness.synced(600 - later_ms, stalls * 600));
+            assert_eq!((fitness.sync_ms(), fitness.stall_ms()), (sync_ms, stall_ms), "after {stalls}");
+        }
     }
 }
