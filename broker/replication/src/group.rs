@@ -259,6 +259,11 @@ impl<T: Token> Group<T> {
         self.corruption.was_found()
     }
 
+    /// Whether the current term, vote and voters are on disk.
+    pub(crate) fn is_vote_durable(&self) -> bool {
+        self.pipeline.is_vote_durable()
+    }
+
     /// Whether no request waits for an entry or for bodies.
     pub(crate) fn is_idle(&self) -> bool {
         self.proposer.is_idle() && self.remote_reads.is_empty()

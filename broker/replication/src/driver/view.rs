@@ -62,7 +62,7 @@ impl<T: Token> Driver<T> {
     /// Whether all requests are answered and everything is on disk.
     pub fn is_quiet(&self) -> bool {
         let is_settled = |group: &Group<T>| group.is_idle() && group.is_written();
-        self.has_answered() && self.shared.batch.is_empty() && self.groups.iter().all(is_settled)
+        self.has_answered() && self.shared.batch.is_all_durable() && self.groups.iter().all(is_settled)
     }
 
     /// Whether the process may end after it was told to stop: its clients are answered, and what it leads somebody else does,
@@ -73,12 +73,16 @@ impl<T: Token> Driver<T> {
         }
         let has_left =
             |group: &Group<T>| group.is_idle() && (!group.raft().leads() || group.raft().has_only_vote());
-        self.has_answered() && self.groups.iter().all(has_left)
+        // A follower with a slow disk always has a batch in flight under load. It waits only for its votes, which a successor may need.
+        let has_written = !self.is_writing()
+            || self.shared.batch.is_steadily_slow(self.shared.now_ms())
+                && self.groups.iter().all(Group::is_vote_durable);
+        has_written && self.has_answered() && self.groups.iter().all(has_left)
     }
 
     fn has_answered(&self) -> bool {
-        let Shared { batch, forwarder, barrier, .. } = &self.shared;
-        !batch.is_writing() && forwarder.is_idle() && !barrier.awaits_round() && !barrier.awaits_revision()
+        let Shared { forwarder, barrier, .. } = &self.shared;
+        forwarder.is_idle() && !barrier.awaits_round() && !barrier.awaits_revision()
     }
 
     /// The nodes that are wanted, and those that have not left yet; and whether nothing is on its way any more. All as far as this node

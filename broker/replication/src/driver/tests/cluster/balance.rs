@@ -151,3 +151,21 @@ fn a_node_whose_fault_recurs_rarely_gets_a_shard_until_that_has_ended() {
         cluster.assert_spreads(3, name);
     }
 }
+
+#[test]
+fn a_stop_on_a_slow_disk_waits_for_votes_and_not_for_new_entries() {
+    let (mut cluster, [stopping, ..]) = Cluster::of_three();
+    cluster.node(stopping).driver.report_syncs(SyncSpeed::Saturated);
+    cluster.sync_ms.insert(stopping, TICK_MS);
+    cluster.settle(stopping, Some(Input::Stop));
+    assert!(!cluster.node(stopping).driver.may_end(), "its successor lacks its vote");
+    cluster.sync_ms.clear();
+    cluster.pass(3_000);
+
+    cluster.sync_ms.insert(stopping, TICK_MS);
+    let leader = cluster.leader();
+    assert!(matches!(cluster.send_at(leader), Some(Reply::Sent(..))));
+    let driver = &cluster.node(stopping).driver;
+    assert!(driver.is_writing());
+    assert!(driver.may_end());
+}
