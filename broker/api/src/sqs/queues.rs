@@ -115,7 +115,7 @@ impl CreateQueue {
                     queue => queue?,
                 };
                 // Programs create their queues whenever they start.
-                if context.service.find(&name).await?.owner.is_some() {
+                if context.service.find(&name).await.is_ok_and(|entry| entry.owner.is_some()) {
                     given.retain(|name, _| !ANNOTATIONS.contains(&name.as_str()));
                     if queue.labels.with(&tags) != queue.labels {
                         crate::rules::warn_once(
