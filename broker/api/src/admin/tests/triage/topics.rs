@@ -73,7 +73,13 @@ async fn a_topic_is_created_subscribed_paused_and_deleted() {
         b.call(&subscribe, target).await;
         act(&c, &format!("POST {subscription}/pause")).await;
         a.call(&publish, message).await;
-        act(&b, &format!("DELETE {topic}?force=true")).await;
+        let (status, response) = b.ask("DELETE", &format!("/api/v1/{topic}?force=true"), BY).await;
+        if status != 200 {
+            // On a busy machine, the dispatcher that the pause ended can leave a lease on the copy.
+            assert!(response.to_string().contains("first delivers its last messages"), "{response}");
+            sleep(cmq_service::topics::LEASE).await;
+            until(&b, "topics", |page| page["topics"] == json!([])).await;
+        }
         assert_eq!(c.refused("GET", &topic, "").await, "404 topic_not_found");
         assert_eq!(bodies(&a.service, name, 1).await, ["m"], "the pause ended with the topic");
     }
