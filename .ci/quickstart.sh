@@ -1,4 +1,4 @@
-# The broker, started and used as the README says, then by the SDK with every check that it allows.
+# The broker, started and used as the README and the tutorial say, then by the SDK with every check that it allows.
 
 ADMIN=http://127.0.0.1:9326
 CLIENT=http://127.0.0.1:9324
@@ -15,26 +15,29 @@ step_quickstart() {
     export CMQ_DATA_DIR="$SCRATCH/data"
 
     start_broker readme_serve
+    readme_block 'first message' | bash -euxo pipefail | grep '<Body>hello</Body>'
+    tutorial_block purge | bash -euxo pipefail
+    call GetQueueAttributes -d queueName=orders | grep '"activeMsgNum":0,' | grep '"inactiveMsgNum":0,'
     # A new release of the SDK must not fail a commit that has passed.
-    readme_block sqs | PIP_CONSTRAINT=e2e/clients/sqs/requirements.txt bash -euxo pipefail | tee "$SCRATCH/sqs"
+    tutorial_block sqs | PIP_CONSTRAINT=e2e/clients/sqs/requirements.txt bash -euxo pipefail | tee "$SCRATCH/sqs"
     grep -q '^received one espresso$' "$SCRATCH/sqs"
-    readme_block curl | bash -euxo pipefail | tee "$SCRATCH/curl"
+    tutorial_block curl | bash -euxo pipefail | tee "$SCRATCH/curl"
     [[ $(grep -c '"code":0' "$SCRATCH/curl") == 4 ]] || fail "a call by curl was refused"
-    readme_block admin | bash -euxo pipefail | tee "$SCRATCH/admin"
+    tutorial_block admin | bash -euxo pipefail | tee "$SCRATCH/admin"
     grep -q '"body":{"text":"tea"}' "$SCRATCH/admin"
     grep -q 'action="SendMessage",api="cmq",code="0"} 2$' "$SCRATCH/admin"
     # Only the debug build includes `cmq`.
     if [[ $BROKER_PROGRAM == "$DEBUG_BROKER" ]]; then
-        readme_block cli | PATH="$PWD/target/debug:$PATH" bash -euxo pipefail | grep '| tea$'
+        tutorial_block cli | PATH="$PWD/target/debug:$PATH" bash -euxo pipefail | grep '| tea$'
     fi
-    # It works until it is stopped. Who follows the README still has the variables of the first example.
-    { readme_block sqs | grep '^export'; readme_block worker; } | timeout 10 bash -euxo pipefail | tee "$SCRATCH/worker" || code=$?
+    # It works until it is stopped. Who follows the tutorial still has the variables of the first example.
+    { tutorial_block sqs | grep '^export'; tutorial_block worker; } | timeout 10 bash -euxo pipefail | tee "$SCRATCH/worker" || code=$?
     rm worker.py
     ((code == 124)) || fail "the worker ended by itself, with $code"
     [[ $(<"$SCRATCH/worker") == "making tea" ]] || fail "the worker did not do just its work"
-    readme_block 'dead letters' | bash -euxo pipefail | tee "$SCRATCH/dead"
+    tutorial_block 'dead letters' | bash -euxo pipefail | tee "$SCRATCH/dead"
     grep -q '"messages":\[\]' "$SCRATCH/dead"
-    { readme_block sqs | grep '^export'; readme_block topics; } | bash -euxo pipefail | tee "$SCRATCH/topics"
+    { tutorial_block sqs | grep '^export'; tutorial_block topics; } | bash -euxo pipefail | tee "$SCRATCH/topics"
     [[ $(grep -c ' received order 42 is paid$' "$SCRATCH/topics") == 2 ]] || fail "the publish did not reach both queues"
 
     echo "--- the SDK of CMQ, without signatures"

@@ -105,6 +105,10 @@ readme_block() {
     doc_block README.md "$1"
 }
 
+tutorial_block() {
+    doc_block docs/tutorial.md "$1"
+}
+
 # doc_block FILE NAME: the shell block that stands under the mark NAME, as it is printed.
 doc_block() {
     awk -v mark="<!-- ci: $2 -->" '
