@@ -79,7 +79,9 @@ async fn each_broker_names_all_callers_also_after_one_is_killed() {
     let mut restarted = spawn(dir.path(), &one_of(&ports), &ports[0]);
     restarted.ready().await.unwrap();
     until("a gap after the restart", async || {
-        get(&ports[0], &path).await["gaps"][0]["cause"] == "not_started"
+        // The gap for missed gossip is listed first, as soon as a heartbeat of the peer has arrived.
+        let trace = get(&ports[0], &path).await;
+        trace["gaps"].as_array().into_iter().flatten().any(|gap| gap["cause"] == "not_started")
     })
     .await;
 }
