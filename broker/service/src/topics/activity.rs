@@ -2,6 +2,7 @@
 
 mod record;
 
+use std::panic::AssertUnwindSafe;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -105,7 +106,9 @@ pub(super) struct Activity {
     all: Arc<Counters>,
     parked_queue: OnceLock<Arc<QueueEntry>>,
     /// Of a topic: held from the check of a namespace's share until its subscription is stored.
-    admission: tokio::sync::Mutex<()>,
+    ///
+    /// It guards no data, and the released `Topic` and `Subscription` must stay unwind safe.
+    admission: AssertUnwindSafe<tokio::sync::Mutex<()>>,
     state: Mutex<State>,
 }
 
@@ -135,7 +138,7 @@ impl Activity {
             own: Counters::default(),
             all,
             parked_queue: OnceLock::new(),
-            admission: tokio::sync::Mutex::default(),
+            admission: AssertUnwindSafe::default(),
             state: Mutex::default(),
         }
     }
