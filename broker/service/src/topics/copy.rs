@@ -1,7 +1,7 @@
 //! One subscription's copy of a message, and its form in a queue and in an outbox.
 
 pub(super) mod origin;
-mod oversize;
+pub(super) mod oversize;
 
 use bytes::Bytes;
 use cmq_engine::attributes::{QueueId, QueueKind};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_admin::names::Naming;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
 use futures_util::{StreamExt, stream};
@@ -178,10 +179,7 @@ impl Publisher {
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            // Another team's copy is parked if it is unfit, so that team's choice of a format fails no publish.
-            if !(subscription.has_relays() && self.service.is_foreign(&self.topic, subscription)) {
-                original.check_size(&self.topic, subscription, &self.service)?;
-            }
+            original.check_size(&self.topic, subscription, &self.service)?;
             ids.push(subscription.id);
         }
         self.revoked.iter().map(Arc::as_ref).filter(|it| it.matches(&candidate)).for_each(miss);
@@ -193,6 +191,10 @@ impl Publisher {
         let (size, limit) = (message.size(), self.topic.settings.max_message_bytes);
         if size > limit as usize {
             return Err(TopicError::MessageTooLarge { size, limit });
+        }
+        // Between isolated teams, the largest message must not depend on who subscribes.
+        if self.service.naming() == Naming::PerNamespace {
+            message.check_packed_size()?;
         }
         require(message.has_body(), "the message is empty")?;
         require(message.tags.len() <= TAGS_MAX, "the message has too many tags")?;

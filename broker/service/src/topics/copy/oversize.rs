@@ -15,8 +15,6 @@ const SURPLUS: &str = "MessageAttributes";
 const WHOLE: &str = "the envelope would exceed 1 MiB; a redrive delivers the message without it";
 const MERGED: &str = "the envelope would exceed 1 MiB; a redrive delivers the message without it, with nine attributes and the others \
     as JSON in the attribute MessageAttributes";
-const TRUNCATED: &str = "the message would exceed 1 MiB in any form with all its attributes; a redrive delivers it without an envelope, \
-    and with only the ten largest";
 
 impl MessageCopy {
     pub(in crate::topics) fn is_storable(&self) -> bool {
@@ -26,27 +24,22 @@ impl MessageCopy {
     /// The same copy with the body and the attributes that were published.
     pub(in crate::topics) fn without_envelope(mut self, body: &Bytes, attributes: &[Attribute]) -> Self {
         (self.message.kind, self.message.body) = (MessageKind::Raw, body.clone());
-        let mut attributes = attributes.to_vec();
-        if attributes.len() <= ATTRIBUTES_MAX {
-            return self.with_attributes(attributes, WHOLE);
-        }
-        // JSON adds least to the smallest. A publisher's own attribute of the reserved name goes with them.
-        attributes.sort_by_key(|attribute| (*attribute.name == *SURPLUS, Reverse(attribute.size())));
-        let (kept, surplus) = attributes.split_at(ATTRIBUTES_MAX - 1);
-        let value = AttributeValue::Text(attributes_json(surplus).into());
-        let surplus = Attribute { name: SURPLUS.into(), data_type: "String".into(), value };
-        let merged = self.with_attributes([kept, &[surplus]].concat(), MERGED);
-        if merged.is_storable() {
-            return merged;
-        }
-        attributes.truncate(ATTRIBUTES_MAX);
-        merged.with_attributes(attributes, TRUNCATED)
-    }
-
-    fn with_attributes(mut self, mut attributes: Vec<Attribute>, error: &'static str) -> Self {
-        // The MD5 of SQS is taken over attributes in the order of their names.
-        attributes.sort_by(|one, other| one.name.cmp(&other.name));
-        (self.head.attributes, self.oversize) = (attributes, Some(error));
+        self.head.attributes = packed(attributes);
+        self.oversize = Some(if attributes.len() <= ATTRIBUTES_MAX { WHOLE } else { MERGED });
         self
     }
+}
+
+/// All of these attributes, in as many as a queue's message can have.
+pub(in crate::topics) fn packed(attributes: &[Attribute]) -> Vec<Attribute> {
+    let mut attributes = attributes.to_vec();
+    if attributes.len() > ATTRIBUTES_MAX {
+        // JSON adds least to the smallest. A publisher's own attribute of the reserved name goes with them.
+        attributes.sort_by_key(|attribute| (*attribute.name == *SURPLUS, Reverse(attribute.size())));
+        let value = AttributeValue::Text(attributes_json(&attributes.split_off(ATTRIBUTES_MAX - 1)).into());
+        attributes.push(Attribute { name: SURPLUS.into(), data_type: "String".into(), value });
+    }
+    // The MD5 of SQS is taken over attributes in the order of their names.
+    attributes.sort_by(|one, other| one.name.cmp(&other.name));
+    attributes
 }

@@ -56,19 +56,20 @@ async fn an_oversize_envelope_with_many_attributes_is_parked_and_can_be_redriven
         let (service, _node) = start_teams(name).await;
         subscribe(&service, name, "q", |it| it.format = format).await;
         let _dispatchers = dispatch::testing::start(&service);
-        for (bytes, error, kept) in
-            [(MIB / 2, "the others as JSON", &all), (MIB - 11 * 11, "only the ten largest", &attributes(10))]
-        {
-            let body = "\"".repeat(bytes);
-            publish(&service, name, Publication { attributes: attributes(11), ..message(&body) })
-                .await
-                .unwrap();
-            assert!(parked(&service, name).await.contains(error));
-            service.redrive_parked(&*subscription(&service, name, "q").await, everything()).await.unwrap();
-            let received = take(&service, "q", 1).await.remove(0);
-            assert!(received.body == body);
-            assert_eq!(received.head.attributes, *kept);
-        }
+        let largest = MIB - all.iter().map(Attribute::size).sum::<usize>();
+        let sized = |bytes| Publication { attributes: attributes(11), ..message(&"\"".repeat(bytes)) };
+        publish(&service, name, sized(largest)).await.unwrap();
+        assert!(parked(&service, name).await.contains("the others as JSON"));
+        service.redrive_parked(&*subscription(&service, name, "q").await, everything()).await.unwrap();
+        let received = take(&service, "q", 1).await.remove(0);
+        assert!(received.body == sized(largest).body);
+        assert_eq!(received.head.attributes, all);
+
+        let refusal = TopicError::MessageTooLarge { size: MIB + 1, limit: MIB as u32 };
+        let publisher = service.publisher(name).await.unwrap();
+        assert_eq!(publisher.publish(vec![sized(largest + 1)]).await.unwrap_err(), refusal);
+        assert_eq!(sized(largest).check_packed_size(), Ok(()));
+        assert_eq!(sized(largest + 1).check_packed_size(), Err(refusal));
     }
 }
 
