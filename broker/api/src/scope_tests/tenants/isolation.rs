@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cmq_admin::topics::Outcome;
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX};
 use cmq_service::topics::testing::set_bounds;
 use proptest::collection::vec;
@@ -302,6 +303,8 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
         item["filter"] = filter();
         item
     };
+    // On a busy machine any item can time out, so the topic to withdraw is one whose subscriptions were all admitted.
+    let mut admitted = None;
     for request in [
         json!({"topics": Value::from_iter((0..TOPICS_MAX).map(topic))}),
         json!({"subscriptions": Value::from_iter((0..SUBSCRIPTIONS_MAX).map(small))}),
@@ -310,6 +313,8 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
         let request = serde_json::from_value(request).unwrap();
         let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
         assert!(outcomes.problems(&request).next().is_some());
+        let is_done = |outcome: &Outcome<_>| matches!(outcome, Outcome::Done(_));
+        admitted = outcomes.subscriptions.chunks(10).position(|of_topic| of_topic.iter().all(is_done));
     }
 
     assert_eq!(
@@ -321,8 +326,12 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
         async |team| site.subscription(team, "extra", (team, "events"), json!({"filter": filter()})).await;
     assert!(subscribe("prod").await["done"].is_object());
     assert_eq!(subscribe("staging").await["problem"]["code"], "limit");
-    site.post("declare/topics", json!({"withdrawTopics": [named(0)]})).await;
-    assert!(subscribe("staging").await["done"].is_object(), "a topic frees the share of its subscriptions");
+    let withdrawn = site.post("declare/topics", json!({"withdrawTopics": [named(admitted.unwrap())]})).await;
+    let subscribed = subscribe("staging").await;
+    assert!(
+        subscribed["done"].is_object(),
+        "a topic frees the share of its subscriptions: {withdrawn} {subscribed}"
+    );
     site.teams.broker.node.handle.want_shares(false);
     assert_eq!(
         service.declare(Realm::Cluster, &queues[QUEUES_MAX - 1_100..], Leaving::Named(&[])).await.problems,
