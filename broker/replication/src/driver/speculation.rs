@@ -8,7 +8,7 @@ use cmq_engine::attributes::{DeadLetterRule, QueueId};
 use super::Driver;
 use crate::Token;
 use crate::group::Group;
-use crate::requests::forwarder::{Call, Work};
+use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Work};
 use crate::requests::pending::Caller;
 use crate::requests::waiters::Waiter;
 use crate::shared::Shared;
@@ -31,10 +31,12 @@ impl<T: Token> Driver<T> {
         else {
             return;
         };
-        // There, a single delivery that is lost in a stall would make a dead letter.
-        if attributes.dead_letter.is_some_and(|policy| policy.rule == DeadLetterRule::MaxReceiveCount(1)) {
-            return;
-        }
+        // A stall alone must not make a dead letter. It can cost one delivery, or several if leases end within it.
+        let lease_ms_min = match attributes.dead_letter.map(|policy| policy.rule) {
+            Some(DeadLetterRule::MaxReceiveCount(1)) => return,
+            Some(DeadLetterRule::MaxReceiveCount(_)) => 2 * CALL_WITHIN_MS,
+            _ => 0,
+        };
         let visibility_ms = u64::from(attributes.visibility_timeout_seconds) * 1_000;
         while arriving > 0
             && self.has_leases_left(queue)
@@ -42,7 +44,7 @@ impl<T: Token> Driver<T> {
             && let Some(waiter) = self.shared.receives.pop(queue)
         {
             // An attempt id may tie it to another shard.
-            if waiter.attempt.is_some() {
+            if waiter.attempt.is_some() || waiter.visibility_ms.unwrap_or(visibility_ms) < lease_ms_min {
                 return self.shared.receives.put_back(waiter);
             }
             if !waiter.token.is_gone() {

@@ -1,5 +1,7 @@
 //! Long polls that follow a send into the log.
 
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule};
+
 use super::*;
 
 const QUEUE: QueueId = QueueId(0);
@@ -70,4 +72,30 @@ fn a_long_poll_waits_on_when_its_send_is_overwritten() {
     cluster.replies.extend(last);
     cluster.pass(500);
     assert!(cluster.replies.iter().any(is_first_delivery), "{:?}", cluster.replies);
+}
+
+#[test]
+fn no_poll_speculates_where_a_stall_could_make_a_dead_letter() {
+    for (count, visibility_ms, speculates) in [(1, 30_000, false), (2, 5_999, false), (2, 6_000, true)] {
+        let mut bench = Bench::new(1);
+        let (dead, mut put) = (bench.create("dead"), creation("q"));
+        let CatalogueCommand::Put { attributes, dead_letter_queue, .. } = &mut put else { unreachable!() };
+        attributes.dead_letter =
+            Some(DeadLetterPolicy { queue: dead, rule: DeadLetterRule::MaxReceiveCount(count) });
+        *dead_letter_queue = Some("dead".into());
+        let Reply::Catalogue(Ok(Some(queue))) = bench.ask(Request::Catalogue(put)) else {
+            panic!("no queue")
+        };
+        bench.driver.report_syncs(SyncSpeed::Slow);
+        let receive =
+            Receive { queue, max: 1, wait_ms: 20_000, visibility_ms: Some(visibility_ms), attempt: None };
+        assert_eq!(bench.settle(vec![Input::Request(1, Request::Receive { ticket: 1, receive })]), []);
+        let send = Request::Send { queue, messages: vec![MESSAGE], bodies: vec!["x".into()], home: None };
+        bench.turn(vec![Input::Request(2, send)]);
+        assert_eq!(
+            bench.driver.shared.receives.claimed(queue),
+            u64::from(speculates),
+            "{count} {visibility_ms}"
+        );
+    }
 }
