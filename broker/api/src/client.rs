@@ -126,11 +126,11 @@ impl Handler for Port {
             let service = audited.as_deref().map_or(&self.0.service, Audited::service);
             let service = &read.caller(caller.peer()).calling(service);
             let mut answer = match read {
+                // Boxed, so that no call holds and copies what the largest protocol needs.
                 Read::Cmq(request, _in_use) => {
-                    Answer::Cmq(request.serve(service, &mut share).await, StatusCode::OK)
+                    Answer::Cmq(Box::pin(request.serve(service, &mut share)).await, StatusCode::OK)
                 }
                 Read::Sqs(request, _in_use) => {
-                    // Apart, so that other calls do not hold what the largest of these needs.
                     Answer::Sqs(Box::pin(request.serve(service, &mut share)).await)
                 }
                 Read::Api3(request, _in_use) => {

@@ -328,7 +328,10 @@ impl Answer {
             }),
         );
         let header = |text: &str| HeaderValue::from_str(text).expect("ids and codes are plain ASCII");
-        headers.insert(REQUEST_ID, header(&number_as_uuid(asked.id)));
+        headers.insert(
+            REQUEST_ID,
+            header(Uuid::from_u128(asked.id.into()).hyphenated().encode_lower(&mut Uuid::encode_buffer())),
+        );
         if let Some(error) = &error {
             // Clients match on this code; some fail to read an error without it.
             let fault = if error.is_callers() { "Sender" } else { "Receiver" };

@@ -350,13 +350,17 @@ impl From<QueryError> for ServiceError {
 }
 
 /// Runs a change with its log line to the end, also when the caller leaves: a command cannot be taken back.
-async fn run_to_end<T: Send + 'static>(
+fn run_to_end<T: Send + 'static>(
     change: impl Future<Output = T> + Send + 'static,
-) -> Result<T, ServiceError> {
-    // A process that was frozen reads calls whose clients gave up long ago, and have gone on at another broker. A purge would drop what
-    // they sent since. Here the connection finds that it is closed, and drops the call.
-    tokio::task::yield_now().await;
-    tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))
+) -> impl Future<Output = Result<T, ServiceError>> {
+    // Unboxed, a change would take kilobytes in the future of every call of its protocol, also of each long poll.
+    let change = Box::pin(change);
+    async move {
+        // A process that was frozen reads calls whose clients gave up long ago, and have gone on at another broker. A purge would drop what
+        // they sent since. Here the connection finds that it is closed, and drops the call.
+        tokio::task::yield_now().await;
+        tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))
+    }
 }
 
 /// What an answer means that fits every request.

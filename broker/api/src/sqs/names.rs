@@ -5,6 +5,7 @@ use cmq_service::account::{AccountId, partition};
 use cmq_service::topics::Origin;
 use cmq_service::types::NAME_BYTES_MAX;
 use hyper::header::HeaderMap;
+use memchr::{memchr2, memrchr};
 
 use super::value::is_word;
 
@@ -30,8 +31,8 @@ impl Names {
     /// Names for the sender of a request. What a proxy says of the address that was called counts: at worst a caller misleads
     /// itself.
     pub(crate) fn new(headers: &HeaderMap, host: &str, is_tls: bool, region: Option<&str>) -> Self {
-        let forwarded = |name: &str| Some(headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
-        let scheme = forwarded("x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https"));
+        let scheme =
+            forwarded(headers, "x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https"));
         let scheme = scheme.unwrap_or(if is_tls { "https" } else { "http" });
         // It stands before every queue of a listing.
         let is_host = |host: &&str| {
@@ -39,8 +40,9 @@ impl Names {
             (1..=HOST_CHARS_MAX).contains(&host.len()) && host.bytes().all(is_allowed)
         };
         // Some proxies leave out the port there.
-        let name = host.rsplit_once(':').map(|(name, _port)| name);
-        let forwarded_host = forwarded("x-forwarded-host").filter(|forwarded| Some(*forwarded) != name);
+        let name = || host.rsplit_once(':').map(|(name, _port)| name);
+        let forwarded_host =
+            forwarded(headers, "x-forwarded-host").filter(|forwarded| Some(*forwarded) != name());
         let host = [forwarded_host, Some(host)].into_iter().flatten().find(is_host);
         let host = host.unwrap_or("localhost");
         Self {
@@ -77,18 +79,23 @@ impl Names {
     }
 }
 
+/// What the first proxy wrote into a header. Scanning the few headers of a request costs less than parsing and hashing the name.
+fn forwarded<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    let name = headers.keys().find(|key| key.as_str() == name)?;
+    Some(headers.get(name)?.to_str().ok()?.split(',').next()?.trim())
+}
+
 /// The path under which a proxy serves the broker, without a trailing slash.
 pub(super) fn forwarded_prefix(headers: &HeaderMap) -> Option<&str> {
-    let prefix =
-        headers.get("x-forwarded-prefix")?.to_str().ok()?.split(',').next()?.trim().trim_end_matches('/');
+    let prefix = forwarded(headers, "x-forwarded-prefix")?.trim_end_matches('/');
     let is_plain = prefix.bytes().all(|c| c.is_ascii_alphanumeric() || b"/-._~%".contains(&c));
     (prefix.starts_with('/') && prefix.len() <= PREFIX_CHARS_MAX && is_plain).then_some(prefix)
 }
 
 /// The queue that a URL names, whatever its host; a bare name does too.
 pub(super) fn of_url(url: &str) -> &str {
-    let path = url.split(['?', '#']).next().unwrap_or_default();
-    path.trim_end_matches('/').rsplit('/').next().unwrap_or_default()
+    let path = url[..memchr2(b'?', b'#', url.as_bytes()).unwrap_or(url.len())].trim_end_matches('/');
+    &path[memrchr(b'/', path.as_bytes()).map_or(0, |slash| slash + 1)..]
 }
 
 /// The queue whose URL has this path, which ends in `ACCOUNT/NAME` or, as in ElasticMQ and LocalStack, `queue/NAME`.

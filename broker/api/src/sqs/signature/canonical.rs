@@ -7,7 +7,7 @@ use memchr::memchr2;
 use percent_encoding::{
     AsciiSet, NON_ALPHANUMERIC, percent_decode, percent_encode_byte, utf8_percent_encode,
 };
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 
 use super::claim::{Claim, incomplete};
 use super::{Head, Refused};
@@ -28,9 +28,28 @@ const HEADER_OF_URL: Refused = incomplete(
      generate_presigned_url of boto3 does neither, so use botocore.auth.SigV4QueryAuth",
 );
 
+/// SHA-256 by `ring`, which unlike `sha2` has SIMD code for processors without SHA instructions.
+struct Sha256(Context);
+
+impl Sha256 {
+    fn new() -> Self {
+        Self(Context::new(&SHA256))
+    }
+
+    fn update(&mut self, bytes: impl AsRef<[u8]>) {
+        self.0.update(bytes.as_ref());
+    }
+
+    fn finalize(self) -> [u8; 32] {
+        self.0.finish().as_ref().try_into().expect("SHA-256 has 32 bytes")
+    }
+}
+
 /// The SHA-256 of the body, in hex digits.
 pub(super) fn body_hash(head: &Head<'_>, body: &[u8]) -> Result<[u8; 64], Refused> {
-    let body_hash = hex(&Sha256::digest(body).into());
+    let mut hash = Sha256::new();
+    hash.update(body);
+    let body_hash = hex(&hash.finalize());
     // The signature would not be right anyway: this is for who wonders why.
     if head.headers.get("x-amz-content-sha256").is_some_and(|said| said.as_bytes() != body_hash) {
         return Err(UNSIGNED_BODY);
@@ -58,7 +77,7 @@ pub(super) fn hash(head: &Head<'_>, claim: &Claim<'_>, body_hash: &[u8]) -> Resu
         hash.update(part);
     }
     hash.update(body_hash);
-    Ok(hash.finalize().into())
+    Ok(hash.finalize())
 }
 
 /// The path without `.`, `..` and doubled slashes, and with its escapes escaped once more.
