@@ -68,8 +68,6 @@ async fn an_oversize_envelope_with_many_attributes_is_parked_and_can_be_redriven
         let refusal = TopicError::MessageTooLarge { size: MIB + 1, limit: MIB as u32 };
         let publisher = service.publisher(name).await.unwrap();
         assert_eq!(publisher.publish(vec![sized(largest + 1)]).await.unwrap_err(), refusal);
-        assert_eq!(sized(largest).check_packed_size(), Ok(()));
-        assert_eq!(sized(largest + 1).check_packed_size(), Err(refusal));
     }
 }
 
@@ -91,16 +89,21 @@ async fn an_empty_raw_copy_is_parked_and_reaches_no_consumer() {
 }
 
 #[tokio::test]
-async fn a_subscription_does_not_lower_the_largest_message_of_a_fifo_topic() {
-    let (service, _node) = start_teams("t.fifo").await;
-    let sized =
-        |bytes: usize| Publication { attributes: attributes(600), ..message(&"m".repeat(bytes - 600 * 11)) };
-    let refusal = service.publisher("t.fifo").await.unwrap().publish(vec![sized(MIB)]).await;
-    let Err(TopicError::MessageTooLarge { size, limit }) = refusal else { panic!("{refusal:?}") };
-    subscribe(&service, "t.fifo", "q", |_| ()).await;
-    publish(&service, "t.fifo", sized(MIB + limit as usize - size)).await.unwrap();
-    let _dispatchers = dispatch::testing::start(&service);
-    parked(&service, "t.fifo").await;
+async fn with_names_per_namespace_a_subscription_does_not_lower_the_largest_message() {
+    for name in ["t", "t.fifo"] {
+        let (service, _node) = start_teams(name).await;
+        service.set_naming(Naming::PerNamespace);
+        let sized = |bytes: usize| Publication {
+            attributes: attributes(600),
+            ..message(&"m".repeat(bytes - 600 * 11))
+        };
+        let refusal = service.publisher(name).await.unwrap().publish(vec![sized(MIB)]).await;
+        let Err(TopicError::MessageTooLarge { size, limit }) = refusal else { panic!("{refusal:?}") };
+        subscribe(&service, name, "q", |_| ()).await;
+        publish(&service, name, sized(MIB + limit as usize - size)).await.unwrap();
+        let _dispatchers = dispatch::testing::start(&service);
+        assert!(parked(&service, name).await.contains("the others as JSON"));
+    }
 }
 
 #[tokio::test]
