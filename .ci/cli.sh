@@ -2,12 +2,20 @@
 # `cmq` against real brokers, with the commands of docs/cli.md.
 
 step_cli() {
-    test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_old_broker.py
+    test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_old_broker.py
 }
 
 # `cmq import` and `cmq move`, killed halfway.
 step_migration() {
-    test_cli e2e/cli/test_migration.py
+    test_cli e2e/cli/test_migration.py e2e/cli/test_move.py
+}
+
+# The drill of docs/site-loss.md. The second run only keeps the measurement working.
+step_site_loss() {
+    build_tests
+    need_broker
+    python3 -B e2e/site-loss/drill.py "$BROKER_PROGRAM" target/debug/cmq
+    python3 -B e2e/site-loss/drill.py "$BROKER_PROGRAM" target/debug/cmq --latency --interval 0.5 --delayed 1000
 }
 
 test_cli() {

@@ -1,23 +1,108 @@
-# Scales the worker of worker.yaml with its backlog, down to zero. It needs KEDA, and has not been tested in Kubernetes.
+# Workers that scale with their queue, from zero and back, with TLS and without a static key. docs/autoscaling.md explains it.
+# It needs KEDA 2.21 in the namespace `keda`, which must know the audience of the scaler's token:
 #
-#   kubectl apply -f examples/worker.yaml -f examples/keda.yaml
+#   kubectl -n keda set env deployment/keda-operator \
+#     KEDA_SERVICE_ACCOUNT_TOKEN_AUDIENCES='[{namespace: default, serviceAccountName: scaler, audience: jobs-cmq.default.svc}]'
+#   kubectl apply -n default -f examples/keda.yaml
+#   kubectl cmq -n default send jobs 60    # a job of 60 seconds
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: jobs}
+spec:
+  replicas: 3
+  storage: {size: 2Gi}
+  tls: {client: {}}
+  access: {serviceAccounts: {}}
+  networkPolicy:
+    clients: {names: [keda]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: jobs}
+spec:
+  brokerRef: {name: jobs}
+  bindingSecretName: jobs
+  visibilityTimeoutSeconds: 120
+  grants:
+    - {serviceAccount: worker, rights: [receive]}
+    - {serviceAccount: scaler, rights: [view]}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: worker}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: worker}
+spec:
+  selector:
+    matchLabels: {app: worker}
+  template:
+    metadata:
+      labels: {app: worker}
+    spec:
+      serviceAccountName: worker
+      # Kubernetes may stop a busy pod rather than an idle one. This covers a poll and the longest job.
+      terminationGracePeriodSeconds: 150
+      containers:
+        - name: worker
+          image: python:3.13-slim
+          command: [sh, -c, pip install --quiet boto3 && exec python -c "$0"]
+          args:
+            - |
+              import os, signal, threading, time, boto3
+              stopping = threading.Event()
+              signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+              sqs, url = boto3.client("sqs"), os.environ["QUEUE_URL"]
+              while not stopping.is_set():
+                  for message in sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20).get("Messages", []):
+                      time.sleep(float(message["Body"]))
+                      sqs.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
+          envFrom: [{secretRef: {name: jobs}}]
+          volumeMounts: [{name: cmq, mountPath: /var/run/secrets/cmq.dev}]
+      volumes:
+        - name: cmq
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, audience: jobs-cmq.default.svc, expirationSeconds: 86400}
+              - secret: {name: jobs, items: [{key: ca.crt, path: ca.crt}]}
+---
+# Once for each namespace and Broker: the identity under which KEDA asks, and KEDA's right to request its tokens.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: scaler}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: scaler-token}
+rules: [{apiGroups: [""], resources: [serviceaccounts/token], resourceNames: [scaler], verbs: [create]}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: scaler-token}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: scaler-token}
+subjects: [{kind: ServiceAccount, name: keda-operator, namespace: keda}]
+---
+apiVersion: keda.sh/v1alpha1
+kind: TriggerAuthentication
+metadata: {name: cmq}
+spec:
+  boundServiceAccountToken: [{parameter: bearerToken, serviceAccountName: scaler}]
+  secretTargetRef: [{parameter: ca, name: jobs, key: ca.crt}]
+---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
-metadata:
-  name: tasks-worker
+metadata: {name: worker}
 spec:
-  scaleTargetRef: {name: tasks-worker}
-  minReplicaCount: 0
+  scaleTargetRef: {name: worker}
   maxReplicaCount: 10
   triggers:
-    - type: aws-sqs-queue
+    # No Prometheus is needed: the broker responds in its format, with the number of workers.
+    - type: prometheus
+      authenticationRef: {name: cmq}
       metadata:
-        # Replace `default` with the namespace of the Queue.
-        awsEndpoint: http://tasks-cmq.default.svc:9324
-        awsRegion: us-east-1
-        # KEDA reads these variables from the worker, which gets them from the binding Secret.
-        queueURLFromEnv: QUEUE_URL
-        awsAccessKeyIDFromEnv: AWS_ACCESS_KEY_ID
-        awsSecretAccessKeyFromEnv: AWS_SECRET_ACCESS_KEY
-        # Messages per pod, including those in flight.
-        queueLength: "20"
+        serverAddress: https://jobs-cmq.default.svc:9324/scaler
+        query: jobs
+        queryParameters: messagesPerWorker=20,targetAgeSeconds=30
+        threshold: "1"
+        authModes: bearer

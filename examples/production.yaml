@@ -1,5 +1,5 @@
 # A queue on three replicas, with access keys, TLS and monitoring. docs/production.md derives the sizes.
-# It needs three nodes and the Prometheus Operator. For backups, add `backup` as in backup.yaml.
+# It needs three nodes and the Prometheus Operator. Fill in the storage class and the backups, which depend on your cloud.
 #
 #   kubectl create secret generic payments-keys --from-literal=keys.yaml="- {id: AKIDpayments, secret: '$(openssl rand -hex 24)'}"
 #   kubectl apply -f examples/production.yaml
@@ -11,7 +11,20 @@ spec:
   replicas: 3
   # A pod stays Pending rather than share a node with another replica.
   placement: {spread: Require}
-  storage: {size: 50Gi}
+  storage:
+    size: 50Gi
+    # The broker does not encrypt its volumes. Name a class that does, such as one of EBS with `encrypted: "true"`.
+    # storageClassName: encrypted
+  # backup:
+  #   schedule: "*/15 * * * *"
+  #   keep: 96
+  #   maxAgeSeconds: 2400
+  #   # Public keys of `age-keygen`. Keep the private keys outside the cluster, in two places: without one, a backup is lost.
+  #   encryptTo: [age1..., age1...]
+  #   s3: {bucket: backups, region: eu-west-1}
+  #   folder: payments
+  #   # It needs a role for the bucket, and the annotation `cmq.dev/backups-of: payments`.
+  #   serviceAccountName: backups
   resources:
     requests: {cpu: "1", memory: 2Gi}
     limits: {memory: 2Gi}

@@ -230,21 +230,134 @@ spec:
                 - All
                 type: string
               backup:
-                description: "Makes backups, on a schedule or on demand. Whoever can read them can read all messages. Default: none is made."
+                description: "Makes backups, on a schedule or on demand. Without `encryptTo`, whoever can read them can read all messages. Default: none is made."
                 properties:
+                  azure:
+                    description: Container of Azure Blob Storage for the backups.
+                    properties:
+                      account:
+                        description: Name of the storage account.
+                        maxLength: 24
+                        minLength: 3
+                        pattern: ^[0-9a-z]+$
+                        type: string
+                      container:
+                        description: Name of the container. It must exist.
+                        maxLength: 63
+                        minLength: 3
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret with the key `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`.
+                        properties:
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: "URL of the account. Default: that in Azure's public cloud."
+                        maxLength: 512
+                        pattern: ^https?://[^ $@?]+$
+                        type: string
+                    required:
+                    - account
+                    - container
+                    type: object
+                  encryptTo:
+                    description: "Public keys of `age-keygen`. The private key of any one restores a backup, and nothing else does. Default: backups are not encrypted."
+                    items:
+                      maxLength: 62
+                      pattern: ^age1[02-9ac-hj-np-z]{58}$
+                      type: string
+                    maxItems: 8
+                    type: array
                   folder:
                     description: "Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top."
                     maxLength: 1024
                     pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
                     type: string
+                  gcs:
+                    description: Bucket of Google Cloud Storage for the backups.
+                    properties:
+                      bucket:
+                        description: Name of the bucket. It must exist.
+                        maxLength: 222
+                        minLength: 3
+                        pattern: ^[-.0-9A-Z_a-z]+$
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret with the JSON of a key in `GOOGLE_SERVICE_ACCOUNT_KEY`.
+                        properties:
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: "URL of the server. Default: Google's."
+                        maxLength: 512
+                        pattern: ^https?://[^ $@?]+$
+                        type: string
+                    required:
+                    - bucket
+                    type: object
+                  instanceMetadata:
+                    description: Lets the pod get credentials from the instance metadata service.
+                    type: boolean
                   keep:
                     description: "How many backups to keep. Older ones are deleted after each backup. Those of other and of former Brokers stay. Default: none is deleted."
                     format: int32
                     maximum: 10000
                     minimum: 1
                     type: integer
+                  maxAgeSeconds:
+                    description: "Seconds without a successful backup until the status shows `BackupStale`, also while suspended or stopped. Default: no limit."
+                    format: int32
+                    maximum: 31622400
+                    minimum: 60
+                    type: integer
+                  podLabels:
+                    additionalProperties:
+                      maxLength: 1024
+                      type: string
+                    description: Labels that the pod needs for its cloud role.
+                    maxProperties: 64
+                    type: object
+                  proxy:
+                    description: Proxy for HTTPS requests to the store, as `http://HOST:PORT`.
+                    maxLength: 512
+                    pattern: ^http://[^ $@?]+$
+                    type: string
+                  proxySecretRef:
+                    description: The URL of a proxy that needs a user and a password.
+                    properties:
+                      key:
+                        description: Key of the Secret's data.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: "`metadata.name` of the Secret."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
                   s3:
-                    description: Bucket for the backups. Set either this or `volumeClaimName`.
+                    description: Bucket of S3 for the backups.
                     properties:
                       bucket:
                         description: Name of the bucket. It must exist.
@@ -297,21 +410,26 @@ spec:
                         type: string
                     required:
                     - bucket
-                    - credentialsSecretRef
                     type: object
                   schedule:
                     description: "When backups are made, as in a CronJob, in UTC: `0 3 * * *` is every day at 03:00. Default: only on demand, by `kubectl create job --from=cronjob/BROKER-cmq NAME`."
                     maxLength: 128
                     minLength: 1
                     type: string
+                  serviceAccountName:
+                    description: >-
+                      ServiceAccount with a cloud role for the store. Its annotation
+                      `cmq.dev/backups-of` must list this Broker.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
                   suspend:
                     default: false
                     description: While this is true, the schedule starts no backup.
                     type: boolean
                   volumeClaimName:
-                    description: >-
-                      PersistentVolumeClaim of this namespace for the backups. Set either this or
-                      `s3`.
+                    description: PersistentVolumeClaim of this namespace for the backups.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
@@ -319,9 +437,29 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: backups are either in volumeClaimName or in s3
+                - message: backups are either in volumeClaimName or in s3, gcs or azure
                   reason: FieldValueInvalid
-                  rule: has(self.volumeClaimName) != has(self.s3)
+                  rule: "(has(self.volumeClaimName) ? 1 : 0) + (has(self.s3) ? 1 : 0) + (has(self.gcs) ? 1 : 0) + (has(self.azure) ? 1 : 0) == 1"
+                - message: >-
+                    without credentialsSecretRef, s3 and azure need serviceAccountName, and gcs
+                    needs instanceMetadata
+                  reason: FieldValueInvalid
+                  rule: >-
+                    (!has(self.s3) || has(self.s3.credentialsSecretRef) ||
+                    has(self.serviceAccountName)) && (!has(self.azure) || has(self.azure.credentialsSecretRef) ||
+                    has(self.serviceAccountName)) && (!has(self.gcs) || has(self.gcs.credentialsSecretRef) ||
+                    (has(self.instanceMetadata) && self.instanceMetadata))
+                - message: podLabels and instanceMetadata need serviceAccountName
+                  reason: FieldValueInvalid
+                  rule: >-
+                    has(self.serviceAccountName) || !(has(self.podLabels) ||
+                    (has(self.instanceMetadata) && self.instanceMetadata))
+                - message: at most one of proxy and proxySecretRef is set
+                  reason: FieldValueInvalid
+                  rule: "!has(self.proxy) || !has(self.proxySecretRef)"
+                - message: encryptTo has at least one key; for plain backups, leave it out
+                  reason: FieldValueInvalid
+                  rule: "!has(self.encryptTo) || self.encryptTo.size() > 0"
               disruptionBudget:
                 default: OneAtATime
                 description: "Whether a drain of a node may stop a pod. `OneAtATime`: one pod at a time. `Block`: the drain waits until a person deletes the pod."
@@ -1744,6 +1882,11 @@ spec:
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
+                  paused:
+                    description: >-
+                      While this is true, the messages of all HTTP subscriptions wait. Set it
+                      together with `restore`, and to false to resume.
+                    type: boolean
                   snsSigningSecretRef:
                     description: "A Secret of type `kubernetes.io/tls` with the RSA key and certificate that sign SNS messages. Default: they have no signature."
                     properties:
@@ -1860,18 +2003,138 @@ spec:
                   Begins with the messages of a backup. Can be set and changed until the first
                   pod serves, and removed later.
                 properties:
+                  azure:
+                    description: Container of Azure Blob Storage for the backups.
+                    properties:
+                      account:
+                        description: Name of the storage account.
+                        maxLength: 24
+                        minLength: 3
+                        pattern: ^[0-9a-z]+$
+                        type: string
+                      container:
+                        description: Name of the container. It must exist.
+                        maxLength: 63
+                        minLength: 3
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret with the key `AZURE_STORAGE_ACCOUNT_KEY` or `AZURE_STORAGE_SAS_TOKEN`.
+                        properties:
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: "URL of the account. Default: that in Azure's public cloud."
+                        maxLength: 512
+                        pattern: ^https?://[^ $@?]+$
+                        type: string
+                    required:
+                    - account
+                    - container
+                    type: object
+                  decryptionKeySecretRef:
+                    description: >-
+                      A file of `age-keygen` with one or more private keys. With it, a backup that is
+                      not encrypted is refused.
+                    properties:
+                      key:
+                        description: Key of the Secret's data.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: "`metadata.name` of the Secret."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
                   folder:
                     description: "Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top."
                     maxLength: 1024
                     pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
                     type: string
+                  gcs:
+                    description: Bucket of Google Cloud Storage for the backups.
+                    properties:
+                      bucket:
+                        description: Name of the bucket. It must exist.
+                        maxLength: 222
+                        minLength: 3
+                        pattern: ^[-.0-9A-Z_a-z]+$
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret with the JSON of a key in `GOOGLE_SERVICE_ACCOUNT_KEY`.
+                        properties:
+                          name:
+                            description: "`metadata.name` of the Secret."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: "URL of the server. Default: Google's."
+                        maxLength: 512
+                        pattern: ^https?://[^ $@?]+$
+                        type: string
+                    required:
+                    - bucket
+                    type: object
+                  instanceMetadata:
+                    description: Lets the pod get credentials from the instance metadata service.
+                    type: boolean
                   name:
                     description: "Name of the backup in the folder. Default: the newest, of whichever Broker."
                     maxLength: 1024
                     pattern: ^[0-9A-Z_a-z][-.0-9A-Z_a-z]*(/[0-9A-Z_a-z][-.0-9A-Z_a-z]*)*$
                     type: string
+                  podLabels:
+                    additionalProperties:
+                      maxLength: 1024
+                      type: string
+                    description: Labels that the pod needs for its cloud role.
+                    maxProperties: 64
+                    type: object
+                  proxy:
+                    description: Proxy for HTTPS requests to the store, as `http://HOST:PORT`.
+                    maxLength: 512
+                    pattern: ^http://[^ $@?]+$
+                    type: string
+                  proxySecretRef:
+                    description: The URL of a proxy that needs a user and a password.
+                    properties:
+                      key:
+                        description: Key of the Secret's data.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[-._a-zA-Z0-9]+$
+                        type: string
+                      name:
+                        description: "`metadata.name` of the Secret."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
                   s3:
-                    description: Bucket for the backups. Set either this or `volumeClaimName`.
+                    description: Bucket of S3 for the backups.
                     properties:
                       bucket:
                         description: Name of the bucket. It must exist.
@@ -1924,12 +2187,17 @@ spec:
                         type: string
                     required:
                     - bucket
-                    - credentialsSecretRef
                     type: object
-                  volumeClaimName:
+                  serviceAccountName:
                     description: >-
-                      PersistentVolumeClaim of this namespace for the backups. Set either this or
-                      `s3`.
+                      ServiceAccount with a cloud role for the store. Its annotation
+                      `cmq.dev/backups-of` must list this Broker.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  volumeClaimName:
+                    description: PersistentVolumeClaim of this namespace for the backups.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
@@ -1937,9 +2205,26 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
-                - message: backups are either in volumeClaimName or in s3
+                - message: backups are either in volumeClaimName or in s3, gcs or azure
                   reason: FieldValueInvalid
-                  rule: has(self.volumeClaimName) != has(self.s3)
+                  rule: "(has(self.volumeClaimName) ? 1 : 0) + (has(self.s3) ? 1 : 0) + (has(self.gcs) ? 1 : 0) + (has(self.azure) ? 1 : 0) == 1"
+                - message: >-
+                    without credentialsSecretRef, s3 and azure need serviceAccountName, and gcs
+                    needs instanceMetadata
+                  reason: FieldValueInvalid
+                  rule: >-
+                    (!has(self.s3) || has(self.s3.credentialsSecretRef) ||
+                    has(self.serviceAccountName)) && (!has(self.azure) || has(self.azure.credentialsSecretRef) ||
+                    has(self.serviceAccountName)) && (!has(self.gcs) || has(self.gcs.credentialsSecretRef) ||
+                    (has(self.instanceMetadata) && self.instanceMetadata))
+                - message: podLabels and instanceMetadata need serviceAccountName
+                  reason: FieldValueInvalid
+                  rule: >-
+                    has(self.serviceAccountName) || !(has(self.podLabels) ||
+                    (has(self.instanceMetadata) && self.instanceMetadata))
+                - message: at most one of proxy and proxySecretRef is set
+                  reason: FieldValueInvalid
+                  rule: "!has(self.proxy) || !has(self.proxySecretRef)"
               selfService:
                 description: >-
                   Lets those who may edit a namespace use `kubectl cmq` and the console for its

@@ -24,6 +24,8 @@ pub const FORCE_NEW_CLUSTER: &str = "cmq.dev/force-new-cluster";
 pub const ALLOW_REMOVAL: &str = "cmq.dev/allow-removal";
 /// Names the own Broker of a Queue.
 pub const BROKER_NAME: &str = "cmq.dev/broker-name";
+/// Lets the backups and restores of Brokers run as a ServiceAccount.
+pub const BACKUPS_OF: &str = "cmq.dev/backups-of";
 
 /// One annotation, as users are told of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +54,12 @@ pub fn all() -> impl Iterator<Item = Annotation> {
             kinds: &["Queue"],
             value: "the name of a Broker",
             effect: "names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor",
+        },
+        Annotation {
+            name: BACKUPS_OF,
+            kinds: &["ServiceAccount"],
+            value: "names of Brokers of its namespace, such as \"orders,payments\"",
+            effect: "lets these Brokers name it in serviceAccountName of backup and restore",
         },
     ])
 }

@@ -45,6 +45,14 @@ pub const SHARDS: Bounds<i32> = Bounds::new(1, 64);
 pub const CLOSED_SECONDS: Bounds<i32> = Bounds::new(0, 60);
 /// Backups of a Broker that are kept.
 pub const BACKUPS_KEPT: Bounds<i32> = Bounds::new(1, 10_000);
+/// Seconds until the last backup is stale. A CronJob runs once a minute at most.
+pub const BACKUP_AGE_SECONDS: Bounds<i32> = Bounds::new(60, 366 * 86_400);
+/// Public keys that a backup is encrypted to.
+pub const AGE_RECIPIENTS_MAX: u32 = 8;
+/// Characters of such a key.
+pub const AGE_RECIPIENT_LENGTH: u32 = 62;
+/// An X25519 public key of age, in Bech32. A private key does not match.
+pub const AGE_RECIPIENT_PATTERN: &str = "^age1[02-9ac-hj-np-z]{58}$";
 
 /// Characters of a queue's name on the wire (SQS; CMQ allows 64).
 pub const WIRE_NAME_LENGTH_MAX: u32 = 80;

@@ -23,11 +23,18 @@ use crate::rule::rule;
 use crate::{broker, queue, subscription, topic};
 
 /// Lets a type stand for its field `base`, and be made of that with the defaults of the listed fields.
+///
+/// A field after `replaces` is the successor of the one in `base`, which stays `None`. It must be declared after `base`, because the
+/// later schema wins.
 macro_rules! extends {
-    ($successor:ident, $base:ty, [$($field:ident),+]) => {
+    ($successor:ident, $base:ty, [$($field:ident),*] $(, replaces [$($replaced:ident),+])?) => {
         impl From<$base> for $successor {
             fn from(base: $base) -> Self {
-                Self { base, $($field: Default::default()),+ }
+                $(
+                    let mut base = base;
+                    $(let $replaced = base.$replaced.take().map(Into::into);)+
+                )?
+                Self { base, $($field: Default::default(),)* $($($replaced,)+)? }
             }
         }
 
@@ -47,6 +54,8 @@ macro_rules! extends {
     };
 }
 
+pub mod backup;
+
 /// The pods that serve queues, their volumes, and who may call them. A broker that runs alone ignores all of it.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Broker", namespaced)]
@@ -54,13 +63,45 @@ macro_rules! extends {
 #[kube(validation = sharing::naming_kept(), validation = sharing::self_service_has_tokens())]
 pub struct BrokerSpec {
     #[serde(flatten)]
-    base: broker::BrokerSpec,
+    base: OwnBrokerSpec,
     /// What it offers to teams.
     #[serde(flatten)]
     pub sharing: Sharing,
 }
 
-extends!(BrokerSpec, broker::BrokerSpec, [sharing]);
+extends!(BrokerSpec, OwnBrokerSpec, [sharing]);
+
+/// The fields that a Broker has in common with the `spec.broker` of a Queue.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+pub struct OwnBrokerSpec {
+    #[serde(flatten)]
+    base: broker::BrokerSpec,
+    /// Makes backups, on a schedule or on demand. Without `encryptTo`, whoever can read them can read all messages. Default: none
+    /// is made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<backup::Backup>,
+    /// Begins with the messages of a backup. Can be set and changed until the first pod serves, and removed later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<backup::Restore>,
+    /// Delivery to HTTP endpoints. A change restarts the pods. Default: subscriptions reach public addresses, and the
+    /// Services of their own namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub push: Option<Push>,
+}
+
+extends!(OwnBrokerSpec, broker::BrokerSpec, [], replaces [backup, restore, push]);
+
+/// Settings for delivery to HTTP endpoints.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+pub struct Push {
+    #[serde(flatten)]
+    base: broker::push::Push,
+    /// While this is true, the messages of all HTTP subscriptions wait. Set it together with `restore`, and to false to resume.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
+}
+
+extends!(Push, broker::push::Push, [paused]);
 
 /// The attributes of a queue, and the Broker that it is on. The defaults are those of CMQ, with the larger message
 /// size of SQS.
@@ -70,6 +111,11 @@ extends!(BrokerSpec, broker::BrokerSpec, [sharing]);
 pub struct QueueSpec {
     #[serde(flatten)]
     base: queue::QueueSpec,
+    /// Settings of the Broker that a queue without `brokerRef` gets for itself, and that is deleted with it. That Broker has
+    /// the name of this object, with `-` for each dot, or a shortened one. Cannot be removed. A broker that runs alone ignores it.
+    /// No counterpart in CMQ and SQS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker: Option<OwnBrokerSpec>,
     /// While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it.
     /// CMQ and SQS: no call sets it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -81,7 +127,7 @@ pub struct QueueSpec {
     pub schedules: Vec<Schedule>,
 }
 
-extends!(QueueSpec, queue::QueueSpec, [trace, schedules]);
+extends!(QueueSpec, queue::QueueSpec, [trace, schedules], replaces[broker]);
 
 /// The state of the queue.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

@@ -28,8 +28,8 @@ def create_queue(sqs, name, **attributes):
     return sqs.create_queue(QueueName=name, Attributes=attributes)["QueueUrl"]
 
 
-def fill(sqs, url, count):
-    for first in range(0, count, 10):
+def fill(sqs, url, count, start=0):
+    for first in range(start, start + count, 10):
         entries = [
             {
                 "Id": str(number),
@@ -152,7 +152,7 @@ def test_requests_are_signed_with_the_key_of_a_profile(broker, start, monkeypatc
     broker.cmq("import", "--from", old.client_url, "--no-topics")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
     assert "SignatureDoesNotMatch" in broker.error("import", "--from", old.client_url)
-    assert "no key for the source" in broker.error("import", "--from", old.client_url, "--profile=old")
+    assert "no key for SQS" in broker.error("import", "--from", old.client_url, "--profile=old")
     broker.cmq("apply", "-f", "-", stdin=broker.cmq("import", "--from", old.client_url, "--profile=Old").stdout)
     assert len(broker.json("topics")) == 101
     assert broker.json("move", "--from", source, "orders", "--yes", "--profile=Old") == [

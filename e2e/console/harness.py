@@ -69,7 +69,9 @@ class Broker:
         self.start()
 
     def start(self):
-        arguments = [f"--{name.replace('_', '-')}={value}" for name, value in self.flags.items()]
+        arguments = [
+            f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}") for name, value in self.flags.items()
+        ]
         self.process = subprocess.Popen([PROGRAM, "--push-loopback-only", *arguments], env={"CMQ_LOG": "error"})
 
     def kill(self):

@@ -330,6 +330,18 @@ def test_a_load_keeps_priority_tags_and_delay(members, console, tmp_path):
     assert copy["dueMs"] == pytest.approx(original["dueMs"], abs=120_000)
 
 
+def test_a_pause_of_the_broker_is_named_and_has_no_resume(start, servers, console):
+    broker = start(push_paused=True)
+    endpoint = servers.enter_context(web_server(lambda *_: (200, {}, b"")))
+    broker.call("PUT", "topics/news")
+    broker.call("PUT", "topics/news/subscriptions/hook", target={"http": {"url": endpoint}})
+    console.open(broker, "topics/news")
+    console.shows("The broker pauses all pushes")
+    expect(console.button("Resume")).to_have_count(0)
+    [result] = broker.call("POST", "topics/news/test", message={"body": {"text": "goal"}})["results"]
+    assert "--push-paused" in result["obstacle"]
+
+
 def test_try_a_topic(members, servers, console):
     first, _, last = members
     pushed = []

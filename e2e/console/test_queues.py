@@ -3,6 +3,7 @@ import subprocess
 
 from harness import PROGRAM, ROOT, resource
 from playwright.sync_api import expect
+from pods import client
 
 
 def test_first_minute(start, console):
@@ -38,6 +39,20 @@ def test_create_a_queue_and_copy_its_manifest(start, console, tmp_path):
     assert "visibilityTimeoutSeconds: 45" in manifest and "queueName: My_Orders.fifo" in manifest
     (tmp_path / "queue.yaml").write_text(manifest)
     subprocess.run([PROGRAM, "check", tmp_path / "queue.yaml"], check=True)
+
+
+def test_a_queue_that_asks_for_encryption_is_told_that_there_is_none(start, console):
+    broker = start()
+    sqs = client(broker, "sqs", "any", "any")
+    for name, attributes in {
+        "plain": {"SqsManagedSseEnabled": "false"},
+        "sse": {"SqsManagedSseEnabled": "true"},
+        "kms": {"KmsMasterKeyId": "alias/aws/sqs"},
+    }.items():
+        sqs.create_queue(QueueName=name, Attributes=attributes)
+        console.open(broker, f"queues/{name}")
+        expect(console.page.get_by_role("heading", name=name, exact=True)).to_be_visible()
+        expect(console.page.get_by_text("asks for encryption")).to_have_count(int(name != "plain"))
 
 
 def test_ten_thousand_queues(start, console):

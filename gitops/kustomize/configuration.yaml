@@ -61,6 +61,9 @@ nameReference:
 - kind: Secret
   fieldSpecs:
   - {group: cmq.dev, kind: Broker, path: spec/access/keysSecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/backup/azure/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/backup/gcs/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/backup/proxySecretRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/backup/s3/caSecretRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/backup/s3/credentialsSecretRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/imagePullSecrets/name}
@@ -72,11 +75,18 @@ nameReference:
   - {group: cmq.dev, kind: Broker, path: spec/podTemplate/spec/containers/env/valueFrom/secretKeyRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/podTemplate/spec/initContainers/env/valueFrom/secretKeyRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/push/snsSigningSecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/restore/azure/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/restore/decryptionKeySecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/restore/gcs/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Broker, path: spec/restore/proxySecretRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/restore/s3/caSecretRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/restore/s3/credentialsSecretRef/name}
   - {group: cmq.dev, kind: Broker, path: spec/tls/client/secretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/bindingSecretName}
   - {group: cmq.dev, kind: Queue, path: spec/broker/access/keysSecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/backup/azure/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/backup/gcs/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/backup/proxySecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/backup/s3/caSecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/backup/s3/credentialsSecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/imagePullSecrets/name}
@@ -88,6 +98,10 @@ nameReference:
   - {group: cmq.dev, kind: Queue, path: spec/broker/podTemplate/spec/containers/env/valueFrom/secretKeyRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/podTemplate/spec/initContainers/env/valueFrom/secretKeyRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/push/snsSigningSecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/restore/azure/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/restore/decryptionKeySecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/restore/gcs/credentialsSecretRef/name}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/restore/proxySecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/restore/s3/caSecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/restore/s3/credentialsSecretRef/name}
   - {group: cmq.dev, kind: Queue, path: spec/broker/tls/client/secretRef/name}
@@ -97,10 +111,12 @@ nameReference:
   - {group: cmq.dev, kind: Topic, path: spec/bindingSecretName}
 - kind: ServiceAccount
   fieldSpecs:
+  - {group: cmq.dev, kind: Broker, path: spec/backup/serviceAccountName}
   - {group: cmq.dev, kind: Broker, path: spec/podTemplate/spec/serviceAccountName}
+  - {group: cmq.dev, kind: Broker, path: spec/restore/serviceAccountName}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/backup/serviceAccountName}
   - {group: cmq.dev, kind: Queue, path: spec/broker/podTemplate/spec/serviceAccountName}
-  - {group: cmq.dev, kind: Queue, path: spec/grants/serviceAccount}
-  - {group: cmq.dev, kind: Topic, path: spec/grants/serviceAccount}
+  - {group: cmq.dev, kind: Queue, path: spec/broker/restore/serviceAccountName}
 - kind: StorageClass
   group: storage.k8s.io
   fieldSpecs:

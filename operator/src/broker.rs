@@ -317,6 +317,7 @@ fn wait(broker: &Broker, context: &Context, outcome: &Outcome<'_>) -> Duration {
             next
         }
     };
+    let wait = outcome.backups.cap(wait);
     // No watch reports a new key of the token issuer.
     if broker.spec.service_accounts().is_some() && !outcome.paused { wait.min(issuer::REFRESH) } else { wait }
 }

@@ -11,6 +11,7 @@ use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::carried;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use authorship::Authorship;
@@ -105,7 +106,7 @@ pub(crate) fn check_successor<K>(predecessor: &K, successor: &K) -> Result<(), V
 where
     K: Resource<DynamicType = ()> + Serialize,
 {
-    let (kind, old, new) = (K::kind(&()), json!(predecessor), json!(successor));
+    let (kind, old, new) = (K::kind(&()), carried::to_json(predecessor), carried::to_json(successor));
     let removals = guards::removals(&kind, &old["spec"], &new["spec"], &Authorship::default());
     // A renamed manifest brings the annotation of its predecessor along.
     let used = record(predecessor).into_iter().flat_map(|it| it.used_consents).collect();

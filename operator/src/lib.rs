@@ -11,6 +11,7 @@
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
 //! | `binding`, `grants`, `naming`, `sharing` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name; what a Broker offers to teams |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
+//! | `carried` | fields that the released Queue and Broker types lack |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
 //! | [`pki`] | authorities, certificates and their rotation |
@@ -32,6 +33,7 @@ pub mod admin;
 pub mod apply;
 mod binding;
 pub mod broker;
+mod carried;
 pub mod condition;
 pub mod config;
 mod consent;

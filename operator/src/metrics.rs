@@ -13,6 +13,7 @@ use prometheus::{
 use tokio::time::Instant;
 
 use crate::broker::backup_trouble;
+use crate::reason::AnyReason;
 use trouble::Troubles;
 
 mod trouble;
@@ -37,6 +38,7 @@ pub struct Metrics {
     missing_pods: IntGaugeVec,
     last_roll_step: IntGaugeVec,
     backup_failing: IntGaugeVec,
+    backup_stale: IntGaugeVec,
     backup_last_success: IntGaugeVec,
     /// The labels that these four may have.
     brokers: Mutex<BTreeSet<[String; 2]>>,
@@ -107,6 +109,12 @@ impl Metrics {
                 &registry,
                 "backup_failing",
                 "1 while backups of a Broker fail.",
+                &of_broker,
+            ),
+            backup_stale: gauges(
+                &registry,
+                "backup_stale",
+                "1 while the last backup of a Broker is too old.",
                 &of_broker,
             ),
             backup_last_success: gauges(
@@ -181,10 +189,13 @@ impl Metrics {
         let is_suspended = is_stopped || broker.spec.backup.as_ref().is_some_and(|backup| backup.suspend);
         let fails = !is_suspended && backup_trouble(broker).is_some();
         self.backup_failing.with_label_values(labels).set(fails.into());
+        let is_stale = matches!(backup_trouble(broker), Some((AnyReason::BackupStale, _)));
+        self.backup_stale.with_label_values(labels).set(is_stale.into());
     }
 
     fn forget_backups(&self, labels: &[String; 2]) {
         _ = self.backup_last_success.remove_label_values(labels);
+        _ = self.backup_stale.remove_label_values(labels);
         _ = self.backup_failing.remove_label_values(labels);
     }
 

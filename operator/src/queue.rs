@@ -29,7 +29,7 @@ use neighbours::{Part, broker_of};
 use status::Found;
 
 pub mod binding;
-pub(crate) mod carried;
+mod carried;
 mod cleanup;
 pub(crate) mod coarse;
 pub mod counts;

@@ -162,8 +162,8 @@ reasons! {
         => "Correct the Secret. The message says what is wrong.",
     CallsNotChecked: "The spec has access, but pods from before still take calls without a signature."
         => "This ends when all pods have changed. If it lasts, the other conditions of the Broker say why they do not.",
-    PolicyNotEnforced: "Pods did not start with the serviceAccounts, deny, quotas, naming or audit of the spec. They run without these, or are stopped if they would be open to everybody."
-        => "The message says why. These fields need a broker of version 0.2.0 or later, and naming one of 0.3.0: change or remove spec.image.",
+    PolicyNotEnforced: "Pods did not start with the serviceAccounts, deny, quotas, naming, audit or push.paused of the spec. They run without these, or are stopped if they would be open to everybody."
+        => "The message says why. These fields need a broker of version 0.2.0 or later, and naming and push.paused one of 0.3.0: change or remove spec.image.",
     IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens, or brokers cannot use one. Pods keep those that they have, and do not start without any."
         => "If the message names a key, replace that key of the API server. Otherwise bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
@@ -271,8 +271,8 @@ reasons! {
         => "Delete unused ones, or lower spec.maxMessageBytes of the Topic if the message names that limit.",
     Delivering: "The subscription is in force, and its deliveries do not fail."
         => "Nothing to do.",
-    DeliveryPaused: "spec.paused is true, so messages wait in the backlog."
-        => "Set spec.paused to false within 14 days.",
+    DeliveryPaused: "spec.paused, or push.paused of the Broker, is true, so messages wait in the backlog."
+        => "Set it to false within 14 days.",
     TopicMissing: "The Topic of the subscription does not exist, or is not ready."
         => "Wait. If this lasts, create the Topic, or read its status.",
     SubscriberNotAllowed: "The Topic does not accept Subscriptions from this namespace."
@@ -321,6 +321,8 @@ reasons! {
         => "Remove the cause that the message names: see docs/schedules.md#missed-ticks.",
     TicksMissed: "Ticks of a schedule were not stored before their deadline. status.schedules counts them."
         => "Send the messages yourself if they are still needed: see docs/schedules.md#missed-ticks.",
+    BackupStale: "No backup has succeeded within spec.backup.maxAgeSeconds. Clients are served as before."
+        => "Check spec.backup.schedule, spec.backup.suspend and the events of the CronJob. `kubectl create job --from=cronjob/BROKER-cmq NAME` makes a backup.",
     AuthorityMissing: "The Secret of the Broker's CA is gone or wrong. Pods keep their certificates, but the operator cannot call them."
         => "Restore the Secret, or rotate with overlap: set the annotation cmq.dev/rotate-certificates to a new value. See docs/certificates.md#a-lost-ca.",
     AuthorityReplaced: "A new CA replaces a lost one. ca.crt has both, and pods still show certificates of the lost one."

@@ -101,6 +101,27 @@ fn bindings() -> String {
 }
 
 #[test]
+fn backups_do_not_inherit_the_service_account_of_a_restore() {
+    let place = json!({ "volumeClaimName": "backups" });
+    let broker: Broker = serde_json::from_value(json!({
+        "apiVersion": "cmq.dev/v1alpha1", "kind": "Broker",
+        "metadata": { "name": "bus", "namespace": "shop", "uid": "1" },
+        "spec": { "backup": place, "restore": place },
+    }))
+    .unwrap();
+    let settings = settings();
+    let model = model::validate(&broker, &settings, Told::default()).unwrap();
+    let mut served = pod::template(&model).unwrap().spec.unwrap();
+    served.service_account_name = Some("served".into());
+    for (init_containers, expected) in [(served.init_containers.clone(), "bus-cmq"), (None, "served")] {
+        served.init_containers = init_containers;
+        let cron_job = build::backup::cron_job(&model, broker.spec.backup.as_ref().unwrap(), Some(&served));
+        let job = cron_job.unwrap().spec.unwrap().job_template.spec.unwrap();
+        assert_eq!(job.template.spec.unwrap().service_account_name.unwrap(), expected);
+    }
+}
+
+#[test]
 fn bindings_are_as_committed() {
     let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/bindings.yaml");
     let built = bindings();

@@ -58,6 +58,7 @@ pub use stats::{Counters, History, Totals};
 pub use traffic::{
     AcknowledgeRequest, AcknowledgeResponse, NewMessage, PublishRequest, PublishResponse, ReceiveRequest,
     ReceiveResponse, ReceivedMessage, SendBatch, SendEntry, SendRequest, SendResponse, SendResult, Sent,
+    VisibilityRequest,
 };
 
 use schemars::JsonSchema;

@@ -156,11 +156,29 @@ pub struct AcknowledgeRequest {
     pub receipt_handles: Vec<String>,
 }
 
-/// The outcome of an acknowledgement.
+/// A new visibility timeout for received messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct VisibilityRequest {
+    /// 1 to 16.
+    pub receipt_handles: Vec<String>,
+    /// How long they are hidden from now, up to 12 hours after the receive. 0 ends the timeout.
+    pub visibility_seconds: u32,
+}
+
+impl VisibilityRequest {
+    /// Hides these deliveries for so many seconds from now.
+    pub fn new(receipt_handles: Vec<String>, visibility_seconds: u32) -> Self {
+        Self { receipt_handles, visibility_seconds }
+    }
+}
+
+/// The outcome of an acknowledgement, or of a change of visibility.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AcknowledgeResponse {
-    /// One for each handle, in order; null if the message is deleted.
+    /// One for each handle, in order; null if it is done, or the message was already deleted.
     pub errors: Vec<Option<ErrorDetail>>,
 }
 

@@ -61,6 +61,7 @@ use port::Port;
 pub use assets::Assets;
 pub use console::{Console, ConsoleOptions, ConsolePort, Settings, VolumeState};
 pub use key::ConsoleKey;
+pub(crate) use key::bearer_token;
 pub use readiness::{NotReady, Readiness};
 
 /// Connections at once at most.

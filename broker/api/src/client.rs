@@ -4,6 +4,7 @@ mod audit;
 mod early;
 mod health;
 mod refusal;
+mod scaler;
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -38,6 +39,7 @@ use super::sqs::assume_role::{self, TokenService};
 use super::{sns, sqs};
 use audit::Audited;
 use refusal::Refusal;
+use scaler::Scaler;
 
 pub use early::put_off;
 
@@ -62,6 +64,7 @@ pub async fn serve(
     let sns_actions = sns::ACTIONS.iter().copied();
     let port = Port(Arc::new(Shared {
         tokens: TokenService::new(access.clone(), service.clone()),
+        scaler: Scaler::new(access.clone(), service.clone()),
         service,
         access,
         is_tls: tls.is_some(),
@@ -88,6 +91,7 @@ struct Shared {
     sns_calls: CallMetrics,
     sts_calls: CallMetrics,
     tokens: TokenService,
+    scaler: Scaler,
     ids: RequestIds,
 }
 
@@ -106,6 +110,9 @@ impl Handler for Port {
         Box::pin(async move {
             if let Some(response) = health::check(&head, &self.0.service) {
                 return response;
+            }
+            if scaler::is_query(&head) {
+                return Box::pin(self.0.scaler.serve(&head, caller.peer())).await;
             }
             sqs::name_host(&mut head);
             let read = self.read(&head, &mut body, started + BODY_WITHIN, &caller).await;

@@ -43,6 +43,7 @@ use serde_json::Value;
 use uuid::Uuid;
 
 pub(crate) use action::{Action, NAMES as ACTIONS};
+pub(crate) use attributes::asks_for_encryption;
 pub(crate) use error::{Error, Kind, outcome_codes};
 use json::json;
 pub(super) use names::{last_in_path, of_path as queue_of_path};

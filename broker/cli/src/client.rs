@@ -20,6 +20,8 @@ use crate::transport::{Tls, Transport, read_to_end};
 
 /// Codes with which a broker says that it did nothing, and that the call may be repeated.
 const RETRYABLE: [&str; 3] = ["busy", "starting", "stopping"];
+/// `refused` is a quota or a full queue. After `unknown` messages may be stored, but a second run would send them again too.
+const TRANSIENT: [&str; 5] = ["busy", "refused", "starting", "stopping", "unknown"];
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
 /// Where a broker is, and how to authenticate.
@@ -205,6 +207,12 @@ impl Client {
             )
         })
     }
+}
+
+/// Classifies the error of a call that may take effect twice, and so is repeated even without a response.
+pub(crate) fn classify_repeatable(error: anyhow::Error) -> Failure {
+    let may_pass = ApiError::code_of(&error).is_none_or(|code| TRANSIENT.contains(&code));
+    Failure::transient_if(may_pass && !error.is::<UnknownCall>(), error)
 }
 
 /// Path and query of a call, with every value escaped.

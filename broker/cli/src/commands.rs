@@ -88,7 +88,7 @@ pub(crate) enum Command {
     Upgrade(upgrade::Upgrade),
     /// Print the queues, topics and subscriptions of an SQS and SNS endpoint as manifests
     Import(import::Import),
-    /// Move the messages of an SQS queue into a queue of this broker
+    /// Move the messages of an SQS queue into a queue of this broker, or the other way
     Move(transfer::Move),
     /// Print the completion script for a shell
     Completions { shell: Shell },

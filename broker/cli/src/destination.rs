@@ -2,16 +2,13 @@
 
 use anyhow::{Result, ensure};
 use cmq_admin::{Attribute, Body, MessagePage, NewMessage, SendBatch, SendEntry, SendResponse, SendResult};
-use tokio::sync::Mutex;
 
 use crate::aws::sqs;
-use crate::client::{ApiError, Client, Path};
+use crate::client::{ApiError, Client, Path, classify_repeatable};
 use crate::retry::{Failure, Retry};
 
 /// Bytes of messages in one send. JSON escapes can double them, and a request has at most 16 MiB.
 const SEND_BYTES_MAX: usize = 6 << 20;
-/// `refused` is a quota or a full queue. After `unknown` the messages may be stored, but a second run would send them again too.
-const TRANSIENT: [&str; 5] = ["busy", "refused", "starting", "stopping", "unknown"];
 
 /// A message from elsewhere.
 pub(crate) trait Storable {
@@ -27,13 +24,11 @@ pub(crate) struct Destination<'a> {
     queue: &'a str,
     is_fifo: bool,
     retry: Retry,
-    /// Refused batches retry one at a time, in their order, so that none starves under a low quota.
-    turn: Mutex<()>,
 }
 
 impl<'a> Destination<'a> {
     pub(crate) fn new(client: Client, queue: &'a str, is_fifo: bool, retry: Retry) -> Self {
-        Self { client, queue, is_fifo, retry, turn: Mutex::new(()) }
+        Self { client, queue, is_fifo, retry }
     }
 
     pub(crate) fn queue(&self) -> &str {
@@ -58,34 +53,22 @@ impl<'a> Destination<'a> {
         pending: &mut Vec<&impl Storable>,
         may_wait: impl Fn() -> bool,
     ) -> Result<()> {
-        match self.send(pending).await {
-            Ok(()) => Ok(()),
-            Err(Failure::Permanent(error)) => Err(error),
-            Err(Failure::Transient(_)) => {
-                let _turn = self.turn.lock().await;
-                self.retry.run(async || if may_wait() { self.send(pending).await } else { Ok(()) }).await
-            }
-        }
+        self.retry.run_in_turn(may_wait, async || self.send(pending).await).await
     }
 
     /// The broker stores no message of a FIFO group behind one that it refuses, so sending the rest again keeps the order.
     async fn send(&self, pending: &mut Vec<&impl Storable>) -> Result<(), Failure> {
-        let classify = |error| {
-            Failure::transient_if(
-                ApiError::code_of(&error).is_none_or(|code| TRANSIENT.contains(&code)),
-                error,
-            )
-        };
         let path = Path::new(["queues", self.queue, "messages"]);
         while let Some(largest) = pending.iter().map(|message| message.size()).max() {
             let part = pending.iter().take((SEND_BYTES_MAX / largest.max(1)).max(1));
             let request = SendBatch::from_iter(part.map(|message| message.to_message(self.is_fifo)));
-            let SendResponse { results } = self.client.post_once(&path, &request).await.map_err(classify)?;
+            let SendResponse { results } =
+                self.client.post_once(&path, &request).await.map_err(classify_repeatable)?;
             let mut outcomes = results.iter();
             pending.retain(|_| !matches!(outcomes.next(), Some(SendResult::Sent(_))));
             for result in results {
                 if let SendResult::Error(error) = result {
-                    return Err(classify(ApiError(error).into()));
+                    return Err(classify_repeatable(ApiError(error).into()));
                 }
             }
         }

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 use anyhow::{Error, Result};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::terminal::note;
@@ -38,16 +39,33 @@ impl From<Error> for Failure {
 pub(crate) struct Retry {
     limit: Cell<Duration>,
     noted_at: Cell<Option<Instant>>,
+    turn: Mutex<()>,
 }
 
 impl Retry {
     pub(crate) fn new(limit: Duration) -> Self {
-        Self { limit: limit.into(), noted_at: None.into() }
+        Self { limit: limit.into(), noted_at: None.into(), turn: Mutex::new(()) }
     }
 
     /// Lowers the limit to [`BRIEF`], also for the calls that are waiting.
     pub(crate) fn shorten(&self) {
         self.limit.update(|limit| limit.min(BRIEF));
+    }
+
+    /// As [`Self::run`], but calls that have failed retry one at a time, in their order, so that none starves under a low quota.
+    /// Returns without an error, and with the work undone, once `may_wait` is false.
+    pub(crate) async fn run_in_turn(
+        &self,
+        may_wait: impl Fn() -> bool,
+        mut attempt: impl AsyncFnMut() -> Result<(), Failure>,
+    ) -> Result<()> {
+        match attempt().await {
+            Ok(()) => return Ok(()),
+            Err(Failure::Permanent(error)) => return Err(error),
+            Err(Failure::Transient(_)) => {}
+        }
+        let _turn = self.turn.lock().await;
+        self.run(async || if may_wait() { attempt().await } else { Ok(()) }).await
     }
 
     /// Repeats `attempt` while its failure is transient. The limit counts from the first failure, which may itself be a long timeout.

@@ -82,6 +82,7 @@ export interface Queue extends Declared, Activity {
   kind: "standard" | "fifo";
   atMs: number;
   waitingHere: number;
+  asksForEncryption?: boolean;
   attributes: {
     visibilityTimeoutSeconds: number;
     retentionSeconds: number;
@@ -209,6 +210,7 @@ export interface Subscription extends Declared {
   deadLetterQueue: string | null;
   pending: boolean;
   paused: boolean;
+  pausedByBroker: boolean;
   backlog: number;
   oldestAgeMs: number | null;
   failure: { failingSinceMs: number; lastError: string } | null;

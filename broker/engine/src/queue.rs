@@ -11,6 +11,7 @@ mod ages;
 mod attempts;
 mod browse;
 mod delete;
+mod demand;
 mod due;
 mod follow;
 mod kept;
@@ -57,6 +58,7 @@ pub(crate) use tables::relist;
 use watermarks::Watermarks;
 use work::Work;
 
+pub use demand::Demand;
 pub use redrive::RedriveProgress;
 
 /// Where a standard queue keeps its delayed messages that have no group and no priority. One stays here after its delay only if

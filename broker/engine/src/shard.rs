@@ -6,6 +6,7 @@
 
 mod browse;
 mod budget;
+mod demand;
 mod follow;
 mod headroom;
 mod queues;
@@ -34,7 +35,7 @@ use crate::row::{Dirty, RowKey};
 use crate::trace::{Recorder, Step};
 use crate::version::EngineVersion;
 
-pub use crate::queue::{Next, RedriveProgress};
+pub use crate::queue::{Demand, Next, RedriveProgress};
 pub use budget::Admission;
 pub use headroom::Headroom;
 pub use stray::Stray;

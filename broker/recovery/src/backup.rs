@@ -18,10 +18,13 @@ use cmq_storage::StoreError;
 use hyper::{Request, StatusCode, Uri};
 use rustix::io::Errno;
 
+use encryption::Recipients;
 use http::{Body, Server};
 use place::{Folder, Place};
 
+pub(crate) mod cloud;
 mod directory;
+pub(crate) mod encryption;
 mod http;
 mod name;
 pub(crate) mod place;
@@ -34,13 +37,13 @@ const ERROR_BYTES_MAX: u64 = 4 << 10;
 
 /// Whose backup goes where.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = s3::HELP)]
+#[command(after_help = cloud::HELP)]
 pub struct BackupArgs {
     /// The admin port of the broker: any one of a cluster. If the name has several addresses, each is tried.
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9326")]
     pub from: Uri,
     /// Where the backup is written. In DIR/ or s3://BUCKET/FOLDER/ it gets a name with its time. FILE or s3://BUCKET/KEY is replaced
-    /// when the new one is complete. `-` is standard output.
+    /// when the new one is complete. gs:// and az:// work like s3://. `-` is standard output.
     #[arg(long, value_name = "PLACE")]
     pub to: String,
     /// Keep the newest N backups of this cluster in the folder, and delete its older ones. Nothing else is deleted. Default: keep all.
@@ -49,6 +52,19 @@ pub struct BackupArgs {
     /// Directory with tls.crt, tls.key and ca.crt, for an admin port that speaks TLS: those of a broker will do.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     pub tls: Option<PathBuf>,
+}
+
+/// The flags of a backup beside its [`BackupArgs`]. They have no variables, so that an older program fails instead of ignoring them.
+#[derive(Clone, Debug, Default, Args)]
+#[non_exhaustive]
+pub struct BackupOptions {
+    /// Encrypt the backup to this public key of age (age1...). Repeat it for up to 8 keys; the private key of any one restores.
+    #[arg(long, value_name = "KEY")]
+    pub encrypt_to: Vec<String>,
+    /// Ask the instance metadata service for credentials if no variable gives any: for the role of an EC2 node, GKE Workload Identity,
+    /// or a managed identity of Azure.
+    #[arg(long)]
+    pub instance_metadata: bool,
 }
 
 /// Why there is no backup, or too many.
@@ -60,6 +76,8 @@ enum Error {
     NoFolder,
     #[error(transparent)]
     Tls(#[from] tls::Error),
+    #[error(transparent)]
+    Key(#[from] encryption::Error),
     #[error("no backup from {0}: {1}")]
     Ask(Uri, io::Error),
     #[error(
@@ -87,7 +105,12 @@ impl From<StoreError> for Error {
 /// Fetches a backup, and says where it is. Fails when it is not complete, and with [`BACKUP_NOT_PRUNED`] when older ones
 /// cannot be deleted.
 pub fn run(args: &BackupArgs) -> ExitCode {
-    match back_up(args) {
+    run_with(args, &BackupOptions::default())
+}
+
+/// As [`run`], with options.
+pub fn run_with(args: &BackupArgs, options: &BackupOptions) -> ExitCode {
+    match back_up(args, options) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{}", escape(&error));
@@ -97,9 +120,10 @@ pub fn run(args: &BackupArgs) -> ExitCode {
 }
 
 /// Reports on standard error, for standard output may be the backup.
-fn back_up(args: &BackupArgs) -> Result<(), Error> {
+fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
+    let recipients = Recipients::parse(&options.encrypt_to)?;
     let unwritten = |error| Error::Write(args.to.clone(), error);
-    let place = Place::named(&args.to).map_err(unwritten)?;
+    let place = Place::named(&args.to, options.instance_metadata).map_err(unwritten)?;
     if args.keep.is_some() && place.as_ref().is_none_or(|place| place.name.is_some()) {
         return Err(Error::NoFolder);
     }
@@ -112,12 +136,15 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
     let Block::Beginning(beginning) = blocks.next_block()? else {
         return Err(Error::Ask(args.from.clone(), io::Error::other("its answer has no beginning")));
     };
-    let mut copy = |to: &mut dyn Write| loop {
-        let block = blocks.next_block()?;
-        progress.add(seen.borrow().len());
-        to.write_all(&seen.take()).map_err(unwritten)?;
-        if matches!(block, Block::End { .. }) {
-            return to.flush().map(|()| blocks.bytes()).map_err(unwritten);
+    let mut copy = |to: &mut dyn Write| -> Result<u64, Error> {
+        let mut to = recipients.writer(to).map_err(unwritten)?;
+        loop {
+            let block = blocks.next_block()?;
+            progress.add(seen.borrow().len());
+            to.write_all(&seen.take()).map_err(unwritten)?;
+            if matches!(block, Block::End { .. }) {
+                return to.finish().map(|()| blocks.bytes()).map_err(unwritten);
+            }
         }
     };
     let Some(Place { folder, name }) = place else {
@@ -129,7 +156,7 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
         }
         drop(progress);
         eprintln!("the backup holds {}", blocks.contents());
-        eprintln!("{bytes} bytes written to standard output");
+        eprintln!("{bytes} bytes written to standard output{}", recipients.log_suffix());
         return Ok(());
     };
     // Without --keep the right to list is not needed.
@@ -145,7 +172,7 @@ fn back_up(args: &BackupArgs) -> Result<(), Error> {
     }
     let bytes = stored?;
     eprintln!("the backup holds {}", blocks.contents());
-    eprintln!("{bytes} bytes written to {}", folder.address(&name));
+    eprintln!("{bytes} bytes written to {}{}", folder.address(&name), recipients.log_suffix());
     let Some((keep, older)) = args.keep.zip(older) else { return Ok(()) };
     older.and_then(|older| prune(&*folder, &older, &name, keep)).map_err(Error::Prune)
 }

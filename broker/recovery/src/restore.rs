@@ -1,12 +1,14 @@
 //! `cmq-broker restore`: a data directory from a backup. Nobody can serve it before it is complete.
 
-mod credentials;
+mod webhooks;
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
+use cmq_admin::topics::HttpTarget;
 use cmq_base::flags;
 use cmq_base::output::{Progress, say};
 use cmq_base::text::escape;
@@ -20,13 +22,15 @@ use cmq_storage::{StoreError, Write};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::backup::{place, s3};
+use crate::backup::encryption::Identities;
+use crate::backup::{cloud, place};
 
 /// Which backup goes where.
 #[derive(Clone, Debug, Args)]
-#[command(after_help = s3::HELP)]
+#[command(after_help = cloud::HELP)]
 pub struct RestoreArgs {
-    /// The backup: FILE or s3://BUCKET/KEY, or the newest in DIR/ or s3://BUCKET/FOLDER/. `-` is standard input.
+    /// The backup: FILE or s3://BUCKET/KEY, or the newest in DIR/ or s3://BUCKET/FOLDER/. gs:// and az:// work like s3://.
+    /// `-` is standard input.
     #[arg(long, value_name = "PLACE")]
     pub from: String,
     /// Directory for the data: one that has none, or is made.
@@ -46,17 +50,35 @@ pub struct RestoreArgs {
     pub pod: Option<String>,
 }
 
+/// The flags of a restore beside its [`RestoreArgs`].
+#[derive(Clone, Debug, Default, Args)]
+#[non_exhaustive]
+pub struct RestoreOptions {
+    /// Decrypt the backup with one of the private keys in this file of age-keygen. A backup that is not encrypted is then refused.
+    #[arg(long, value_name = "FILE")]
+    pub decrypt_with: Option<PathBuf>,
+    /// Ask the instance metadata service for credentials if no variable gives any: for the role of an EC2 node, GKE Workload Identity,
+    /// or a managed identity of Azure.
+    #[arg(long)]
+    pub instance_metadata: bool,
+}
+
 /// What a backup was of, and what it held.
 struct Restored {
     beginning: Beginning,
     bytes: u64,
     contents: String,
-    /// Subscriptions, as `TOPIC/NAME`.
-    without_credentials: Vec<String>,
+    /// HTTP subscriptions by `TOPIC/NAME`.
+    webhooks: BTreeMap<String, HttpTarget>,
 }
 
 /// Restores, and says what. Fails when nothing was restored and something should have been.
 pub fn run(args: &RestoreArgs) -> ExitCode {
+    run_with(args, &RestoreOptions::default())
+}
+
+/// As [`run`], with options.
+pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
     let dir = args.data_dir.display();
     if let Some(wanted) = args.only_on.as_ref().filter(|_| args.only_on != args.pod) {
         say(format!("this is not {wanted}; nothing was restored"));
@@ -77,19 +99,25 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
-    let (backup, address) = match place::open(&args.from) {
+    let (backup, address) = match open(&args.from, options) {
         Ok(opened) => opened,
         Err(error) => {
-            eprintln!("cannot open the backup {}: {error}. Nothing was restored", args.from);
+            eprintln!("{error}. Nothing was restored");
             return ExitCode::FAILURE;
         }
     };
     match restore_into(&args.data_dir, backup, args.shards) {
-        Ok(Restored { beginning, bytes, contents, without_credentials }) => {
-            for name in without_credentials {
+        Ok(Restored { beginning, bytes, contents, webhooks }) => {
+            for (name, _) in webhooks.iter().filter(|(_, target)| target.lacks_credentials()) {
                 eprintln!(
                     "warning: the backup omits the credentials of {}; its messages wait until you declare or subscribe it again",
                     escape(name)
+                );
+            }
+            if !webhooks.is_empty() {
+                eprintln!(
+                    "the backup has HTTP subscriptions ({}), which push as soon as a broker starts; start it with --push-paused to hold them",
+                    webhooks.len()
                 );
             }
             let Beginning { written_by, made_ms, cluster_id, shards, .. } = beginning;
@@ -107,6 +135,15 @@ pub fn run(args: &RestoreArgs) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// The plain backup at a place, and its address.
+fn open(from: &str, options: &RestoreOptions) -> Result<(Box<dyn Read>, String), String> {
+    let identities = Identities::read(options.decrypt_with.as_deref()).map_err(|error| error.to_string())?;
+    let (file, address) = place::open(from, options.instance_metadata)
+        .map_err(|error| format!("cannot open the backup {from}: {error}"))?;
+    let backup = identities.reader(file).map_err(|error| format!("{address}: {error}"))?;
+    Ok((backup, address))
 }
 
 fn failure(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
@@ -165,16 +202,16 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored,
     let now_ms = (OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000) as u64;
     let successor = Successor { identity: (u128::from_be_bytes(*id), key), shards, now_ms };
     let progress = Progress::start("restoring");
-    let mut without_credentials = Vec::new();
+    let mut webhooks = BTreeMap::new();
     let beginning = restore(&mut blocks, successor, &mut |write| {
         if let Write::Put(_, _, value) = &write {
             progress.add(value.len());
         }
-        without_credentials.extend(credentials::omitted(&write));
+        webhooks.extend(webhooks::restored_by(&write));
         volume.put(write)
     })?;
     volume.finish()?;
-    Ok(Restored { beginning, bytes: blocks.bytes(), contents: blocks.contents(), without_credentials })
+    Ok(Restored { beginning, bytes: blocks.bytes(), contents: blocks.contents(), webhooks })
 }
 
 /// Removes everything that a restore makes; what keeps brokers away goes last.

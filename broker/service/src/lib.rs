@@ -5,6 +5,7 @@
 
 pub mod account;
 pub mod apply;
+pub mod autoscaling;
 pub mod backup;
 mod cluster;
 mod cmq_rules;
@@ -59,7 +60,8 @@ use cmq_admin::access::Right;
 use cmq_admin::names::Naming;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
-use cmq_replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError};
+use cmq_replication::driver::Driver;
+use cmq_replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError, Token};
 use cmq_replication::upgrade::EngineWait;
 use cmq_replication::{Reply, Request};
 use tokio::sync::Semaphore;
@@ -142,8 +144,8 @@ struct Inner {
     quotas: quotas::Quotas,
     /// Places for walks over messages.
     walks: Semaphore,
-    /// Looks at redrives that wait for the driver. Clients cause them too, and must leave places for metrics.
-    redrive_looks: Semaphore,
+    /// Queries of the driver that clients can cause. They must leave places for metrics.
+    client_queries: Semaphore,
     /// Walks that sends with `cmq.completes` cause. They must leave places for operators.
     size_checks: Semaphore,
     denied: grants::DenyList,
@@ -170,7 +172,7 @@ impl Service {
             quotas: quotas::Quotas::default(),
             size_checks: Semaphore::new(1),
             walks,
-            redrive_looks: Semaphore::new(QUERIES_MAX / 4),
+            client_queries: Semaphore::new(QUERIES_MAX / 4),
             denied: grants::DenyList::default(),
             grant_observer: OnceLock::new(),
             credentials: OnceLock::new(),
@@ -332,6 +334,14 @@ impl Service {
             }
         };
         tokio::try_join!(self.refresh(), shards).map(drop)
+    }
+
+    async fn query_for_client<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
+    ) -> Result<R, QueryError> {
+        let _turn = self.inner.client_queries.acquire().await;
+        self.inner.node.query(look).await
     }
 
     fn handles(&self) -> Result<Handles, ServiceError> {

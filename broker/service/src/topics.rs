@@ -77,6 +77,7 @@ mod unknown_subscriber;
 mod validate;
 
 use std::fmt::Debug;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
 use super::Service;
@@ -134,6 +135,7 @@ pub(super) struct Shared {
     client_url: OnceLock<String>,
     region: OnceLock<Region>,
     endpoints: OnceLock<Arc<dyn Endpoints>>,
+    are_pushes_paused: AtomicBool,
     push_memory: memory::Pool,
     queue_memory: memory::Pool,
     peer_tallies: matches::PeerTallies,

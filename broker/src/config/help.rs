@@ -1,6 +1,8 @@
 //! The layout of `--help` and `-h`.
 
 use clap::{Arg, Args, Command, CommandFactory};
+use cmq_recovery::backup::BackupOptions;
+use cmq_recovery::restore::RestoreOptions;
 
 use super::{Cli, Options};
 
@@ -52,15 +54,22 @@ Examples:
 
 /// The command line of [`Cli`], with grouped flags, examples and a short `-h`.
 pub fn command() -> Command {
-    // Only the flags are taken, because `augment_args` would replace the description of the program too.
-    let options = Options::augment_args(Command::new("options"));
-    let naming = Vec::from_iter(options.get_arguments().filter(|flag| flag.get_id() == "naming").cloned());
     Cli::command()
-        .args(options.get_arguments())
-        .mut_subcommands(|tool| if tool.get_name() == "check" { tool.args(naming.clone()) } else { tool })
+        .args(flags_of::<Options>())
+        .mut_subcommands(|tool| match tool.get_name() {
+            "check" => tool.args(flags_of::<Options>().into_iter().filter(|flag| flag.get_id() == "naming")),
+            "backup" => tool.args(flags_of::<BackupOptions>()),
+            "restore" => tool.args(flags_of::<RestoreOptions>()),
+            _ => tool,
+        })
         .mut_args(arrange)
         .after_help(format!("{EXAMPLES}\n\n--help lists all flags and their environment variables."))
         .after_long_help(EXAMPLES)
+}
+
+/// Only the flags are taken, because `augment_args` would replace the description of the command too.
+fn flags_of<T: Args>() -> Vec<Arg> {
+    T::augment_args(Command::new("options")).get_arguments().cloned().collect()
 }
 
 fn arrange(mut flag: Arg) -> Arg {

@@ -28,6 +28,10 @@ pub struct Options {
     /// --identity-allow-plain-http implies it.
     #[arg(long, env = "CMQ_API3_ALLOW_PLAIN_HTTP")]
     pub api3_allow_plain_http: bool,
+    /// Push to no HTTP endpoint, as after a restore. All HTTP subscriptions show as paused, and their messages wait.
+    /// Give all brokers the same.
+    #[arg(long, env = "CMQ_PUSH_PAUSED")]
+    pub push_paused: bool,
     /// Public networks that pushes treat as private.
     #[command(flatten)]
     pub private_networks: cmq_push::PrivateNetworks,

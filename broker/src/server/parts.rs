@@ -172,6 +172,12 @@ impl Parts {
         if let Some(region) = &self.options.region {
             service.set_region(region.clone());
         }
+        if self.options.push_paused {
+            service.pause_pushes();
+            tracing::warn!(
+                "all pushes to HTTP endpoints are paused: restart without --push-paused to resume"
+            );
+        }
         let trace_bytes = self.options.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
         let log = self.options.trace_log.then(|| Box::new(std::io::stdout()) as _);
         let tracing =

@@ -87,7 +87,7 @@ async fn a_backup_of_a_run_that_overlaps_is_kept() {
 fn what_cannot_work_is_refused() {
     let place = tempfile::tempdir().unwrap();
     assert!(refused(place.path(), &place.path().join("new")).contains("has no backup"));
-    for (to, why) in [("file", "needs a folder"), ("-", "needs a folder"), ("gs://bucket/", "allowed are")] {
+    for (to, why) in [("file", "needs a folder"), ("-", "needs a folder"), ("ftp://bucket/", "allowed are")] {
         let output = tool(&["backup", "--to", to, "--keep=1"]);
         assert!(!output.status.success() && String::from_utf8(output.stderr).unwrap().contains(why), "{to}");
     }

@@ -18,7 +18,11 @@ use cmq_harness::process::{Ports, Program, Server};
 use serde_json::Value;
 use tokio::task::{LocalSet, spawn_local};
 
+mod clouds;
+mod encryption;
 mod folders;
+mod mock_store;
+mod paused_pushes;
 mod s3;
 mod topics;
 

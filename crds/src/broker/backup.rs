@@ -52,11 +52,11 @@ pub struct Restore {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Place {
-    /// PersistentVolumeClaim of this namespace for the backups. Set either this or `s3`.
+    /// PersistentVolumeClaim of this namespace for the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
     pub volume_claim_name: Option<String>,
-    /// Bucket for the backups. Set either this or `volumeClaimName`.
+    /// Bucket of S3 for the backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3: Option<S3>,
     /// Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top.
@@ -81,10 +81,27 @@ pub struct S3 {
     #[schemars(length(max = 64), regex(pattern = "^[-0-9A-Z_a-z]+$"))]
     pub region: Option<String>,
     /// Secret with the keys `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and `AWS_SESSION_TOKEN` if there is one.
+    // Not an `Option`, because programs written against 0.2.0 read the field. `S3::credentials` tells whether it is set.
+    #[serde(default = "unset", skip_serializing_if = "is_unset")]
     pub credentials_secret_ref: SecretRef,
     /// The authorities that vouch for the server, in PEM. Default: the public ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretKeyRef>,
+}
+
+impl S3 {
+    /// The Secret of the access key. `None`: the pod has a cloud role.
+    pub fn credentials(&self) -> Option<&SecretRef> {
+        Some(&self.credentials_secret_ref).filter(|secret| !is_unset(secret))
+    }
+}
+
+fn unset() -> SecretRef {
+    SecretRef { name: String::new() }
+}
+
+fn is_unset(secret: &SecretRef) -> bool {
+    secret.name.is_empty()
 }
 
 fn one_place() -> Rule {

@@ -77,6 +77,60 @@ kind: Broker
 metadata: {name: two-places}
 spec: {restore: {volumeClaimName: a, s3: {bucket: backups, credentialsSecretRef: {name: s3}}}}
 ---
+# spec.backup: gcs or azure
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: two-clouds}
+spec: {backup: {s3: {bucket: backups}, azure: {account: shop, container: backups}, serviceAccountName: a}}
+---
+# spec.backup: need serviceAccountName
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: no-credentials}
+spec: {backup: {s3: {bucket: backups}}}
+---
+# spec.restore: gcs needs instanceMetadata
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: no-metadata}
+spec: {restore: {gcs: {bucket: backups}, serviceAccountName: a}}
+---
+# spec.restore: instanceMetadata need serviceAccountName
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: role-of-the-node}
+spec: {restore: {gcs: {bucket: backups}, instanceMetadata: true}}
+---
+# spec.backup: one of proxy and proxySecretRef
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: two-proxies}
+spec: {backup: {volumeClaimName: a, proxy: "http://proxy.test", proxySecretRef: {name: a, key: url}}}
+---
+# spec.backup.proxy: without user and password
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: proxy-password}
+spec: {backup: {volumeClaimName: a, proxy: "http://a:b@proxy.test"}}
+---
+# spec.backup: at least one key
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: no-recipient}
+spec: {backup: {volumeClaimName: a, encryptTo: []}}
+---
+# spec.backup.encryptTo[0]: a public key
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: private-key}
+spec: {backup: {volumeClaimName: a, encryptTo: [AGE-SECRET-KEY-1QQQQ]}}
+---
+# spec.backup.maxAgeSeconds: from 60
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: always-stale}
+spec: {backup: {volumeClaimName: a, maxAgeSeconds: 59}}
+---
 # spec.backup.keep: 1 to 10000
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

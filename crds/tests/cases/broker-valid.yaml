@@ -53,6 +53,21 @@ kind: Broker
 metadata: {name: restored}
 spec: {restore: {volumeClaimName: orders-backup}}
 ---
+# With encrypted backups, by the role of a pod.
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: pod-role}
+spec: {backup: {s3: {bucket: backups}, serviceAccountName: a, maxAgeSeconds: 300, encryptTo: [age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7]}}
+---
+# From one cloud to another, with pushes paused.
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: other-cloud}
+spec:
+  restore: {gcs: {bucket: backups, credentialsSecretRef: {name: gcs}}, decryptionKeySecretRef: {name: age, key: backup.key}}
+  backup: {azure: {account: shop, container: backups}, serviceAccountName: a, podLabels: {azure.workload.identity/use: "true"}}
+  push: {paused: true}
+---
 # With backups in S3.
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

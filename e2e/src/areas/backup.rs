@@ -16,6 +16,10 @@ const QUIET: &str = "quiet";
 const MESSAGES: usize = 320;
 /// The S3 server, with the bucket `backups`.
 const SERVER: &str = include_str!("backup-s3.yaml");
+/// A key pair of age that protects nothing but this test.
+const PUBLIC_KEY: &str = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7";
+const PRIVATE_KEY: &str = "AGE-SECRET-KEY-1DAHXC7FQVEHHYGR5DPJJQCMVW4EHGETJYP6X2UM5WVAZQCMDWYHQ4WESH3";
+const KEY_SECRET: &str = "backup-key";
 
 pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
@@ -29,6 +33,7 @@ pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
 
     let load = scene.load(&[])?;
     let mut restores = vec![("from-volume", 3, to_volume(scene)?)];
+    let encrypted = encrypted_to_volume(scene)?;
     match &scene.flags.s3_image {
         Some(image) => restores.push(("from-s3", 1, to_s3(scene, image)?)),
         None => scene.skip("its part with S3, which needs --s3-image")?,
@@ -38,20 +43,64 @@ pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
 
     // The backup is all that a new Broker has: what happens now must not be in it.
     wire::send(kubectl, QUEUE, QUIET)?;
+    let key = format!("--from-literal=key={PRIVATE_KEY}");
+    kubectl.run(&["create", "secret", "generic", KEY_SECRET, &key])?;
     for (name, replicas, restore) in restores {
-        let storage = json!({ "size": "1Gi", "deletionPolicy": "Delete" });
-        let spec = json!({ "replicas": replicas, "storage": storage, "restore": restore });
-        kubectl.declare("Broker", name, spec)?;
-        let (took, _) = scene.settle("broker", name, 180)?;
-        let mut found = wire::receive_all(kubectl, name, QUIET)?;
-        found.sort();
-        check::that(
-            found == bodies,
-            format!("{MESSAGES} messages were in the queue, {name} has: {found:?}"),
-        )?;
-        check::fact(format!("{name}, replicas {replicas}: all messages after {:.1} s", took.as_secs_f64()));
+        kubectl.declare("Broker", name, restoring(replicas, &restore))?;
+        has_all(scene, name, &bodies)?;
     }
-    Ok(())
+    restore_needs_key(scene, &encrypted, &bodies)?;
+
+    set(scene, json!({ "maxAgeSeconds": 60 }))?;
+    scene.wait_for_reason("queue", QUEUE, "BackupStale", 120).map(drop)
+}
+
+/// The spec of a Broker that begins with a backup.
+fn restoring(replicas: i32, restore: &Value) -> Value {
+    let storage = json!({ "size": "1Gi", "deletionPolicy": "Delete" });
+    json!({ "replicas": replicas, "storage": storage, "restore": restore, "push": { "paused": true } })
+}
+
+fn has_all(scene: &Scene<'_>, broker: &str, bodies: &[String]) -> Result<()> {
+    let (took, _) = scene.settle("broker", broker, 180)?;
+    let mut found = wire::receive_all(&scene.kubectl, broker, QUIET)?;
+    found.sort();
+    check::that(found == bodies, format!("{MESSAGES} messages were in the queue, {broker} has: {found:?}"))?;
+    check::fact(format!("{broker}: all messages after {:.1} s", took.as_secs_f64()));
+    let pod = scene.kubectl.get("pod", &format!("{broker}-cmq-0"))?["spec"].to_string();
+    check::that(pod.contains("--push-paused"), format!("the pause ended with the restore: {pod}"))?;
+    check::that(!pod.contains(KEY_SECRET), format!("a serving pod has the private key: {pod}"))
+}
+
+fn key_ref() -> Value {
+    json!({ "name": KEY_SECRET, "key": "key" })
+}
+
+/// Restores an encrypted backup, at first without its key.
+fn restore_needs_key(scene: &Scene<'_>, restore: &Value, bodies: &[String]) -> Result<()> {
+    let name = "from-encrypted";
+    scene.kubectl.declare("Broker", name, restoring(1, restore))?;
+    let broker = scene.wait_for_reason("broker", name, "RestoreFailed", 120)?;
+    let said = kubectl::condition(&broker, "Ready").map_or("", |ready| kubectl::text(ready, "/message"));
+    check::that(said.contains("is encrypted"), format!("the cause is not in: {said}"))?;
+    check::fact(said);
+    let with_key = json!({ "spec": { "restore": { "decryptionKeySecretRef": key_ref() } } });
+    scene.kubectl.patch("broker", name, &with_key)?;
+    has_all(scene, name, bodies)
+}
+
+/// Turns encryption on for all later backups, and makes one while the spec leaves it out. Answers its `restore`, without the key.
+fn encrypted_to_volume(scene: &Scene<'_>) -> Result<Value> {
+    set(scene, json!({ "folder": "shop/age", "encryptTo": [PUBLIC_KEY] }))?;
+    let cron_job = || scene.kubectl.get("cronjob", &format!("{QUEUE}-cmq"));
+    wait::until("the CronJob encrypts", 30, cron_job, |seen| seen.to_string().contains(PUBLIC_KEY))?;
+    scene.settle("queue", QUEUE, 30)?;
+    set(scene, json!({ "encryptTo": null }))?;
+    scene.wait_for_reason("queue", QUEUE, "ConsentRequired", 30)?;
+    by_hand(scene, "encrypted")?;
+    set(scene, json!({ "folder": "shop/orders", "encryptTo": [PUBLIC_KEY] }))?;
+    scene.settle("queue", QUEUE, 30)?;
+    Ok(json!({ "volumeClaimName": "backups", "folder": "shop/age" }))
 }
 
 /// Makes a backup by hand. Answers the `restore` that names it.
@@ -82,6 +131,7 @@ fn to_s3(scene: &Scene<'_>, image: &str) -> Result<Value> {
     let s3 = json!({
         "bucket": "backups",
         "endpoint": "https://s3:9000",
+        "region": "us-east-1",
         "credentialsSecretRef": { "name": "s3" },
         "caSecretRef": { "name": "s3-cmq-client-tls", "key": "ca.crt" },
     });
@@ -100,7 +150,7 @@ fn to_s3(scene: &Scene<'_>, image: &str) -> Result<Value> {
     let log = by_hand(scene, "to-s3")?;
     check::that(log.contains("deleted s3://backups/shop/orders/"), format!("the one before is kept: {log}"))?;
     check::fact(kubectl.run(&["get", "broker", QUEUE, "-o", "wide"])?.trim());
-    Ok(json!({ "s3": s3, "folder": "shop/orders" }))
+    Ok(json!({ "s3": s3, "folder": "shop/orders", "decryptionKeySecretRef": key_ref() }))
 }
 
 /// Makes a backup now, and waits until the status has it. Answers the log of the Job.

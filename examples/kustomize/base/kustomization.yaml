@@ -4,5 +4,8 @@
 #   kubectl kustomize examples/kustomize/production
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-components: [../../../gitops/kustomize]
+components:
+  - ../../../gitops/kustomize
+  # Safe here, with no `access.deny` and no grant to another namespace: docs/gitops.md#renamed-serviceaccounts
+  - ../../../gitops/kustomize/grants
 resources: [messaging.yaml]

@@ -60,8 +60,8 @@ pub(super) async fn advance(
         }
     }
     outcome.wants_no_pods = model.replicas() == 0;
-    if let Some(restore) = model.restore.filter(|_| outcome.refusal.is_none()) {
-        outcome.refusal = backup::missing(context, model.namespace, &restore.place).await?;
+    if outcome.refusal.is_none() {
+        outcome.refusal = backup::check_restore(context, broker, &model).await?;
     }
     if outcome.refusal.is_none() {
         outcome.refusal = missing_signing_key(context, &model).await?;

@@ -1,22 +1,27 @@
 //! Backups on a schedule: a CronJob makes them, and its Jobs tell how they went.
 
+use std::time::Duration;
+
 use cmq_crds::broker::Broker;
-use cmq_crds::broker::backup::{Backup, Place};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodSpec, Secret};
+use k8s_openapi::api::core::v1::{Pod, PodSpec, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use kube::api::ListParams;
 
-use super::build::backup::{CREDENTIALS, cron_job};
+use super::build::backup::cron_job_with;
 use super::model::Model;
 use super::refusal::Refusal;
 use super::{Error, pods};
-use crate::condition::{self, ConditionType, Finding, State};
+use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::context::Context;
-use crate::reason::Reason;
-use crate::{apply, labels, names};
+use crate::reason::{AnyReason, Reason};
+use crate::{apply, carried, labels, names};
+
+mod references;
+
+pub(super) use references::{check_restore, permitted_restore};
 
 /// Time that a Job has to get a pod running before that is news: a node or a volume may be on its way.
 const STARTS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
@@ -34,50 +39,25 @@ pub(super) async fn ensure(
     let client = &context.client;
     let secrets = context.api::<Secret>(model.namespace);
     let certificate = names::backup_tls_secret(model.name);
-    let Some(backup) = &model.spec.backup else {
+    let Some(mut backup) = carried::broker_spec(broker).backup else {
         let cron_jobs = context.api::<CronJob>(model.namespace);
         apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
         return apply::remove(&secrets, broker, &certificate).await.map(Ok);
     };
-    let mut missing = missing(context, model.namespace, &backup.place).await?;
+    let role = references::drop_refused_role(context, model, &mut backup.store).await?;
+    let mut missing =
+        role.or(references::missing(context, model.namespace, &backup.place, &backup.store, None).await?);
     if model.spec.tls.internal_issuer_ref.is_some() && secrets.get_opt(&certificate).await?.is_none() {
         let message = format!("cert-manager has not issued Secret {certificate} for backups yet");
         missing = Some(Refusal::waiting(Reason::SecretMissing, message));
     }
     // A Job that cannot start would hold up those of a corrected spec.
-    let backup = Backup { suspend: backup.suspend || missing.is_some(), ..backup.clone() };
-    let refused = match cron_job(model, &backup, served) {
+    backup.suspend |= missing.is_some();
+    let refused = match cron_job_with(model, &backup, served) {
         Ok(wanted) => apply::child(client, broker, wanted).await.err().map(|error| Error::from(error).sort()),
         Err(problem) => Some(Ok(Refusal::new(Reason::Invalid, problem))),
     };
     Ok(refused.transpose()?.or(missing).map_or(Ok(()), Err))
-}
-
-/// What a place names, and is not there.
-pub(super) async fn missing(
-    context: &Context,
-    namespace: &str,
-    place: &Place,
-) -> kube::Result<Option<Refusal>> {
-    if let Some(name) = &place.volume_claim_name {
-        let claims = context.api::<PersistentVolumeClaim>(namespace);
-        if claims.get_opt(name).await?.is_none_or(|claim| claim.metadata.deletion_timestamp.is_some()) {
-            let message =
-                format!("PersistentVolumeClaim {name} for backups does not exist, or is being deleted");
-            return Ok(Some(Refusal::waiting(Reason::ClaimMissing, message)));
-        }
-    }
-    let Some(s3) = &place.s3 else { return Ok(None) };
-    let secrets = context.api::<Secret>(namespace);
-    let mut needed = CREDENTIALS.map(|key| (&s3.credentials_secret_ref.name, key)).to_vec();
-    needed.extend(s3.ca_secret_ref.as_ref().map(|secret| (&secret.name, secret.key.as_str())));
-    for (name, key) in needed {
-        if secrets.get_opt(name).await?.and_then(|secret| secret.data?.remove(key)).is_none() {
-            let message = format!("Secret {name} with the key {key} for backups does not exist yet");
-            return Ok(Some(Refusal::waiting(Reason::SecretMissing, message)));
-        }
-    }
-    Ok(None)
 }
 
 /// How backups went. Brokers cannot tell: they do not know whether what they sent was stored.
@@ -87,13 +67,22 @@ pub(super) struct Runs {
     pub(super) success: Option<Time>,
     /// Why one failed since.
     pub(super) failure: Option<String>,
+    /// What is left of `maxAgeSeconds`; zero once backups are stale.
+    fresh_for: Option<Duration>,
+}
+
+impl Runs {
+    /// Ends a wait when backups become stale, which no watch shows.
+    pub(super) fn cap(&self, wait: Duration) -> Duration {
+        self.fresh_for.filter(|left| !left.is_zero()).map_or(wait, |left| wait.min(left))
+    }
 }
 
 /// Reads the Jobs of a Broker, also those that somebody made of its CronJob by hand.
 pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<Runs> {
     let known = broker.status.as_ref().and_then(|status| status.last_backup_time.clone());
     if broker.spec.backup.is_none() {
-        return Ok(Runs { success: known, failure: None });
+        return Ok(Runs { success: known, ..Runs::default() });
     }
     let namespace = broker.namespace().unwrap_or_default();
     let ours = ListParams::default().labels(&labels::text(&labels::of_backups(&broker.name_any())));
@@ -101,11 +90,35 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     // Those of a former Broker of this name may still be there.
     jobs.retain(|job| job.creation_timestamp() >= broker.creation_timestamp());
     let pods = context.api::<Pod>(&namespace).list(&ours).await?.items;
-    let Runs { success, failure } = runs(known.clone(), &jobs, &pods, context.clock.now());
+    let Runs { success, failure, .. } = runs(known.clone(), &jobs, &pods, context.clock.now());
     // To delete a Job that has failed makes no backup.
     let earlier = trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
     let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| why.starts_with(&about(job, ""))));
-    Ok(Runs { success, failure: failure.or(of_deleted.map(|(_, why)| why.to_owned())) })
+    let failure = failure.or(of_deleted.map(|(_, why)| why.to_owned()));
+    let fresh_for = fresh_for(context, broker, success.clone()).await?;
+    Ok(Runs { success, failure, fresh_for })
+}
+
+/// The age counts from the last backup, and before the first from the creation of the CronJob.
+async fn fresh_for(
+    context: &Context,
+    broker: &Broker,
+    mut since: Option<Time>,
+) -> kube::Result<Option<Duration>> {
+    let Some(seconds) = carried::broker_spec(broker).backup.and_then(|backup| backup.max_age_seconds) else {
+        return Ok(None);
+    };
+    if since.is_none() {
+        let cron_jobs = context.api::<CronJob>(&broker.namespace().unwrap_or_default());
+        let cron_job = apply::metadata(&cron_jobs, &names::child(&broker.name_any())).await?;
+        since = cron_job.and_then(|cron_job| cron_job.metadata.creation_timestamp);
+    }
+    Ok(since.map(|since| time_left(seconds, since.0, context.clock.now())))
+}
+
+fn time_left(max_age_seconds: i32, since: Timestamp, now: Timestamp) -> Duration {
+    let left = SignedDuration::from_secs(max_age_seconds.into()) - now.duration_since(since);
+    Duration::try_from(left).unwrap_or_default()
 }
 
 fn about(job: &Job, what: &str) -> String {
@@ -118,7 +131,7 @@ fn runs(known: Option<Time>, jobs: &[Job], pods: &[Pod], now: Timestamp) -> Runs
     let since = jobs.iter().filter(|job| completed(job).is_none() && job.creation_timestamp() >= success);
     let failures =
         since.filter_map(|job| Some((job.creation_timestamp(), about(job, &failure(job, pods, now)?))));
-    Runs { failure: failures.max().map(|(_, why)| why), success }
+    Runs { failure: failures.max().map(|(_, why)| why), success, fresh_for: None }
 }
 
 /// What went wrong last in a Job that has not succeeded.
@@ -148,29 +161,42 @@ pub(super) fn finding(
     is_stopped: bool,
     schedule: Option<&Schedule>,
     runs: &Runs,
-) -> Option<Finding> {
+) -> Option<AnyFinding> {
     let backup = broker.spec.backup.as_ref()?;
     let is_suspended = backup.suspend || is_stopped;
-    let plain = |state, reason: Reason| (state, reason, reason.meaning());
-    let (state, reason, message) = match (schedule, &runs.failure) {
-        (Some(Err(refusal)), _) => (State::False, refusal.reason, refusal.message.as_str()),
-        (_, Some(why)) => (State::False, Reason::BackupFailed, why.as_str()),
-        (Some(Ok(())), None) if is_suspended => plain(State::False, Reason::BackupSuspended),
-        (Some(Ok(())), None) if backup.schedule.is_empty() => plain(State::True, Reason::BackupOnDemand),
-        (Some(Ok(())), None) => plain(State::True, Reason::BackupScheduled),
-        // The look has not come to the CronJob, so that is as it was.
-        (None, None) => {
-            let (reason, message) = trouble(broker).filter(|(reason, _)| *reason != Reason::BackupFailed)?;
-            (State::False, reason, message)
+    let plain = |state, reason: AnyReason| Some((state, reason, reason.meaning()));
+    let found = match (schedule, &runs.failure) {
+        (Some(Err(refusal)), _) => {
+            Some((State::False, AnyReason::from(refusal.reason), refusal.message.as_str()))
         }
+        (_, Some(why)) => Some((State::False, AnyReason::BackupFailed, why.as_str())),
+        (Some(Ok(())), None) if is_suspended => plain(State::False, AnyReason::BackupSuspended),
+        (Some(Ok(())), None) if backup.schedule.is_empty() => plain(State::True, AnyReason::BackupOnDemand),
+        (Some(Ok(())), None) => plain(State::True, AnyReason::BackupScheduled),
+        // The look has not come to the CronJob, so that is as it was.
+        (None, None) => trouble(broker)
+            .filter(|(reason, _)| !matches!(reason, AnyReason::BackupFailed | AnyReason::BackupStale))
+            .map(|(reason, message)| (State::False, reason, message)),
     };
-    Some(Finding::new(ConditionType::BackupReady, state, reason, message))
+    // The alert follows the reason, so no other may hide this one.
+    if runs.fresh_for == Some(Duration::ZERO) {
+        let cause =
+            found.filter(|(state, ..)| *state == State::False).map(|(.., cause)| format!(": {cause}"));
+        let message = format!("no backup has succeeded within maxAgeSeconds{}", cause.unwrap_or_default());
+        return Some(AnyFinding::new(
+            ConditionType::BackupReady,
+            State::False,
+            AnyReason::BackupStale,
+            message,
+        ));
+    }
+    found.map(|(state, reason, message)| AnyFinding::new(ConditionType::BackupReady, state, reason, message))
 }
 
 /// What the status of a Broker says to be wrong with its backups.
-pub(crate) fn trouble(broker: &Broker) -> Option<(Reason, &str)> {
+pub(crate) fn trouble(broker: &Broker) -> Option<(AnyReason, &str)> {
     let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::BackupReady)?;
-    Some((Reason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
+    Some((AnyReason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
 }
 
 #[cfg(test)]
@@ -199,9 +225,9 @@ mod tests {
         let failed: Job =
             made(10, json!({ "conditions": [{ "type": "Failed", "status": "True", "message": "late" }] }));
         let seen = |known, jobs: &[Job]| runs(known, jobs, &[], at(22).0);
-        let failing = Runs { success: Some(at(1)), failure: Some("Job 10: late".into()) };
+        let failing = Runs { success: Some(at(1)), failure: Some("Job 10: late".into()), fresh_for: None };
         assert_eq!(seen(None, &[done(0), failed.clone(), made(20, json!({}))]), failing);
-        let well = Runs { success: Some(at(21)), failure: None };
+        let well = Runs { success: Some(at(21)), ..Runs::default() };
         assert_eq!(seen(Some(at(1)), &[done(20), failed.clone()]), well);
         assert_eq!(seen(Some(at(21)), &[done(0), failed]), well, "the newest Job was deleted");
     }
@@ -211,6 +237,15 @@ mod tests {
         let late = json!({ "type": "FailureTarget", "status": "True", "message": "late" });
         let pod = made(0, json!({ "phase": "Running" }));
         assert_eq!(failure(&made(0, json!({ "conditions": [late] })), &[pod], at(121).0).unwrap(), "late");
+    }
+
+    #[test]
+    fn the_next_reconcile_is_due_when_the_age_runs_out() {
+        for (minute, left, wait) in [(0, 600, 300), (9, 60, 60), (10, 0, 300), (11, 0, 300)] {
+            let runs = Runs { fresh_for: Some(time_left(600, at(0).0, at(minute).0)), ..Runs::default() };
+            assert_eq!(runs.fresh_for, Some(Duration::from_secs(left)), "{minute}");
+            assert_eq!(runs.cap(Duration::from_secs(300)), Duration::from_secs(wait), "{minute}");
+        }
     }
 
     #[test]

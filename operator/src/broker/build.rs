@@ -21,10 +21,12 @@ pub mod pod;
 pub(crate) mod policy;
 pub(super) mod push;
 pub(super) mod region;
+mod restore;
 mod scheduling;
 pub(super) mod self_service;
 pub mod services;
 pub mod stateful_set;
+pub(super) mod store;
 
 /// The children that are applied as they are; the StatefulSet, the CronJob and the Secrets have rules of their own.
 pub struct Children {

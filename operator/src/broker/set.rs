@@ -14,6 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::advance::{end_pod, restart_pods};
+use super::backup::permitted_restore;
 use super::build::{pod, policy, region, self_service, stateful_set};
 use super::model::Model;
 use super::observe::Observed;
@@ -30,7 +31,7 @@ use crate::pki::certificate::sha256;
 use crate::reason::Reason;
 use crate::wakes::Key;
 use crate::watch::{Guarded, api};
-use crate::{consent, labels, names};
+use crate::{carried, consent, labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
@@ -78,11 +79,12 @@ pub(super) async fn ensure(
     pods: i32,
     may_start: bool,
 ) -> Result<Done, Error> {
-    let mut template = pod::template(model).map_err(|message| {
+    let restore = permitted_restore(context, broker, model).await?;
+    let mut template = pod::template_with(model, restore.as_ref()).map_err(|message| {
         // Checked before: only a change of the operator itself could bring it here.
         kube::Error::Service(message.into())
     })?;
-    policy::add_naming(broker, &mut template);
+    policy::add_carried_flags(broker, &mut template);
     region::add(broker, &mut template);
     self_service::mark_pods(broker, &mut template);
     let mut wanted = digest(&template);
@@ -116,8 +118,8 @@ pub(super) async fn ensure(
     // other Brokers. Template and spec each keep the refusal while the other one changes.
     if let Some(Rollback { template: refused, spec: Some(spec), .. }) = &mut view.memory.refused {
         if *refused == wanted || *refused == image(&template) {
-            *spec = asked(model, &template);
-        } else if *spec == asked(model, &template) {
+            *spec = asked(broker, model, &template);
+        } else if *spec == asked(broker, model, &template) {
             *refused = if refused.starts_with(IMAGES) { image(&template) } else { wanted.clone() };
         }
     }
@@ -444,7 +446,7 @@ impl Roller<'_> {
         let has_new_default =
             model.spec.image.is_none() && broker_image(&self.template) != broker_image(good);
         let is_spec_to_blame = !(memory.upgrade || has_new_default);
-        let spec = is_spec_to_blame.then(|| asked(model, &self.template));
+        let spec = is_spec_to_blame.then(|| asked(self.broker, model, &self.template));
         Rollback { template, why, spec, restart_at: note(&self.template, RESTART_AT).cloned() }
     }
 }
@@ -460,11 +462,14 @@ fn pod_inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> String {
     digest(&inputs(model, wanted))
 }
 
-/// [`pod::inputs`], the naming, self-service and the region. Brokers without the latter three keep the hashes that earlier operators stored.
+/// [`pod::inputs`], the naming, the pause of pushes, self-service and the region. Brokers without these four keep the hashes that earlier operators stored.
 fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
     let mut inputs = pod::inputs(model);
     if wanted.spec.as_ref().is_some_and(policy::qualifies_names) {
         inputs = json!({ "perNamespace": inputs });
+    }
+    if wanted.spec.as_ref().is_some_and(policy::pauses_pushes) {
+        inputs = json!({ "pushPaused": inputs });
     }
     if note(wanted, SELF_SERVICE).is_some() {
         inputs = json!({ "selfService": inputs });
@@ -538,8 +543,8 @@ fn note<'a>(template: &'a PodTemplateSpec, key: &str) -> Option<&'a String> {
 }
 
 /// Hash of what a person asks of the pods: by the spec, and by the last order to restart.
-fn asked(model: &Model<'_>, template: &PodTemplateSpec) -> String {
-    digest(&(inputs(model, template), &model.spec.restore, note(template, RESTART_AT)))
+fn asked(broker: &Broker, model: &Model<'_>, template: &PodTemplateSpec) -> String {
+    digest(&(inputs(model, template), carried::broker_spec(broker).restore, note(template, RESTART_AT)))
 }
 
 fn broker_image(template: &PodTemplateSpec) -> Option<&String> {

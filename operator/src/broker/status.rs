@@ -187,47 +187,47 @@ fn unchecked_storage(broker: &Broker, outcome: &Outcome<'_>) -> Option<Finding> 
     (is_cut_short && stays).then(|| Finding::new(ConditionType::StorageReady, State::False, reason, message))
 }
 
-fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Vec<Finding> {
+fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Vec<AnyFinding> {
     let spec = &broker.spec;
     let storage = match storage(name, spec, outcome) {
         found if found.reason.needs_a_person() => found,
         found => unchecked_storage(broker, outcome).unwrap_or(found),
     };
-    let mut found = vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage];
-    found.push(certificates(outcome, now));
+    let found =
+        [ready(name, spec, outcome), replicas(name, spec, outcome), storage, certificates(outcome, now)];
+    let mut found = Vec::from(found.map(AnyFinding::from));
     found.extend(backup::finding(broker, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
-        found.push(Finding::new(
+        found.push(AnyFinding::new(
             ConditionType::Paused,
             State::True,
-            Reason::Paused,
+            AnyReason::Paused,
             format!("Broker {name} is paused: no change reaches its pods"),
         ));
     }
     if let Some(Some(blocked)) = &outcome.leaving {
         let message = blocked.message.clone();
-        found.push(Finding::new(ConditionType::DeletionBlocked, State::True, blocked.reason, message));
+        found.push(Finding::new(ConditionType::DeletionBlocked, State::True, blocked.reason, message).into());
     }
-    let progress = progress(name, spec, outcome);
+    let progress = progress(name, spec, outcome).map(AnyFinding::from);
     // A problem shows where users look first, also while pods serve.
     let failing =
         found[1..].iter().filter(|finding| finding.state == State::False || finding.reason == Reason::Paused);
     let problem = progress.iter().chain(failing).find(|finding| finding.reason.needs_a_person());
     // Of the topology's warnings only a shared node shows in `Ready`: many clusters have one zone, or none, by design.
-    let topology = topology::finding(broker, outcome.pods);
+    let topology = topology::finding(broker, outcome.pods).map(AnyFinding::from);
     let problem = problem.or(topology.as_ref().filter(|found| found.reason == Reason::MajorityOnOneNode));
     if let Some(problem) = problem.filter(|_| found[0].state == State::True) {
-        found[0] = Finding { condition: ConditionType::Ready, state: State::True, ..problem.clone() };
+        found[0] = AnyFinding { condition: ConditionType::Ready, state: State::True, ..problem.clone() };
     }
     found.extend(progress);
     found.extend(topology);
-    found.extend(shards::finding(broker));
+    found.extend(shards::finding(broker).map(AnyFinding::from));
     found
 }
 
 /// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
-fn with_holds(broker: &Broker, outcome: &Outcome<'_>, findings: Vec<Finding>) -> Vec<AnyFinding> {
-    let mut findings = Vec::from_iter(findings.into_iter().map(AnyFinding::from));
+fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFinding> {
     if let Some(field) = outcome.paused_revocation.filter(|_| findings[0].state == State::True) {
         let reason = AnyReason::RevocationPaused;
         let message = told(

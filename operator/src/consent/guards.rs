@@ -28,6 +28,7 @@ const BROKER: &[Guard] = &[
     guard("audit", "no audit log").when(|old, _| old["audit"] != "None"),
     guard("quotas", "limits are lifted"),
     guard("push.snsSigningSecretRef", "no signatures"),
+    guard("push.paused", "pushes resume").when(|old, _| old["push"]["paused"] == true),
     guard("replicas", "one pod stays, the other volumes are deleted"),
     guard("replicationFactor", "fewer copies").when(has_fewer_copies),
     guard("maxVoters", "fewer copies").when(has_fewer_copies),
@@ -41,6 +42,8 @@ const BROKER: &[Guard] = &[
     guard("disruptionBudget", "drains may stop pods"),
     guard("backup", "no backups"),
     guard("backup.schedule", "no regular backups"),
+    guard("backup.encryptTo", "backups are not encrypted"),
+    guard("backup.maxAgeSeconds", "no alert for stale backups"),
 ];
 
 const QUEUE: &[Guard] = &[

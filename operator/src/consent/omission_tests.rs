@@ -25,7 +25,8 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "backups fail and alert, and the earlier ones stay",
-        "backup/s3/endpoint backup/s3/region backup/s3/caSecretRef",
+        "backup/s3/endpoint backup/s3/region backup/s3/caSecretRef backup/gcs/endpoint backup/gcs/credentialsSecretRef \
+         backup/azure/endpoint backup/azure/credentialsSecretRef backup/podLabels backup/proxy backup/proxySecretRef",
     ),
     (
         "pods roll one at a time, and back if they do not serve",

@@ -10,6 +10,8 @@ Broker:
       folder: shop
       keep: 7
       suspend: false
+      encryptTo: [age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7]
+      maxAgeSeconds: 93600
     restore: {volumeClaimName: backups}
     image: cmq-broker:1
     imagePullPolicy: Always
@@ -53,7 +55,7 @@ Broker:
       names: [bank]
       selector: {matchLabels: {queues: shared}, matchExpressions: [{key: team, operator: In, values: [bank]}]}
     networkPolicy: {clients: *teams, monitoring: *teams, clientAddresses: [203.0.113.0/24]}
-    push: {allowedNetworks: [10.20.0.0/16], allowedNamespaces: [bank], clusterDomain: example, snsSigningSecretRef: {name: sns}}
+    push: {allowedNetworks: [10.20.0.0/16], allowedNamespaces: [bank], clusterDomain: example, snsSigningSecretRef: {name: sns}, paused: true}
     podMonitor: {labels: {release: monitoring}}
     podTemplate: {metadata: {labels: {team: shop}}}
     stopped: false
@@ -65,6 +67,8 @@ Broker:
     backup: {volumeClaimName: backups}
     tls: {client: {issuerRef: {name: public}, dnsNames: [queues.example], omitServiceNames: true}}
     access: {keysSecretRef: {name: keys, key: keys}}
+  - backup: {gcs: {bucket: backups}, serviceAccountName: backups, instanceMetadata: true}
+  - backup: {azure: {account: shop, container: backups}, serviceAccountName: backups}
   - {naming: PerNamespace, selfService: true, access: {serviceAccounts: {allowPlainHttp: true}}}
 Queue:
   - brokerRef: {name: bus, namespace: platform}

@@ -171,3 +171,18 @@ fn a_successor_cannot_use_a_used_consent() {
     });
     assert!(check_successor(&old, &new).is_err());
 }
+
+#[test]
+fn a_renamed_queue_cannot_leave_out_the_encryption_of_backups() {
+    let plain = json!({ "volumeClaimName": "backups" });
+    let mut encrypted = plain.clone();
+    encrypted["encryptTo"] = json!(["age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"]);
+    let [encrypted, plain] = [encrypted, plain].map(|backup| {
+        let mut object = applied("Queue", &json!({ "broker": { "backup": backup } }), &Value::Null).unwrap();
+        object["status"].take();
+        carried::carry("Queue", &mut object);
+        cmq_crds::queue::Queue::deserialize(object).unwrap()
+    });
+    assert!(check_successor(&encrypted, &plain).is_err_and(|held| held.detail.contains("backup.encryptTo")));
+    assert!(check_successor(&encrypted, &encrypted).is_ok());
+}

@@ -128,3 +128,14 @@ fn suspended_backups_fire_no_alert() {
         assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), fails, "{what}");
     }
 }
+
+#[test]
+fn stale_backups_fire_an_alert_also_while_suspended() {
+    let metrics = Metrics::new();
+    for (reason, stale) in [("BackupStale", 1), ("BackupFailed", 0)] {
+        let mut broker = Arc::unwrap_or_clone(backed_up(reason));
+        broker.spec.backup.as_mut().unwrap().suspend = true;
+        metrics.set_brokers(&[Arc::new(broker)]);
+        assert_eq!(metrics.backup_stale.with_label_values(&["", "bus"]).get(), stale, "{reason}");
+    }
+}

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::broker::{Broker, BrokerSpec};
+use cmq_crds::current;
 use cmq_crds::queue::Queue;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
@@ -18,9 +19,9 @@ use crate::labels::{
     ADOPT, FIELD_MANAGER, FINISH_UPGRADE, FORCE_NEW_CLUSTER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT,
     REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES, is_on, is_paused,
 };
-use crate::namespaces;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
+use crate::{carried, namespaces};
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
 const PASSED_ON: [&str; 8] = [
@@ -35,12 +36,12 @@ const PASSED_ON: [&str; 8] = [
 ];
 
 /// The Broker as the Queue wants it, given the one that is there. Pure.
-fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> Broker {
+fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> current::Broker {
     // Pods beyond the replication factor add room only by shards of their own, and shards never shrink.
     let for_room = if wanted.replicas > wanted.effective_replication_factor() { wanted.replicas } else { 0 };
     let shards = wanted.shards.max(for_room).max(present.map_or(0, |broker| broker.spec.shards));
-    let spec = BrokerSpec { shards, ..wanted.clone() };
-    let mut broker = Broker::new(&queue.own_broker_name(), spec);
+    let spec = carried::own_broker_spec(BrokerSpec { shards, ..wanted.clone() }, queue);
+    let mut broker = current::Broker::new(&queue.own_broker_name(), spec.into());
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&broker.name_any()));
     // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
@@ -65,7 +66,8 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
         shards::warn_before_adding(&context.events, queue, desired.spec.shards).await;
     }
     match apply::child(&context.client, queue, desired).await {
-        Ok(broker) => {
+        Ok(applied) => {
+            let broker: Broker = serde_json::from_value(json!(applied)).map_err(kube::Error::SerdeError)?;
             if let Some(before) = &present {
                 drift::report(&context.events, queue, before, &broker).await;
             }

@@ -208,7 +208,6 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         }
         Kind::Settled => {
             let backups = found.broker.filter(|_| queue.has_own_broker()).and_then(backup_trouble);
-            let backups = backups.map(|(reason, detail)| (reason.into(), detail));
             let deleted = found.broker.filter(|broker| broker.metadata.deletion_timestamp.is_some());
             let deleted = deleted.map(|_| (AnyReason::BrokerDeleting, AnyReason::BrokerDeleting.meaning()));
             if let Some((reason, detail)) = found.broker.and_then(volume_trouble).or(backups).or(deleted) {

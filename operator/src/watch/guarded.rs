@@ -14,7 +14,7 @@ use serde::de::{DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAcc
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
-use crate::{consent, queue, sharing};
+use crate::{carried, consent, sharing};
 
 /// Levels of the spec, the status, or a field of the metadata, at most.
 const DEPTH_MAX: usize = 32;
@@ -66,7 +66,7 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Guarded<K> {
         if let (Some(kind), Some(object)) = (kind, &mut whole.0) {
             consent::review(&kind, object, &managed_fields);
             sharing::carry(object);
-            queue::carried::carry(&kind, object);
+            carried::carry(&kind, object);
         }
         let why = match whole.0.map(K::deserialize) {
             Some(Ok(object)) => return Ok(Self::Read(object)),

@@ -18,6 +18,7 @@ mod scenario;
 mod scenarios;
 mod scope;
 mod slow;
+mod statuses;
 mod sweep;
 mod truth;
 mod uninstall;

@@ -23,6 +23,7 @@ mod outages;
 mod queues;
 pub(crate) mod refused;
 mod renames;
+mod restores;
 mod rolls;
 mod schedules;
 mod shape;
@@ -48,6 +49,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         deleted_claims::SCENARIOS,
         outages::SCENARIOS,
         backups::SCENARIOS,
+        restores::SCENARIOS,
         guards::SCENARIOS,
         topics::SCENARIOS,
         topics::undelivered::SCENARIOS,

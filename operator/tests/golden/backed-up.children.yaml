@@ -212,6 +212,8 @@ spec:
               value: https://s3.example
             - name: AWS_CA_BUNDLE
               value: /backup/ca.crt
+            - name: AWS_EC2_METADATA_DISABLED
+              value: "true"
             - name: AWS_ACCESS_KEY_ID
               valueFrom:
                 secretKeyRef:
@@ -434,6 +436,8 @@ spec:
         env:
         - name: AWS_REGION
           value: eu-west-3
+        - name: AWS_EC2_METADATA_DISABLED
+          value: "true"
         - name: AWS_ACCESS_KEY_ID
           valueFrom:
             secretKeyRef:

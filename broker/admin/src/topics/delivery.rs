@@ -63,6 +63,8 @@ pub struct SubscriptionStatus {
     pub filtered: u64,
     /// When the last message matched.
     pub last_matched_ms: Option<u64>,
+    /// Whether the broker's `--push-paused` holds its messages. Resuming the subscription does not end that pause.
+    pub paused_by_broker: bool,
 }
 
 impl From<SubscriptionRow> for SubscriptionStatus {

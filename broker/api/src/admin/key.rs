@@ -89,7 +89,7 @@ impl ConsoleKey {
     }
 }
 
-pub(super) fn bearer_token(head: &Parts) -> Option<&str> {
+pub(crate) fn bearer_token(head: &Parts) -> Option<&str> {
     let (scheme, token) = head.headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }

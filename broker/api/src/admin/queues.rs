@@ -8,6 +8,8 @@ use cmq_engine::catalogue::Labels;
 use cmq_manifests::Queue;
 use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
+use schemars::JsonSchema;
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::call::Call;
@@ -68,7 +70,18 @@ pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
     Ok(call.monitor()?.marked_history(queue, span).await?)
 }
 
-pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
+/// Everything about one queue.
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "QueueDetails")]
+pub(super) struct Details {
+    #[serde(flatten)]
+    base: QueueDetails,
+    /// Whether a client has asked for server-side encryption, which the broker does not do.
+    asks_for_encryption: bool,
+}
+
+pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
     let (service, name) = (call.service()?, call.path("queue"));
     let (queue, details) = (service.describe_queue(name).await?, service.details(name).await?);
     let entry = service.find(name).await?;
@@ -78,7 +91,8 @@ pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
         .shards
         .iter()
         .map(|(shard, counts)| ShardCounts { shard: shard.0, counts: view::counts(counts, now_ms) });
-    Ok(QueueDetails {
+    let asks_for_encryption = crate::sqs::asks_for_encryption(&queue);
+    let base = QueueDetails {
         name: queue.name,
         id: queue.id.0,
         kind: view::kind(&queue.attributes),
@@ -97,10 +111,11 @@ pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
         counters: view::counters(&stats.totals),
         waiting_here: stats.waiting,
         at_ms: wall_clock::now_ms(),
-    })
+    };
+    Ok(Details { base, asks_for_encryption })
 }
 
-pub(super) async fn create(call: Call) -> Result<QueueDetails, ApiError> {
+pub(super) async fn create(call: Call) -> Result<Details, ApiError> {
     let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
     // The first validation compiles the rules of the definition.
     let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;

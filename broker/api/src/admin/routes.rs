@@ -6,7 +6,7 @@ use cmq_admin::trace::TraceSwitch;
 use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
 use cmq_admin::{
     AcknowledgeRequest, ApplyCall, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
-    RedriveRequest, RewindRequest, SendBatch,
+    RedriveRequest, RewindRequest, SendBatch, VisibilityRequest,
 };
 
 use super::query::{CURSOR, LIMIT};
@@ -110,6 +110,10 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .body::<AcknowledgeRequest>()
             .about("Delete received messages."),
+        Route::new("POST /queues/{queue}/visibility", "changeVisibility", Change, traffic::change_visibility)
+            .for_teams()
+            .body::<VisibilityRequest>()
+            .about("Extend or end the visibility timeout of received messages."),
         Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, messages::get)
             .for_teams()
             .walks()

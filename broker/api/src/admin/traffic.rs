@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_admin::{
     AcknowledgeRequest, AcknowledgeResponse, PublishResponse, ReceiveRequest, ReceiveResponse,
-    ReceivedMessage, SendBatch, SendResponse, SendResult, Sent,
+    ReceivedMessage, SendBatch, SendResponse, SendResult, Sent, VisibilityRequest,
 };
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
@@ -128,8 +128,23 @@ pub(super) async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiEr
     within("the number of receipt handles", receipt_handles.len(), BATCH)?;
     let handles = Vec::from_iter(receipt_handles.iter().map(String::as_str));
     let outcomes = call.service()?.delete(call.path("queue"), &handles, StaleHandle::Accept).await?;
+    per_handle(&call, outcomes)
+}
+
+pub(super) async fn change_visibility(call: Call) -> Result<AcknowledgeResponse, ApiError> {
+    let request: VisibilityRequest = call.json(r#"{"receiptHandles": […], "visibilitySeconds": …}"#)?;
+    within("the number of receipt handles", request.receipt_handles.len(), BATCH)?;
+    let seconds = within("visibilitySeconds", request.visibility_seconds, VISIBILITY_TIMEOUT_SECONDS)?;
+    let hidden = Duration::from_secs(seconds.into());
+    let handles = Vec::from_iter(request.receipt_handles.iter().map(|handle| (handle.as_str(), hidden)));
+    let service = call.service()?;
+    let outcomes = service.change_visibility(call.path("queue"), &handles, StaleHandle::Accept).await?;
+    per_handle(&call, outcomes)
+}
+
+fn per_handle(call: &Call, outcomes: Vec<Result<(), ServiceError>>) -> Result<AcknowledgeResponse, ApiError> {
     let errors = outcomes.into_iter().map(|outcome| match outcome {
-        // A repeated acknowledgement succeeds.
+        // A deleted message needs nothing more, so a repeated acknowledgement succeeds.
         Ok(()) | Err(ServiceError::MessageGone) => None,
         Err(error) => Some(ApiError::from(error).detail()),
     });

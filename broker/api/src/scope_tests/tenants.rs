@@ -5,6 +5,7 @@ mod consent;
 mod console;
 mod isolation;
 mod names;
+mod scaler;
 mod shares;
 
 use std::net::SocketAddr;

@@ -130,15 +130,15 @@ impl From<TokenError> for Error {
     }
 }
 
-/// The exchanges of the current second.
+/// The tokens that each address has had verified in the current second.
 #[derive(Default)]
-struct Throttle {
+pub(crate) struct Throttle {
     second: u64,
     counts: HashMap<IpAddr, u32>,
 }
 
 impl Throttle {
-    fn admit(&mut self, address: IpAddr, now_s: u64) -> bool {
+    pub(crate) fn admit(&mut self, address: IpAddr, now_s: u64) -> bool {
         if self.second != now_s {
             *self = Self { second: now_s, ..Self::default() };
         }

@@ -165,6 +165,11 @@ fn dead_letter(queue: &QueueDescription) -> Option<(&str, DeadLetterRule)> {
     queue.dead_letter_queue.as_deref().zip(rule).or_else(|| queue.labels.detached_dead_letter())
 }
 
+/// Whether a client has switched on server-side encryption, which has no effect.
+pub(crate) fn asks_for_encryption(queue: &QueueDescription) -> bool {
+    queue.labels.get(KMS_KEY).is_some() || queue.labels.get(SSE) == Some("true")
+}
+
 /// The attributes of a queue that are set.
 fn shown(queue: &QueueDescription, names: &Names) -> BTreeMap<&'static str, String> {
     let attributes = &queue.attributes;

@@ -1,4 +1,4 @@
-//! The access key and region for the source, from the environment or the shared credentials file.
+//! The access key and region for an SQS or SNS endpoint, from the environment or the shared credentials file.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,28 +11,35 @@ use configparser::ini::Ini;
 use crate::input::{self, variable};
 use crate::retry::Retry;
 
+const RETRY_SECONDS: u32 = 300;
+
 pub(crate) const HELP: &str = "\
-The key for the source comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
+The key for SQS comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
 For SSO and roles, first run: eval \"$(aws configure export-credentials --format env)\"
-A source without authentication takes any key.";
+A server without authentication takes any key.";
 
 #[derive(Args)]
 #[group(id = "aws")]
 pub(crate) struct Options {
-    /// Region of the source [default: the one in its host name, AWS_REGION, or us-east-1]
+    /// Region of the SQS server [default: the one in its host name, AWS_REGION, or us-east-1]
     #[arg(long)]
     region: Option<String>,
     /// Profile in the shared credentials file; overrides the key in the environment
     #[arg(long)]
     profile: Option<String>,
-    /// How long to repeat a call that meets throttling, a quota, a full queue or an outage
-    #[arg(long, value_name = "SECONDS", default_value_t = 300)]
-    retry_for: u32,
+    /// How long to repeat a call that meets throttling, a quota, a full queue or an outage [default: 300]
+    #[arg(long, value_name = "SECONDS")]
+    retry_for: Option<u32>,
 }
 
 impl Options {
     pub(crate) fn retry(&self) -> Retry {
-        Retry::new(Duration::from_secs(self.retry_for.into()))
+        Retry::new(Duration::from_secs(self.retry_for.unwrap_or(RETRY_SECONDS).into()))
+    }
+
+    /// Replaces the default of `--retry-for`.
+    pub(crate) fn retry_by_default_for(&mut self, seconds: u32) {
+        self.retry_for = self.retry_for.or(Some(seconds));
     }
 
     pub(super) fn signer(&self, host: &str, service: &'static str) -> Result<Signer> {
@@ -52,7 +59,7 @@ impl Options {
             let signer = read_file().and_then(|file| from(&|name| entry(&file, &profile, name)));
             signer.with_context(|| format!("profile {profile}"))
         };
-        signer.map_err(|error| anyhow!("no key for the source: {error:#}\n{HELP}"))
+        signer.map_err(|error| anyhow!("no key for SQS: {error:#}\n{HELP}"))
     }
 }
 

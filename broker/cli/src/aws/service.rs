@@ -1,4 +1,4 @@
-//! Signed requests to one endpoint. Every call that is made through it can safely be repeated.
+//! Signed requests to one endpoint.
 
 use std::cell::Cell;
 use std::time::Instant;
@@ -50,22 +50,33 @@ impl Service {
         decode: impl FnOnce(&str) -> Result<T>,
     ) -> Result<T> {
         let start = Instant::now();
-        let outlasts_outage = || self.has_served.get() || start.elapsed() < retry::BRIEF;
-        let attempt = async || {
-            let response = self.send(self.request(headers, body.clone())?).await;
-            let (status, text) = response.map_err(|error| Failure::transient_if(outlasts_outage(), error))?;
-            if status.is_success() {
-                self.has_served.set(true);
-                return Ok(text);
-            }
-            let refusal = Refusal::parse(&text).unwrap_or_else(|| Refusal::new("HTTP", &status.to_string()));
-            let is_throttled = status == StatusCode::TOO_MANY_REQUESTS || refusal.is_throttling();
-            let is_outage = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
-            Err(Failure::transient_if(is_throttled || (is_outage && outlasts_outage()), refusal))
-        };
-        let result =
-            self.retry.run(attempt).await.and_then(|text| decode(&text).context("unexpected response"));
+        let response = self.retry.run(async || self.attempt(headers, body.clone(), start).await).await;
+        let result = response.and_then(|text| decode(&text).context("unexpected response"));
         result.with_context(|| format!("{action} at {}", self.url))
+    }
+
+    /// Posts `body` once, for a call that began at `start`.
+    pub(super) async fn attempt(
+        &self,
+        headers: &[(&str, &str)],
+        body: Bytes,
+        start: Instant,
+    ) -> Result<String, Failure> {
+        let response = self.send(self.request(headers, body)?).await;
+        let outlasts_outage = self.has_served.get() || start.elapsed() < retry::BRIEF;
+        let (status, text) = response.map_err(|error| Failure::transient_if(outlasts_outage, error))?;
+        if status.is_success() {
+            self.has_served.set(true);
+            return Ok(text);
+        }
+        let refusal = Refusal::parse(&text).unwrap_or_else(|| Refusal::new("HTTP", &status.to_string()));
+        if refusal.is_any(&["ExpiredToken"]) {
+            let remedy = "the temporary key has expired, so start the command again with a new one";
+            return Err(Failure::Permanent(anyhow::Error::new(refusal).context(remedy)));
+        }
+        let is_throttled = status == StatusCode::TOO_MANY_REQUESTS || refusal.is_throttling();
+        let is_outage = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
+        Err(Failure::transient_if(is_throttled || (is_outage && outlasts_outage), refusal))
     }
 
     fn request(&self, headers: &[(&str, &str)], body: Bytes) -> Result<Request<Bytes>> {
@@ -87,7 +98,7 @@ impl Service {
     }
 }
 
-/// The source's refusal of a call, or of one entry in it.
+/// A server's refusal of a call, or of one entry in it.
 #[derive(Debug, thiserror::Error)]
 #[error("{code}: {message}")]
 pub(crate) struct Refusal {
@@ -120,6 +131,11 @@ impl Refusal {
 
     pub(crate) fn is_not_found(&self) -> bool {
         self.is_any(&["NotFound", "QueueDoesNotExist", "NonExistentQueue"])
+    }
+
+    /// For an entry with a receipt handle: whether that delivery has ended.
+    pub(super) fn is_stale_handle(&self) -> bool {
+        self.is_any(&["ReceiptHandleIsInvalid", "MessageNotInflight", "InvalidParameterValue"])
     }
 
     /// Whether the key is valid, but lacks the right.

@@ -1,8 +1,9 @@
 //! SQS, by its JSON protocol.
 
 use std::collections::BTreeMap;
+use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use http::Uri;
 use http::uri::PathAndQuery;
 use serde::de::DeserializeOwned;
@@ -13,7 +14,16 @@ use super::service::Service;
 use super::{Attributes, Options, Refusal};
 use crate::retry::{Failure, Retry};
 
+/// Messages in one receive or batch.
+pub(crate) const BATCH_MAX: u16 = 10;
+const CONTENT_TYPE: (&str, &str) = ("content-type", "application/x-amz-json-1.0");
+
 pub(crate) struct Sqs(Service);
+
+/// Context of the error for a delivery that has ended. Its message is delivered again, unless it is gone.
+#[derive(Debug, thiserror::Error)]
+#[error("a receipt handle is no longer valid")]
+pub(crate) struct StaleHandle;
 
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -66,18 +76,70 @@ impl Sqs {
         field(&self.call("GetQueueAttributes", &request).await?, "Attributes")
     }
 
-    pub(crate) async fn receive(&self, url: &str, visibility_timeout: u32) -> Result<Vec<Message>> {
+    pub(crate) async fn receive(
+        &self,
+        url: &str,
+        wait_seconds: u32,
+        visibility_timeout: u32,
+    ) -> Result<Vec<Message>> {
         let request = json!({
             "QueueUrl": url,
-            "MaxNumberOfMessages": 10,
+            "MaxNumberOfMessages": BATCH_MAX,
             "VisibilityTimeout": visibility_timeout,
-            // Only a long poll asks all servers of SQS.
-            "WaitTimeSeconds": 1,
+            "WaitTimeSeconds": wait_seconds,
             "AttributeNames": ["All"],
             "MessageSystemAttributeNames": ["All"],
             "MessageAttributeNames": ["All"],
         });
         field(&self.call("ReceiveMessage", &request).await?, "Messages")
+    }
+
+    /// One attempt of `SendMessageBatch`, with an outcome for each entry. Only one that the server lists as stored succeeds.
+    pub(crate) async fn send_once(
+        &self,
+        url: &str,
+        mut entries: Vec<Value>,
+    ) -> Result<Vec<Result<(), Failure>>, Failure> {
+        for (index, entry) in entries.iter_mut().enumerate() {
+            entry["Id"] = json!(index.to_string());
+        }
+        let request = json!({ "QueueUrl": url, "Entries": entries });
+        let response = self.call_once("SendMessageBatch", &request).await?;
+        let successful: Vec<Value> = field(&response, "Successful")?;
+        let failed: Vec<Value> = field(&response, "Failed")?;
+        let outcomes = entries.iter().map(|entry| {
+            if let Some(failure) = failed.iter().find(|failure| failure["Id"] == entry["Id"]) {
+                let (refusal, is_transient) = entry_refusal(failure);
+                Err(Failure::transient_if(is_transient, refusal))
+            } else if successful.iter().any(|success| success["Id"] == entry["Id"]) {
+                Ok(())
+            } else {
+                Err(Failure::Permanent(anyhow!("the response to SendMessageBatch does not confirm it")))
+            }
+        });
+        Ok(outcomes.collect())
+    }
+
+    /// Whether the queue accepts this receipt handle, in one attempt. If so, its message is hidden for `seconds` from now.
+    pub(crate) async fn accepts_handle(
+        &self,
+        url: &str,
+        handle: &str,
+        seconds: u32,
+    ) -> Result<bool, Failure> {
+        let request = json!({ "QueueUrl": url, "ReceiptHandle": handle, "VisibilityTimeout": seconds });
+        match self.call_once("ChangeMessageVisibility", &request).await {
+            Ok(_) => Ok(true),
+            Err(Failure::Permanent(error)) => match error.downcast_ref::<Refusal>() {
+                Some(refusal) if refusal.is_stale_handle() => Ok(false),
+                Some(refusal) if refusal.is_denial() => {
+                    let remedy = "allow sqs:ChangeMessageVisibility, or on a broker the right receive";
+                    Err(Failure::Permanent(error.context(remedy)))
+                }
+                _ => Err(Failure::Permanent(error)),
+            },
+            Err(transient) => Err(transient),
+        }
     }
 
     pub(crate) async fn delete(&self, url: &str, messages: &[&Message]) -> Result<()> {
@@ -117,18 +179,32 @@ impl Sqs {
             let failed: Vec<Value> = field(&response, "Failed")?;
             entries.retain(|entry| failed.iter().any(|failure| failure["Id"] == entry["Id"]));
             let Some(first) = failed.first() else { return Ok(()) };
-            let refusal = Refusal::new(&field::<String>(first, "Code")?, &field::<String>(first, "Message")?);
-            Err(Failure::transient_if(first["SenderFault"] == false || refusal.is_throttling(), refusal))
+            let (refusal, is_transient) = entry_refusal(first);
+            if refusal.is_stale_handle() {
+                return Err(Failure::Permanent(anyhow::Error::new(refusal).context(StaleHandle)));
+            }
+            Err(Failure::transient_if(is_transient, refusal))
         };
         if messages.is_empty() { Ok(()) } else { self.retry().run(attempt).await }
     }
 
     async fn call(&self, action: &str, request: &Value) -> Result<Value> {
         let target = format!("AmazonSQS.{action}");
-        let headers = [("content-type", "application/x-amz-json-1.0"), ("x-amz-target", &target)];
+        let headers = [CONTENT_TYPE, ("x-amz-target", target.as_str())];
         self.0
             .call(action, &headers, request.to_string().into(), |text| Ok(serde_json::from_str(text)?))
             .await
+    }
+
+    async fn call_once(&self, action: &str, request: &Value) -> Result<Value, Failure> {
+        let target = format!("AmazonSQS.{action}");
+        let headers = [CONTENT_TYPE, ("x-amz-target", target.as_str())];
+        let text = self.0.attempt(&headers, request.to_string().into(), Instant::now()).await?;
+        // An action without a result may have no body.
+        if text.is_empty() {
+            return Ok(Value::Null);
+        }
+        Ok(serde_json::from_str::<Value>(&text).context("unexpected response")?)
     }
 }
 
@@ -147,6 +223,14 @@ impl MessageAttribute {
             if self.data_type.starts_with("Binary") { &self.binary_value } else { &self.string_value };
         value.as_deref().unwrap_or_default()
     }
+}
+
+/// Reads an item of `Failed`, and says whether its entry may succeed later.
+fn entry_refusal(failure: &Value) -> (Refusal, bool) {
+    let [code, message] = ["Code", "Message"].map(|name| failure[name].as_str().unwrap_or_default());
+    let refusal = Refusal::new(code, message);
+    let is_transient = failure["SenderFault"] == false || refusal.is_throttling();
+    (refusal, is_transient)
 }
 
 fn field<T: DeserializeOwned + Default>(response: &Value, name: &str) -> Result<T> {

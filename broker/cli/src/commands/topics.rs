@@ -114,7 +114,7 @@ fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
         labels([
             freshness.label(),
             (row.pending, "unconfirmed"),
-            (row.paused, "paused"),
+            (row.paused, if status.paused_by_broker { "paused by the broker" } else { "paused" }),
             (status.draining, "draining"),
         ]),
         subscription::matches_nothing(status)
@@ -146,5 +146,7 @@ mod tests {
             state(&status, Freshness::default()),
             "paused, suspended since 1970-01-01T00:00:00Z, missed 3 messages"
         );
+        status.paused_by_broker = true;
+        assert!(state(&status, Freshness::default()).starts_with("paused by the broker, "));
     }
 }

@@ -171,9 +171,12 @@ function summary({ queue: { counts, waitingHere }, deadLetterQueue, blocked }) {
 }
 
 /** @param {Queue} queue */
-function warnings({ attributes, counts }) {
+function warnings({ attributes, counts, asksForEncryption }) {
   return [
     when(attributes.paused, () => notice("warning", "This queue is paused: it accepts sends, but delivers nothing.")),
+    when(asksForEncryption, () =>
+      notice("warning", "This queue asks for encryption, which the broker does not do. Encrypt volumes and backups."),
+    ),
     when(counts.lateWorkSeconds, (seconds) =>
       notice(
         "warning",

@@ -143,12 +143,14 @@ function target({ name, endpoint }) {
  * @param {Topic} topic
  * @param {number} nowMs
  */
-function state({ failure, pending, paused, draining, suspendedSinceMs, missed, matched, filtered }, topic, nowMs) {
+function state(subscription, topic, nowMs) {
+  const { failure, pending, paused, draining, suspendedSinceMs, missed, matched, filtered } = subscription;
   if (pending) return badge("Awaiting confirmation", "warning");
   const matchesNothing = !matched && filtered > 0;
   return [
     when(!paused && !suspendedSinceMs && !failure && !matchesNothing, () => badge("Delivering", "good")),
     when(paused, () => badge("Paused", "warning")),
+    when(subscription.pausedByBroker, () => html`<small>The broker pauses all pushes (--push-paused)</small>`),
     when(draining, () => badge("Draining", "warning")),
     when(suspendedSinceMs, (sinceMs) => badge(`Suspended for ${duration(nowMs - sinceMs)}`, "bad")),
     when(failure, ({ failingSinceMs, lastError }) => [

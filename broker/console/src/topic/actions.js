@@ -91,11 +91,12 @@ export function isUrl(endpoint) {
  * @param {Subscription} subscription
  */
 export function subscriptionActions(broker, subscription) {
-  const { topic, name, paused } = subscription;
+  const { topic, name, paused, pausedByBroker } = subscription;
   const verb = paused ? "Resume" : "Pause";
   const toggle = () => attempt(() => change("POST", path`topics/${topic}/subscriptions/${name}/${verb.toLowerCase()}`));
   return html`<div class="row-actions">
-    ${button(verb, toggle, "link")} ${button("Delete", () => openUnsubscribe(broker, subscription), "link danger")}
+    ${when(!pausedByBroker, () => button(verb, toggle, "link"))}
+    ${button("Delete", () => openUnsubscribe(broker, subscription), "link danger")}
   </div>`;
 }
 

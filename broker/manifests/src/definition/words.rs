@@ -46,6 +46,9 @@ const PATTERNS: &[(&str, &str)] = &[
         "a relative path of letters, digits, '-', '_' and '.', no part of which begins with '-' or '.'",
     ),
     ("^https?://[^ $@?]+$", "an http:// or https:// URL without spaces, '$', '@' and '?'"),
+    ("^http://[^ $@?]+$", "an http:// URL without user and password"),
+    ("^[0-9a-z]+$", "lower-case letters and digits"),
+    ("^age1[02-9ac-hj-np-z]{58}$", "a public key of age-keygen, which begins with age1"),
 ];
 
 /// What stands where something else is allowed.

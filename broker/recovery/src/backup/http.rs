@@ -10,8 +10,11 @@ use bytes::{Buf, Bytes};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
+use hyper::header::{HOST, PROXY_AUTHORIZATION};
 use hyper::http::uri::Authority;
+use hyper::upgrade::{self, Upgraded};
 use hyper::{Request, Response, Uri};
+use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -48,11 +51,14 @@ impl Server {
         self.authority.host().trim_matches(['[', ']'])
     }
 
+    fn port(&self) -> u16 {
+        self.authority.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 })
+    }
+
     /// Connects to one address after the other until `work` succeeds. What a server said counts more than that another is down.
     pub(super) fn at_any_address<T>(&self, work: impl Fn(TcpStream) -> io::Result<T>) -> io::Result<T> {
-        let port = self.authority.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
         let mut failure = None;
-        for address in (self.host(), port).to_socket_addrs()? {
+        for address in (self.host(), self.port()).to_socket_addrs()? {
             match TcpStream::connect_timeout(&address, CONNECT_WITHIN).map(&work) {
                 Ok(Ok(done)) => return Ok(done),
                 Ok(Err(error)) => failure = Some(error),
@@ -64,17 +70,51 @@ impl Server {
 
     /// Sends a request on a new connection to this server.
     pub(super) fn call(&self, stream: TcpStream, request: Request<Bytes>) -> io::Result<Response<Body>> {
-        stream.set_nonblocking(true)?;
-        stream.set_nodelay(true)?;
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let answer = in_time(&runtime, async {
-            let stream = tokio::net::TcpStream::from_std(stream)?;
+        let answer = runtime.block_on(async { self.send(nonblocking(stream)?, request).await })?;
+        Ok(answer.map(|frames| Body { frames, rest: Bytes::new(), runtime }))
+    }
+
+    /// Connects within a runtime, and blocks it meanwhile.
+    pub(super) fn connect(&self) -> io::Result<tokio::net::TcpStream> {
+        self.at_any_address(nonblocking)
+    }
+
+    /// Connects through an HTTP proxy, which also resolves the name.
+    pub(super) async fn tunnel(&self, proxy: &Intercept) -> io::Result<TokioIo<Upgraded>> {
+        let target = format!("{}:{}", self.authority.host(), self.port());
+        let request = Request::connect(target.as_str()).header(HOST, target.as_str()).body(Bytes::new());
+        let mut request = request.map_err(io::Error::other)?;
+        if let Some(credentials) = proxy.basic_auth() {
+            request.headers_mut().insert(PROXY_AUTHORIZATION, credentials.clone());
+        }
+        let proxy = Self::at(proxy.uri(), None).ok_or_else(|| io::Error::other("it is not an HTTP proxy"))?;
+        let response = proxy.send(proxy.connect()?, request).await?;
+        if !response.status().is_success() {
+            return Err(io::Error::other(response.status().to_string()));
+        }
+        Ok(TokioIo::new(in_time(upgrade::on(response)).await?.map_err(with_cause)?))
+    }
+
+    /// As [`Server::call`], within a runtime.
+    pub(super) async fn send(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        request: Request<Bytes>,
+    ) -> io::Result<Response<Incoming>> {
+        in_time(async {
             let Some(tls) = self.tls.clone() else { return exchange(stream, request).await };
             let name = ServerName::try_from(self.host().to_owned()).map_err(io::Error::other)?;
             exchange(TlsConnector::from(tls).connect(name, stream).await?, request).await
-        })??;
-        Ok(answer.map(|frames| Body { frames, rest: Bytes::new(), runtime }))
+        })
+        .await?
     }
+}
+
+fn nonblocking(stream: TcpStream) -> io::Result<tokio::net::TcpStream> {
+    stream.set_nonblocking(true)?;
+    stream.set_nodelay(true)?;
+    tokio::net::TcpStream::from_std(stream)
 }
 
 async fn exchange(
@@ -82,16 +122,16 @@ async fn exchange(
     request: Request<Bytes>,
 ) -> io::Result<Response<Incoming>> {
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(with_cause)?;
-    tokio::spawn(connection);
+    tokio::spawn(connection.with_upgrades());
     sender.send_request(request.map(Full::new)).await.map_err(with_cause)
 }
 
-fn with_cause(error: hyper::Error) -> io::Error {
+pub(super) fn with_cause(error: hyper::Error) -> io::Error {
     io::Error::other(error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}")))
 }
 
-fn in_time<T>(runtime: &Runtime, work: impl Future<Output = T>) -> io::Result<T> {
-    let done = runtime.block_on(async { timeout(ANSWER_WITHIN, work).await });
+pub(super) async fn in_time<T>(work: impl Future<Output = T>) -> io::Result<T> {
+    let done = timeout(ANSWER_WITHIN, work).await;
     done.map_err(|_| io::Error::other(format!("no answer for {} seconds", ANSWER_WITHIN.as_secs())))
 }
 
@@ -105,7 +145,7 @@ pub(super) struct Body {
 impl Read for Body {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.rest.is_empty() {
-            let Some(frame) = in_time(&self.runtime, self.frames.frame())? else { return Ok(0) };
+            let Some(frame) = self.runtime.block_on(in_time(self.frames.frame()))? else { return Ok(0) };
             self.rest = frame.map_err(with_cause)?.into_data().unwrap_or_default();
         }
         (&mut self.rest).reader().read(buffer)

@@ -1,12 +1,12 @@
-//! Where backups are kept: in a directory, or in S3.
+//! Where backups are kept: in a directory, or in an object store.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
+use super::cloud::Prefix;
 use super::directory::Directory;
 use super::name;
-use super::s3::Prefix;
 
 /// What has backups by name.
 pub(super) trait Folder {
@@ -35,14 +35,13 @@ pub(super) struct Place {
 
 impl Place {
     /// The place that a flag names; none for standard input or output.
-    pub(super) fn named(text: &str) -> io::Result<Option<Self>> {
+    pub(super) fn named(text: &str, instance_metadata: bool) -> io::Result<Option<Self>> {
         let (folder, name): (Box<dyn Folder>, _) = match text.split_once("://") {
-            Some(("s3", rest)) => {
+            Some((scheme, rest)) => {
                 let (bucket, key) = rest.split_once('/').unwrap_or((rest, ""));
                 let (prefix, name) = split(key);
-                (Box::new(Prefix::new(bucket, prefix)?), name)
+                (Box::new(Prefix::new(scheme, bucket, prefix, instance_metadata)?), name)
             }
-            Some(_) => return Err(io::Error::other("allowed are a path, s3://BUCKET/KEY, and -")),
             None if text == "-" => return Ok(None),
             None => {
                 let (dir, name) = if Path::new(text).is_dir() { (text, "") } else { split(text) };
@@ -59,8 +58,8 @@ fn split(path: &str) -> (&str, &str) {
 }
 
 /// The backup that a flag names, or the newest of a folder, and its address.
-pub(crate) fn open(text: &str) -> io::Result<(Box<dyn Read>, String)> {
-    let Some(Place { folder, name }) = Place::named(text)? else {
+pub(crate) fn open(text: &str, instance_metadata: bool) -> io::Result<(Box<dyn Read>, String)> {
+    let Some(Place { folder, name }) = Place::named(text, instance_metadata)? else {
         return Ok((Box::new(io::stdin().lock()), "standard input".into()));
     };
     let name = match name {

@@ -220,7 +220,7 @@ impl Service {
         command: CatalogueCommand,
         note: &(impl Serialize + Sync),
     ) -> Result<CatalogueCommand, ServiceError> {
-        if self.look_for_redrive(|driver| driver.engine().0).await? < TENANTS_SINCE {
+        if self.query_for_client(|driver| driver.engine().0).await? < TENANTS_SINCE {
             return Ok(command);
         }
         Ok(command.with_note(&serde_json::to_string(note).expect("a note has only text keys")))

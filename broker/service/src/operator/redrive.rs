@@ -6,8 +6,6 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, PastRedrive, QueueEntry, Redrive};
 use cmq_engine::shard::RedriveProgress;
 use cmq_replication::Request;
-use cmq_replication::driver::Driver;
-use cmq_replication::runtime::{QueryError, Token};
 
 use super::{BodyPart, Cursor, MessageName, MessageQuery, OperatorError};
 use crate::Service;
@@ -53,7 +51,7 @@ impl Service {
         if to.is_none() {
             self.add_sources_to_trail(id);
         }
-        let counts = self.look_for_redrive(move |driver| driver.counts_by_shard(id));
+        let counts = self.query_for_client(move |driver| driver.counts_by_shard(id));
         let counts = counts.await.map_err(ServiceError::from)?;
         let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
         let (name, target) = (queue.into(), to.map(Into::into));
@@ -93,7 +91,7 @@ impl Service {
     pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, OperatorError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
-        let progress = self.look_for_redrive(move |driver| driver.redrive_progress(id));
+        let progress = self.query_for_client(move |driver| driver.redrive_progress(id));
         let mut progress = progress.await.map_err(ServiceError::from)?;
         // By the entry from before, a redrive that was stopped meanwhile would seem to be complete.
         let entry = self.directory.find_id(id).unwrap_or(entry);
@@ -105,14 +103,6 @@ impl Service {
             progress.is_running |= progress.shards < self.shards() && !latest.is_stopped;
         }
         Ok(self.redriven(entry.redrive.as_ref(), progress))
-    }
-
-    pub(crate) async fn look_for_redrive<R: Send + 'static>(
-        &self,
-        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
-    ) -> Result<R, QueryError> {
-        let _turn = self.inner.redrive_looks.acquire().await;
-        self.inner.node.query(look).await
     }
 
     fn redriven(&self, order: Option<&Redrive>, progress: RedriveProgress) -> Redriven {

@@ -125,7 +125,7 @@ impl Service {
         let since = |stamp_ms: u64| Duration::from_millis(self.clock().0.saturating_sub(stamp_ms));
         let (settings, backlog) = (&subscription.settings, backlogs.of(Some(subscription.id)));
         let topic = self.index().topic_of(subscription);
-        let is_pushed = matches!(settings.target, Target::Http(_)) && !settings.is_paused;
+        let is_pushed = matches!(settings.target, Target::Http(_)) && !self.is_paused(subscription);
         let has_default_retry =
             topic.as_ref().is_some_and(|topic| settings.effective_delivery(&topic.settings).retry.is_none());
         let tenant = subscription.recipient().or_else(|| topic.as_ref()?.namespace());

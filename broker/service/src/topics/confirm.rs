@@ -128,6 +128,7 @@ impl Service {
 
     pub(super) fn push_unsubscription(&self, topic: &Topic, subscription: &Subscription) {
         if subscription.settings.dialect == Dialect::Sns
+            && !self.are_pushes_paused()
             && let Some(endpoints) = self.inner.topics.endpoints.get()
             && let Some(settings) = PushSettings::of(self, topic, subscription)
             && let Ok(message) = self.confirmation(subscription, ConfirmationKind::Unsubscribe)

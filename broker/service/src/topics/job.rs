@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use cmq_engine::attributes::QueueId;
 use tokio::sync::watch;
@@ -69,6 +70,25 @@ impl PushSettings {
 }
 
 impl Service {
+    /// Pauses all HTTP subscriptions on this broker. Call it before the dispatchers start. The pause is not stored, so no declaration
+    /// ends it.
+    pub fn pause_pushes(&self) {
+        self.inner.topics.are_pushes_paused.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn are_pushes_paused(&self) -> bool {
+        self.inner.topics.are_pushes_paused.load(Ordering::Relaxed)
+    }
+
+    /// Whether a subscription is paused by its own settings, or by [`Service::pause_pushes`].
+    pub(super) fn is_paused(&self, subscription: &Subscription) -> bool {
+        subscription.settings.is_paused || self.is_paused_by_broker(subscription)
+    }
+
+    pub(super) fn is_paused_by_broker(&self, subscription: &Subscription) -> bool {
+        self.are_pushes_paused() && matches!(subscription.settings.target, Target::Http(_))
+    }
+
     /// The job of each hidden queue that has one, as far as this broker has heard.
     pub(crate) fn jobs(&self) -> BTreeMap<QueueId, Job> {
         let fifo_topics = self.index().topics().into_iter().filter(|topic| topic.settings.fifo.is_some());
@@ -85,7 +105,7 @@ impl Service {
 
     pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {
         if subscription.is_fifo() && !subscription.has_relays()
-            || subscription.settings.is_paused
+            || self.is_paused(subscription)
             || subscription.is_deactivated()
             || self.is_denied(subscription)
         {

@@ -171,6 +171,7 @@ impl Service {
             (self.usage(subscription, backlogs), subscription.activity.measurement());
         let mut status = SubscriptionStatus::from(self.subscription_row(subscription, backlogs));
         status.tenant = subscription.tenant().map(Into::into);
+        status.paused_by_broker = self.is_paused_by_broker(subscription);
         status.parked = stored(&usage.parked);
         status.oldest_parked_age_ms =
             usage.parked.oldest_ms.map(|parked_ms| self.clock().0.saturating_sub(parked_ms));
@@ -204,7 +205,7 @@ impl Service {
             filter: settings.filter.clone(),
             dead_letter_queue: settings.dead_letter_queue.clone(),
             pending: settings.is_pending,
-            paused: settings.is_paused,
+            paused: self.is_paused(subscription),
             backlog: stored(&waiting),
             oldest_age_ms: waiting.oldest_ms.map(|sent_ms| self.clock().0.saturating_sub(sent_ms)),
             failure: self.failure_of(subscription, backlogs),

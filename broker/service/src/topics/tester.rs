@@ -48,6 +48,10 @@ impl Service {
             (subscription.is_draining(), "The subscription is being deleted, and takes no new messages."),
             (self.is_revoked(topic, subscription), "The topic no longer allows this subscriber."),
             (subscription.activity.intake() != Intake::Open, "The backlog of the subscription is full."),
+            (
+                self.is_paused_by_broker(subscription),
+                "The broker pauses all pushes (--push-paused, or push.paused), so messages wait.",
+            ),
             (subscription.settings.is_paused, "The subscription is paused, so its messages wait."),
             (
                 self.target_failure(subscription).is_some(),

@@ -550,6 +550,16 @@ groups:
           description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
           runbook_url: docs/metrics.md#cmqbackupfailing
 
+      - alert: CmqBackupStale
+        expr: max by (broker_namespace, broker) (cmq_operator_backup_stale) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} is too old.
+          description: No backup has succeeded within maxAgeSeconds. The condition BackupReady of the Broker says more.
+          runbook_url: docs/metrics.md#cmqbackupstale
+
       - alert: CmqBrokerNotReconciled
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="broker"}) == 1
         for: 15m

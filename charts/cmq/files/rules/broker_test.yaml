@@ -969,6 +969,23 @@ tests:
               description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
               runbook_url: docs/metrics.md#cmqbackupfailing
 
+  - name: backups that are stale, and one that is a moment late
+    interval: 1m
+    input_series:
+      - series: cmq_operator_backup_stale{broker_namespace="shop", broker="orders"}
+        values: 0 1 1 1
+      - series: cmq_operator_backup_stale{broker_namespace="shop", broker="bus"}
+        values: 0 0 1 0
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: CmqBackupStale
+        exp_alerts:
+          - exp_labels: {severity: warning, broker_namespace: shop, broker: orders}
+            exp_annotations:
+              summary: The last backup of Broker shop/orders is too old.
+              description: No backup has succeeded within maxAgeSeconds. The condition BackupReady of the Broker says more.
+              runbook_url: docs/metrics.md#cmqbackupstale
+
   - name: objects in trouble, one with a reason that changes, and one that only starts
     interval: 1m
     input_series:

@@ -1,19 +1,18 @@
-//! The CronJob that makes backups, and how a container reaches the place where they are.
+//! The CronJob that makes backups.
 
-use cmq_crds::broker::backup::{Backup, Place, S3};
+use cmq_crds::broker::backup as released;
+use cmq_crds::current::backup::Backup;
 use k8s_openapi::api::batch::v1::{
     CronJob, CronJobSpec, JobSpec, JobTemplateSpec, PodFailurePolicy, PodFailurePolicyOnExitCodesRequirement,
     PodFailurePolicyRule,
 };
-use k8s_openapi::api::core::v1::{
-    Container, EnvVar, EnvVarSource, PersistentVolumeClaimVolumeSource, PodSpec, PodTemplateSpec,
-    ResourceRequirements, SecretKeySelector, Volume, VolumeMount,
-};
+use k8s_openapi::api::core::v1::{Container, PodSpec, PodTemplateSpec, ResourceRequirements, VolumeMount};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::common_meta;
 use super::pod::{self, CONFIG_DIR, TLS_VOLUME};
+use super::store::{Reach, assume_role, reach};
 use crate::broker::model::Model;
 use crate::labels;
 use crate::names::{self, ADMIN_PORT};
@@ -22,8 +21,6 @@ use crate::names::{self, ADMIN_PORT};
 pub const CREDENTIALS: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
 /// The container of a Job, and the volume of its place.
 const BACKUP: &str = "backup";
-/// Where the volume of a place is mounted.
-const PLACE_DIR: &str = "/backup";
 /// Pods of a Job after the first. The last one starts about five minutes later, when a broker that restarted is back.
 const RETRIES: i32 = 5;
 /// Seconds that a Job may take, for it holds up the next: twice what a broker gives to a backup.
@@ -36,7 +33,20 @@ const PLACEHOLDER_SCHEDULE: &str = "0 0 1 1 *";
 ///
 /// # Errors
 /// With what is wrong in the overrides of the pods.
-pub fn cron_job(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Result<CronJob, String> {
+pub fn cron_job(
+    model: &Model<'_>,
+    backup: &released::Backup,
+    served: Option<&PodSpec>,
+) -> Result<CronJob, String> {
+    cron_job_with(model, &backup.clone().into(), served)
+}
+
+/// [`cron_job`] with all fields of `backup`.
+pub(crate) fn cron_job_with(
+    model: &Model<'_>,
+    backup: &Backup,
+    served: Option<&PodSpec>,
+) -> Result<CronJob, String> {
     let labels = Some(labels::of_backups(model.name));
     // Each further pod would store one more backup, and delete none.
     let not_pruned = PodFailurePolicyRule {
@@ -76,10 +86,13 @@ pub fn cron_job(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) ->
 /// Its pod has what lets those of the brokers run in this cluster, and none of their Secrets.
 fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Result<PodTemplateSpec, String> {
     let PodTemplateSpec { metadata, spec } = pod::template(model)?;
+    // A pod that restores may run as `restore.serviceAccountName`, whose cloud role is not for backups.
+    let regular = served.filter(|served| !pod::has_restore(served)).or(spec.as_ref());
+    let service_account_name = regular.and_then(|regular| regular.service_account_name.clone());
     let (mut metadata, brokers) =
         (metadata.unwrap_or_default(), served.cloned().or(spec).unwrap_or_default());
     metadata.labels.get_or_insert_default().extend(labels::of_backups(model.name));
-    let Reach { folder, variables, volume, mount } = reach(&backup.place, BACKUP);
+    let Reach { folder, flag, variables, volume, mount } = reach(&backup.place, &backup.store, BACKUP);
     let tls_dir = format!("{CONFIG_DIR}/{TLS_VOLUME}");
     let mut args = vec![
         "backup".into(),
@@ -88,6 +101,9 @@ fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Res
         format!("--to={folder}"),
     ];
     args.extend(backup.keep.map(|keep| format!("--keep={keep}")));
+    // An older image exits on this flag. It would ignore a variable, and store plain text.
+    args.extend(backup.encrypt_to.iter().map(|key| format!("--encrypt-to={key}")));
+    args.extend(flag);
     let tls = VolumeMount { name: TLS_VOLUME.into(), mount_path: tls_dir, ..VolumeMount::default() };
     let resources = |cpu: &str| {
         Some(
@@ -121,60 +137,12 @@ fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Res
         // A pod that failed stays, and with it the reason.
         restart_policy: Some("Never".into()),
         security_context: brokers.security_context,
-        service_account_name: brokers.service_account_name,
+        service_account_name,
         tolerations: brokers.tolerations,
         volumes: Some([tls].into_iter().chain(volume).collect()),
         ..PodSpec::default()
     };
-    Ok(PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) })
-}
-
-/// What a container needs for a place.
-pub(super) struct Reach {
-    /// As `--to` and `--from` take it, with a slash at the end.
-    pub(super) folder: String,
-    pub(super) variables: Vec<EnvVar>,
-    /// The claim, or the authorities of the bucket's server.
-    pub(super) volume: Option<Volume>,
-    pub(super) mount: Option<VolumeMount>,
-}
-
-/// How a place is reached, by a volume of this name if it takes one.
-pub(super) fn reach(place: &Place, name: &str) -> Reach {
-    let claim = place.volume_claim_name.clone().map(|claim_name| Volume {
-        name: name.into(),
-        persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource { claim_name, read_only: None }),
-        ..Volume::default()
-    });
-    let authorities = place.s3.as_ref().and_then(|s3| s3.ca_secret_ref.clone());
-    let volume = claim.or(authorities.map(|secret| pod::secret_volume(name, secret.name, Some(secret.key))));
-    let top = place.s3.as_ref().map_or(PLACE_DIR.into(), |s3| format!("s3://{}", s3.bucket));
-    let mount = VolumeMount { name: name.into(), mount_path: PLACE_DIR.into(), ..VolumeMount::default() };
-    Reach {
-        folder: [&top].into_iter().chain(&place.folder).flat_map(|part| [part.as_str(), "/"]).collect(),
-        variables: place.s3.as_ref().map(variables).unwrap_or_default(),
-        mount: volume.is_some().then_some(mount),
-        volume,
-    }
-}
-
-/// Key by key, so that whoever writes the Secret cannot send backups to another server.
-fn variables(s3: &S3) -> Vec<EnvVar> {
-    let secret = |key: &str| {
-        let (name, optional) = (s3.credentials_secret_ref.name.clone(), Some(!CREDENTIALS.contains(&key)));
-        let secret_key_ref = Some(SecretKeySelector { name, key: key.into(), optional });
-        EnvVar {
-            name: key.into(),
-            value: None,
-            value_from: Some(EnvVarSource { secret_key_ref, ..EnvVarSource::default() }),
-        }
-    };
-    let plain = [
-        ("AWS_ENDPOINT_URL_S3", s3.endpoint.clone()),
-        ("AWS_REGION", s3.region.clone()),
-        ("AWS_CA_BUNDLE", s3.ca_secret_ref.as_ref().map(|secret| format!("{PLACE_DIR}/{}", secret.key))),
-    ];
-    let plain = plain.into_iter().filter(|(_, value)| value.is_some());
-    let plain = plain.map(|(name, value)| EnvVar { name: name.into(), value, value_from: None });
-    plain.chain(CREDENTIALS.map(secret)).chain([secret("AWS_SESSION_TOKEN")]).collect()
+    let mut template = PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) };
+    assume_role(&backup.store, &mut template);
+    Ok(template)
 }

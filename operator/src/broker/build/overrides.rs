@@ -52,7 +52,7 @@ pub fn check(spec: &BrokerSpec) -> Result<(), String> {
     apply(&Map::new(), patch).map(drop)
 }
 
-fn is_own_key(key: &str) -> bool {
+pub(crate) fn is_own_key(key: &str) -> bool {
     let ours = [labels::NAME, labels::INSTANCE, labels::COMPONENT, labels::MANAGED_BY, labels::PART_OF];
     ours.contains(&key) || key.starts_with("cmq.dev/")
 }

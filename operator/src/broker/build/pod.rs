@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 
 use cmq_crds::broker::ImagePullPolicy;
 use cmq_crds::broker::pods::{self, Resources};
+use cmq_crds::current::backup::Restore;
 use k8s_openapi::api::core::v1::{
-    Capabilities, ConfigMapEnvSource, Container, ContainerPort, EnvFromSource, EnvVar, EnvVarSource,
-    HTTPGetAction, KeyToPath, Lifecycle, LifecycleHandler, LocalObjectReference, ObjectFieldSelector,
-    PodSecurityContext, PodSpec, PodTemplateSpec, Probe, ResourceRequirements, SeccompProfile,
-    SecretVolumeSource, SecurityContext, SleepAction, Volume, VolumeMount,
+    Capabilities, ConfigMapEnvSource, Container, ContainerPort, EnvFromSource, EnvVar, HTTPGetAction,
+    KeyToPath, Lifecycle, LifecycleHandler, LocalObjectReference, PodSecurityContext, PodSpec,
+    PodTemplateSpec, Probe, ResourceRequirements, SeccompProfile, SecretVolumeSource, SecurityContext,
+    SleepAction, Volume, VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
-use super::backup::{Reach, reach};
-use super::{config, console, overrides, policy, push, scheduling};
+use super::{config, console, overrides, policy, push, restore, scheduling, store};
 use crate::broker::model::Model;
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
@@ -73,7 +73,12 @@ const STARTUP_PROBES: i32 = 450;
 /// # Errors
 /// With what is wrong in the overrides.
 pub fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
-    let base = object(&spec(model));
+    template_with(model, model.restore.cloned().map(Restore::from).as_ref())
+}
+
+/// [`template`] with all fields of `restore`.
+pub(crate) fn template_with(model: &Model<'_>, restore: Option<&Restore>) -> Result<PodTemplateSpec, String> {
+    let base = object(&spec(model, restore));
     let spec = match &model.spec.pod_template {
         None => Value::Object(base),
         Some(overrides) => {
@@ -91,7 +96,11 @@ pub fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
             broker.args.get_or_insert_default().push(flag);
         }
     }
-    Ok(PodTemplateSpec { metadata: Some(metadata(model)), spec: Some(spec) })
+    let mut template = PodTemplateSpec { metadata: Some(metadata(model)), spec: Some(spec) };
+    if let Some(restore) = restore {
+        store::assume_role(&restore.store, &mut template);
+    }
+    Ok(template)
 }
 
 /// All that [`template`] takes from the spec, except for a restore. A change of anything else asks for no new pods.
@@ -153,7 +162,7 @@ fn metadata(model: &Model<'_>) -> ObjectMeta {
     }
 }
 
-fn spec(model: &Model<'_>) -> PodSpec {
+fn spec(model: &Model<'_>, restore: Option<&Restore>) -> PodSpec {
     let spec = model.spec;
     let placement = &spec.placement;
     let pull_secrets: Vec<_> = spec
@@ -168,7 +177,7 @@ fn spec(model: &Model<'_>) -> PodSpec {
         containers: vec![container(model)],
         // A variable for each Service of the namespace would change with the neighbours, and may look like a setting.
         enable_service_links: Some(false),
-        init_containers: restore(model).map(|container| vec![container]),
+        init_containers: restore.map(|restore| vec![restore::container(model, restore)]),
         image_pull_secrets: Some(pull_secrets).filter(|secrets| !secrets.is_empty()),
         node_selector: Some(placement.node_selector.clone()).filter(|labels| !labels.is_empty()),
         priority_class_name: placement.priority_class_name.clone(),
@@ -185,7 +194,7 @@ fn spec(model: &Model<'_>) -> PodSpec {
         termination_grace_period_seconds: Some(GRACE_SECONDS),
         tolerations: Some(placement.tolerations.clone()).filter(|tolerations| !tolerations.is_empty()),
         topology_spread_constraints: Some(scheduling::spread_constraints(model)),
-        volumes: Some(volumes(model)),
+        volumes: Some(volumes(model, restore)),
         ..PodSpec::default()
     }
 }
@@ -197,35 +206,11 @@ pub fn broker_of(pod: &PodSpec) -> Option<&Container> {
 
 /// Whether the pods of a template begin with a backup.
 pub fn restores(template: &PodTemplateSpec) -> bool {
-    let before = template.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten());
-    before.into_iter().any(|container| container.name == RESTORE)
+    template.spec.as_ref().is_some_and(has_restore)
 }
 
-/// Puts a backup into the empty volume of the first pod, whose broker starts when that is done. The others get the data from there.
-fn restore(model: &Model<'_>) -> Option<Container> {
-    let restore = model.restore?;
-    let Reach { folder, mut variables, mount, .. } = reach(&restore.place, RESTORE);
-    let data =
-        VolumeMount { name: DATA_VOLUME.into(), mount_path: DATA_DIR.into(), ..VolumeMount::default() };
-    let backup = mount.map(|mount| VolumeMount { read_only: Some(true), ..mount });
-    // The name of its host may be another one.
-    let name = ObjectFieldSelector { field_path: "metadata.name".into(), api_version: Some("v1".into()) };
-    let name = EnvVarSource { field_ref: Some(name), ..EnvVarSource::default() };
-    variables.push(EnvVar { name: "CMQ_POD".into(), value: None, value_from: Some(name) });
-    Some(Container {
-        name: RESTORE.into(),
-        env: Some(variables),
-        args: Some(vec![
-            "restore".into(),
-            format!("--from={folder}{}", restore.name.as_deref().unwrap_or_default()),
-            format!("--data-dir={DATA_DIR}"),
-            format!("--shards={}", model.spec.shards),
-            "--if-empty".into(),
-            format!("--only-on={}", names::pod(model.name, 0)),
-        ]),
-        volume_mounts: Some([data].into_iter().chain(backup).collect()),
-        ..program(model)
-    })
+pub(super) fn has_restore(pod: &PodSpec) -> bool {
+    pod.init_containers.iter().flatten().any(|container| container.name == RESTORE)
 }
 
 /// What all containers that run the broker's program have in common.
@@ -345,13 +330,12 @@ fn secrets(model: &Model<'_>) -> Vec<(&'static str, String, Option<String>)> {
         .collect()
 }
 
-fn volumes(model: &Model<'_>) -> Vec<Volume> {
-    let backup = model.restore.and_then(|restore| reach(&restore.place, RESTORE).volume);
+fn volumes(model: &Model<'_>, restore: Option<&Restore>) -> Vec<Volume> {
     secrets(model)
         .into_iter()
         .map(|(name, secret, key)| secret_volume(name, secret, key))
         .chain([console::volume()])
-        .chain(backup)
+        .chain(restore.into_iter().flat_map(restore::volumes))
         .collect()
 }
 

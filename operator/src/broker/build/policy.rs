@@ -1,4 +1,4 @@
-//! ServiceAccounts, the deny list, quotas, naming and the audit log, as flags of the broker.
+//! ServiceAccounts, the deny list, quotas, naming, the audit log and the pause of pushes, as flags of the broker.
 //!
 //! An older image would ignore environment variables, and serve everybody. With a flag that it does not know, it exits.
 
@@ -7,13 +7,14 @@ use cmq_crds::broker::{Broker, BrokerSpec};
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
 
 use super::pod::{CONFIG_DIR, broker_of};
-use crate::{names, naming};
+use crate::{carried, names, naming};
 
 /// The volume of [`crate::names::access_secret`].
 pub(super) const VOLUME: &str = "cmq-policy";
 pub(crate) const DENY_FILE: &str = "deny.yaml";
 pub(crate) const QUOTAS_FILE: &str = "quotas.yaml";
 const NAMING_FLAG: &str = "--naming=per-namespace";
+const PUSH_PAUSED_FLAG: &str = "--push-paused";
 
 /// Empty for a spec that uses none of these features, whose pod template therefore stays the same.
 pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
@@ -29,14 +30,26 @@ pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
     flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect()
 }
 
-/// Adds the flag of `spec.naming`, which a [`BrokerSpec`] does not hold.
-pub(crate) fn add_naming(broker: &Broker, template: &mut PodTemplateSpec) {
+/// The flags of `spec.naming` and `spec.push.paused`, which a [`BrokerSpec`] does not hold.
+fn carried_flags(broker: &Broker) -> Vec<String> {
+    let is_paused = carried::broker_spec(broker).push.is_some_and(|push| push.paused);
+    let flags =
+        [naming::is_per_namespace(broker).then_some(NAMING_FLAG), is_paused.then_some(PUSH_PAUSED_FLAG)];
+    flags.into_iter().flatten().map(String::from).collect()
+}
+
+pub(crate) fn add_carried_flags(broker: &Broker, template: &mut PodTemplateSpec) {
     let mut containers = template.spec.iter_mut().flat_map(|pod| &mut pod.containers);
-    if naming::is_per_namespace(broker)
-        && let Some(container) = containers.find(|container| container.name == names::CONTAINER)
-    {
-        container.args.get_or_insert_default().push(NAMING_FLAG.into());
+    if let Some(container) = containers.find(|container| container.name == names::CONTAINER) {
+        for flag in carried_flags(broker) {
+            container.args.get_or_insert_default().push(flag);
+        }
     }
+}
+
+/// Whether a pod holds back the messages of all HTTP subscriptions.
+pub(crate) fn pauses_pushes(pod: &PodSpec) -> bool {
+    has_flag(pod, PUSH_PAUSED_FLAG)
 }
 
 /// Whether a pod gives each namespace its own names.
@@ -51,8 +64,7 @@ pub(crate) fn needs_secret(spec: &BrokerSpec) -> bool {
 
 /// Whether a pod has all flags that the spec asks for.
 pub(crate) fn is_enforced_by(broker: &Broker, pod: &PodSpec) -> bool {
-    flags(&broker.spec).iter().all(|flag| has_flag(pod, flag))
-        && (qualifies_names(pod) || !naming::is_per_namespace(broker))
+    flags(&broker.spec).iter().chain(&carried_flags(broker)).all(|flag| has_flag(pod, flag))
 }
 
 /// Whether a pod exchanges ServiceAccount tokens.

@@ -2,11 +2,16 @@
 
 use serde_json::{Value, json};
 
-use super::{SHOP, condition, delete, get, orders, ready, remember_pods, same_pod, secret, set};
+use super::trust::skip_days;
+use super::{
+    SHOP, annotate, condition, delete, get, orders, ready, remember_pods, same_pod, says, secret, set,
+};
 use crate::api::created;
 use crate::api::kinds::named;
 use crate::scenario::Scenario;
 use crate::world::World;
+
+const RECIPIENT: &str = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7";
 
 fn back_up(world: &World, backup: Value) {
     set(world, "Queue", "orders", "/spec/broker/backup", backup);
@@ -45,6 +50,29 @@ fn runs_with(world: &World, image: &str, nodes: Value) {
     let pod = next_pod(world);
     assert_eq!(pod["containers"][0]["image"], image);
     assert_eq!(pod["nodeSelector"], nodes);
+}
+
+fn encrypts(world: &World) -> bool {
+    let flag = json!(format!("--encrypt-to={RECIPIENT}"));
+    next_pod(world)["containers"][0]["args"].as_array().is_some_and(|args| args.contains(&flag))
+}
+
+/// The ServiceAccount `cloud`, which no Broker may use yet.
+pub(super) fn account(world: &World) {
+    let metadata = json!({ "name": "cloud", "namespace": SHOP });
+    let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
+    world.server.write(|store| created(store, account));
+}
+
+pub(super) fn allow_account(world: &World, brokers: &str) {
+    annotate(world, "ServiceAccount", "cloud", "cmq.dev/backups-of", json!(brokers));
+}
+
+fn has_no_role(world: &World) {
+    say(world, "Invalid");
+    let pod = next_pod(world);
+    assert_eq!(pod["serviceAccountName"], "orders-cmq");
+    assert!(!pod.to_string().contains("--instance-metadata"));
 }
 
 /// Both objects serve, and show this reason where users look first.
@@ -148,4 +176,89 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[orders, to_s3]),
+    Scenario::new(
+        "suspended backups become stale, before the first and after it",
+        &[
+            |world| {
+                assert_eq!(condition(world, "Broker", "orders", "BackupReady"), "False BackupSuspended");
+                skip_days(world, 2);
+            },
+            |world| {
+                say(world, "BackupStale");
+                let now = world.server.read().now();
+                job(world, "first", json!({ "completionTime": now }));
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "Ready"), "True Declared");
+                job(world, "second", json!({ "conditions": [{ "type": "Failed", "status": "True" }] }));
+            },
+            |world| {
+                say(world, "BackupFailed");
+                skip_days(world, 2);
+            },
+        ],
+        |world| {
+            say(world, "BackupStale");
+            says(world, "Queue", "orders", "Job second");
+        },
+    )
+    .after(&[orders, credentials, |world| {
+        to_s3(world);
+        set(world, "Queue", "orders", "/spec/broker/backup/suspend", json!(true));
+        set(world, "Queue", "orders", "/spec/broker/backup/maxAgeSeconds", json!(86_400));
+    }]),
+    Scenario::new(
+        "backups stay encrypted until somebody consents",
+        &[
+            |world| set(world, "Queue", "orders", "/spec/broker/backup/encryptTo", json!([RECIPIENT])),
+            |world| {
+                assert!(encrypts(world));
+                to_s3(world);
+            },
+            |world| {
+                assert_eq!(condition(world, "Queue", "orders", "Stalled"), "True ConsentRequired");
+                assert!(encrypts(world));
+                super::allow_removal(world, "Queue", "orders", "backup.encryptTo");
+            },
+        ],
+        |world| {
+            ready(world, "Queue", &["orders"]);
+            assert!(!encrypts(world));
+            assert!(same_pod(world, "orders-cmq-0"));
+        },
+    )
+    .after(&[orders, credentials, to_s3, remember_pods]),
+    Scenario::new(
+        "backups have a cloud role only while its ServiceAccount lists the Broker",
+        &[
+            |world| {
+                let backup = json!({
+                    "s3": { "bucket": "backups" }, "serviceAccountName": "cloud", "instanceMetadata": true,
+                    "podLabels": { "role": "backups" },
+                });
+                back_up(world, backup);
+            },
+            |world| {
+                has_no_role(world);
+                allow_account(world, "bus, orders");
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "orders", "BackupReady"), "True BackupOnDemand");
+                let job = &get(world, "CronJob", "orders-cmq")["spec"]["jobTemplate"];
+                assert_eq!(job["spec"]["template"]["metadata"]["labels"]["role"], "backups");
+                let pod = next_pod(world);
+                assert_eq!(pod["serviceAccountName"], "cloud");
+                assert_eq!(pod["automountServiceAccountToken"], false);
+                assert!(pod.to_string().contains("--instance-metadata"));
+                allow_account(world, "orders-2");
+            },
+            |world| {
+                has_no_role(world);
+                let labels = json!({ "app.kubernetes.io/instance": "bus" });
+                set(world, "Queue", "orders", "/spec/broker/backup/podLabels", labels);
+            },
+        ],
+        |world| says(world, "Broker", "orders", "podLabels[app.kubernetes.io/instance]"),
+    )
+    .after(&[orders, account]),
 ];

@@ -15,7 +15,7 @@ fn volume(world: &World, claim: &str) -> Value {
 }
 
 /// A volume with a backup of the queue `found` with 3 messages.
-fn backup(world: &World) {
+pub(super) fn backup(world: &World) {
     let claim = json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "backup", "namespace": SHOP },
         "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },

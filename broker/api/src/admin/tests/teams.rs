@@ -33,7 +33,7 @@ const KEY: &str = "0123456789abcdef";
 const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory purgeQueue rewindQueue getRedrive startRedrive \
     stopRedrive listMessages sendMessages receiveMessages acknowledgeMessages getMessage deleteMessage returnMessage redriveMessage \
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
-    listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters \
+    listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters changeVisibility \
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
@@ -157,6 +157,7 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
             "sendMessages" => ("", r#"{"messages": [{"body": {"text": "a"}}]}"#),
             "testFilters" => ("", r#"{"message": {"body": {"text": "a"}}}"#),
             "publishMessage" | "replaceMessage" => ("", r#"{"body": {"text": "a"}}"#),
+            "changeVisibility" => ("", r#"{"receiptHandles": ["a"], "visibilitySeconds": 0}"#),
             "acknowledgeMessages" => ("", r#"{"receiptHandles": ["a"]}"#),
             _ => ("", ""),
         };

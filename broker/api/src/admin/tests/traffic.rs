@@ -47,6 +47,24 @@ async fn a_message_keeps_all_that_it_was_sent_with() {
 }
 
 #[tokio::test]
+async fn a_receipt_handle_extends_and_ends_a_visibility_timeout() {
+    let broker = Broker::start(1, true).await;
+    broker.call("PUT queues/q", json!({})).await;
+    broker.call("POST queues/q/messages", json!({"messages": [with_attributes()]})).await;
+    let received = broker.call("POST queues/q/receive", json!({"visibilitySeconds": 600})).await;
+    let handle = &received["messages"][0]["receiptHandle"];
+    let request = |seconds: u32| json!({"receiptHandles": [handle, "wrong"], "visibilitySeconds": seconds});
+    broker.assert_fails("POST queues/q/visibility", request(43_201), 400, "0 to 43200").await;
+    for (seconds, ready) in [(900, 0), (0, 1)] {
+        let changed = broker.call("POST queues/q/visibility", request(seconds)).await;
+        assert_eq!(each(&changed["errors"], "/code"), [Value::Null, json!("refused")]);
+        let again = broker.call("POST queues/q/receive", json!({})).await;
+        assert_eq!(again["messages"].as_array().unwrap().len(), ready);
+    }
+    broker.end().await;
+}
+
+#[tokio::test]
 async fn a_batch_of_the_largest_messages_keeps_its_order() {
     let broker = Broker::start(1, true).await;
     broker.call("PUT queues/q.fifo", json!({})).await;

@@ -97,6 +97,7 @@ impl Store {
     ) -> Arc<Value> {
         let mut new = with_managers(new, &managers);
         new["metadata"]["resourceVersion"] = json!((self.revision + 1).to_string());
+        crate::statuses::record(&new);
         let value = Arc::new(new);
         let (namespace, name) = place(&value);
         let key = (kind.name, namespace, name);

@@ -1,4 +1,4 @@
-//! Finds the webhooks whose credentials a backup omits, so that a restore can name them.
+//! Finds the HTTP subscriptions in a backup, so that a restore can warn of their pushes and of omitted credentials.
 
 use cmq_admin::topics::HttpTarget;
 use cmq_engine::catalogue::{Catalogue, Role};
@@ -9,8 +9,8 @@ use cmq_storage::{Tree, Write};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// `TOPIC/NAME`, if `write` restores such a subscription.
-pub(super) fn omitted(write: &Write) -> Option<String> {
+/// `TOPIC/NAME` and the endpoint, if `write` restores such a subscription.
+pub(super) fn restored_by(write: &Write) -> Option<(String, HttpTarget)> {
     let Write::Put(Tree::State, key, row) = write else { return None };
     let key = key.strip_prefix(&KeyPrefix { group: GroupId::CATALOGUE, incarnation: 0 }.first()[..])?;
     let mut catalogue = Catalogue::default();
@@ -20,5 +20,5 @@ pub(super) fn omitted(write: &Write) -> Option<String> {
     let stored: Value = serde_json::from_str(&settings.0).ok()?;
     let target = HttpTarget::deserialize(stored.pointer("/settings/target/http")?).ok()?;
     let (_, name) = entry.name.split_once(':')?;
-    target.lacks_credentials().then(|| name.replacen(':', "/", 1))
+    Some((name.replacen(':', "/", 1), target))
 }

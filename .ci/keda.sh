@@ -1,0 +1,49 @@
+# shellcheck shell=bash
+# KEDA's operator and metrics server, built from its Go module, scale the workers of examples/keda.yaml on a real cluster.
+
+KEDA_VERSION=2.21.0
+KEDA_BUILT="target/tools/keda-$KEDA_VERSION"
+
+step_keda() {
+    if ! command -v go >/dev/null; then
+        skip "KEDA is built with go, which is not installed"
+        return
+    fi
+    need_ledger
+    .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION"
+    build_keda
+    with_cluster keda_on_cluster
+}
+
+# Without optimization and debug information, which only cost build time here.
+build_keda() {
+    [[ ! -x $KEDA_BUILT/bin/operator || ! -x $KEDA_BUILT/bin/adapter ]] || return 0
+    fetch_keda "$KEDA_BUILT"
+    CGO_ENABLED=0 GOTOOLCHAIN=auto GOGC=400 go -C "$KEDA_BUILT" build -buildvcs=false -trimpath \
+        -gcflags=all='-N -l -dwarf=false' -ldflags='-s -w' -o bin/ ./cmd/operator ./cmd/adapter
+}
+
+# fetch_keda FOLDER: KEDA's source with no scaler but `prometheus`. Each of the others would compile the SDK of its service.
+fetch_keda() {
+    local module="github.com/kedacore/keda/v2@v$KEDA_VERSION" scalers="$1/pkg/scalers"
+    GOTOOLCHAIN=auto go mod download "$module"
+    rm -rf "$1"
+    mkdir -p "$(dirname "$1")"
+    cp -R --no-preserve=mode "$(go env GOMODCACHE)/$module" "$1"
+    find "$scalers" -maxdepth 1 -name '*.go' ! -name scaler.go ! -name prometheus_scaler.go -delete
+    rm "$scalers"/azure/azure_{data_explorer,eventhub,storage}*.go
+    sed -i '/TRIGGERS-START/,/TRIGGERS-END/{/[pP]rometheus/!{/case "\|return scalers\./d}}' "$1/pkg/scaling/scalers_builder.go"
+    # One of the deleted scalers declares this constant for all.
+    echo 'const externalMetricType = "External"' >>"$scalers/scaler.go"
+}
+
+# keda_on_cluster CLUSTER: the test, on a cluster that is up and empty.
+keda_on_cluster() {
+    local cluster="$1"
+    load_chart_images "$cluster" charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
+    "$cluster" image keda-operator:e2e "$KEDA_BUILT/bin/operator"
+    "$cluster" image keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
+    .venv/bin/python e2e/clients/python/load_image.py cmq-e2e-client:e2e "$cluster" image
+    helm install cmq charts/cmq --namespace cmq-system --create-namespace --wait --timeout 180s >/dev/null
+    "$cluster" exec .venv/bin/python -B e2e/keda/scale.py "$KEDA_BUILT/config/minimal"
+}

@@ -1,0 +1,168 @@
+//! Tells an autoscaler how many workers a queue needs, in the form of a Prometheus instant query.
+//!
+//! KEDA's `prometheus` trigger takes both a ServiceAccount token and a private CA from a `TriggerAuthentication`. Its `metrics-api`
+//! trigger ignores the CA unless it has a client certificate, and `aws-sqs-queue` takes neither.
+
+use std::net::IpAddr;
+use std::num::NonZeroU64;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use cmq_access::Access;
+use cmq_access::audit::{Event, Level};
+use cmq_access::exchange::Holder;
+use cmq_base::wall_clock;
+use cmq_net::http::{Response, text};
+use cmq_service::autoscaling::ScalingPolicy;
+use cmq_service::trail::Trail;
+use cmq_service::types::{NAME_BYTES_MAX, ServiceError};
+use cmq_service::{Scope, Service};
+use hyper::header::{CONNECTION, HeaderValue, WWW_AUTHENTICATE};
+use hyper::http::request::Parts;
+use hyper::{Method, StatusCode, Version};
+use serde_json::json;
+
+use crate::admin::bearer_token;
+use crate::pages;
+use crate::rules::Right;
+use crate::sqs::assume_role::Throttle;
+
+const PATH: &str = "/scaler/api/v1/query";
+
+pub(super) fn is_query(head: &Parts) -> bool {
+    head.method == Method::GET && head.uri.path() == PATH
+}
+
+/// Serves the queries of one port.
+pub(super) struct Scaler {
+    access: Access,
+    service: Service,
+    throttle: Mutex<Throttle>,
+}
+
+impl Scaler {
+    pub(super) fn new(access: Access, service: Service) -> Self {
+        Self { access, service, throttle: Mutex::default() }
+    }
+
+    /// Serves and audits a request.
+    pub(super) async fn serve(&self, head: &Parts, address: IpAddr) -> Response {
+        let event = Event { api: "scaler", action: "Query", address: Some(address), ..Event::default() };
+        let (mut record, trail) = (self.access.audit().begin(Level::All, None, event), Trail::default());
+        let outcome = self.workers(head, address, &trail, record.event()).await;
+        record.set_result(outcome.as_ref().err().map(|error| error.status.as_str()));
+        record.add_trail(&trail);
+        let mut response = outcome.map_or_else(Error::response, instant_vector);
+        if self.service.sends_clients_away() && head.version != Version::HTTP_2 {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
+    }
+
+    async fn workers(
+        &self,
+        head: &Parts,
+        address: IpAddr,
+        trail: &Trail,
+        event: &mut Event,
+    ) -> Result<u64, Error> {
+        let mut service = self.service.with_trail(trail.clone());
+        if let Some(holder) = self.authenticate(head, address)? {
+            (event.identity, event.pod) = (Some(holder.identity.to_string()), holder.pod);
+            service = service.for_call(Arc::new(Scope::of_identity(holder.identity)), Right::View)?;
+        }
+        let (queue, policy) = parse(head.uri.query().unwrap_or_default())?;
+        Ok(service.desired_workers(&queue, &policy).await?)
+    }
+
+    /// None: the broker is open to anybody.
+    fn authenticate(&self, head: &Parts, address: IpAddr) -> Result<Option<Holder>, Error> {
+        let Some((keys, _)) = self.access.keys() else {
+            pages::check_call(head, address)
+                .map_err(|foreign| Error::new(StatusCode::FORBIDDEN, foreign.with_advice()))?;
+            return Ok(None);
+        };
+        let refused = |message: &str| Error::new(StatusCode::UNAUTHORIZED, message);
+        let exchange = keys.exchange().ok_or_else(|| {
+            refused(
+                "this broker takes no tokens; set spec.access.serviceAccounts of the Broker, or --identity",
+            )
+        })?;
+        let token = bearer_token(head).ok_or_else(|| {
+            refused("send a ServiceAccount token as bearer token; in KEDA, set authModes: bearer")
+        })?;
+        let now_s = wall_clock::now().as_secs();
+        if !self.throttle.lock().unwrap_or_else(PoisonError::into_inner).admit(address, now_s) {
+            let message = "too many queries from this address; poll less often";
+            return Err(Error::new(StatusCode::TOO_MANY_REQUESTS, message));
+        }
+        exchange.verify(token, now_s).map(Some).map_err(|error| refused(&error.to_string()))
+    }
+}
+
+/// The queue and the policy of a query string.
+fn parse(query: &str) -> Result<(String, ScalingPolicy), Error> {
+    let invalid = |message: &str| Error::new(StatusCode::BAD_REQUEST, message);
+    let (mut queue, mut policy) = (String::new(), ScalingPolicy::default());
+    for (name, value) in form_urlencoded::parse(query.as_bytes()) {
+        let number = || {
+            value
+                .parse::<NonZeroU64>()
+                .map_err(|_| invalid(&format!("{name} must be a whole number above 0")))
+        };
+        match &*name {
+            "query" => queue = value.to_string(),
+            "messagesPerWorker" => policy.messages_per_worker = number()?,
+            "targetAgeSeconds" => policy.target_age_seconds = Some(number()?),
+            // KEDA always sends the present time.
+            "time" => {}
+            _ => {
+                return Err(invalid(
+                    "unknown parameter; allowed are query, messagesPerWorker and targetAgeSeconds",
+                ));
+            }
+        }
+    }
+    let is_of_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if queue.is_empty() || queue.len() > NAME_BYTES_MAX || !queue.bytes().all(is_of_name) {
+        return Err(invalid("query must be the name of a queue, not its URL or PromQL"));
+    }
+    Ok((queue, policy))
+}
+
+fn instant_vector(workers: u64) -> Response {
+    let sample = json!({"metric": {}, "value": [wall_clock::now().as_secs(), workers.to_string()]});
+    let body = json!({"status": "success", "data": {"resultType": "vector", "result": [sample]}});
+    super::json(StatusCode::OK, body.to_string().into())
+}
+
+/// A refused query. KEDA shows only the status, and would read an empty result as zero workers.
+struct Error {
+    status: StatusCode,
+    message: String,
+}
+
+impl Error {
+    fn new(status: StatusCode, message: impl Into<String>) -> Self {
+        Self { status, message: message.into() }
+    }
+
+    fn response(self) -> Response {
+        let mut response = text(self.status, self.message + "\n");
+        if self.status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
+    }
+}
+
+impl From<ServiceError> for Error {
+    fn from(error: ServiceError) -> Self {
+        match error {
+            ServiceError::QueueMissing(_) => {
+                Self::new(StatusCode::NOT_FOUND, format!("{error}, or has no grant for the caller"))
+            }
+            ServiceError::AccessDenied(_) => Self::new(StatusCode::FORBIDDEN, error.to_string()),
+            _ => Self::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+        }
+    }
+}

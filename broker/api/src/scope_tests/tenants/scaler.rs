@@ -1,0 +1,101 @@
+//! What an autoscaler learns on the client port.
+
+use cmq_access::settings::read_identity;
+use cmq_access::testing::TestIssuer;
+use cmq_base::wall_clock;
+
+use super::*;
+
+/// The number of workers, or else the status and the message.
+async fn query(broker: &Broker, headers: &str, query: &str) -> String {
+    let line = format!("GET /scaler/api/v1/query?query={query}&time=2026-01-01T00:00:00Z");
+    let (head, body) = exchange(broker.address, &line, headers, "").await;
+    if !head.starts_with("HTTP/1.1 200") {
+        return format!("{} {body}", &head[9..12]);
+    }
+    let response: Value = serde_json::from_str(&body).unwrap();
+    response["data"]["result"][0]["value"][1].as_str().unwrap().into()
+}
+
+#[track_caller]
+fn assert_begins(response: &str, expected: &str) {
+    assert!(response.starts_with(expected), "{response}");
+}
+
+fn trust(site: &Site) -> TestIssuer {
+    let (issuer, dir) = (TestIssuer::es256("k"), tempfile::tempdir().unwrap());
+    let trusted = json!({"issuer": "cluster", "audience": "broker", "keys": [issuer.jwk()]});
+    std::fs::write(dir.path().join("issuer.yaml"), trusted.to_string()).unwrap();
+    std::fs::write(dir.path().join("signing.key"), "0123456789abcdef".repeat(2)).unwrap();
+    site.teams.broker.access.set_exchange(read_identity(dir.path()).unwrap().0);
+    issuer
+}
+
+fn bearer(issuer: &TestIssuer, account: &str, audience: &str) -> String {
+    let (now_s, sub) = (wall_clock::now().as_secs(), format!("system:serviceaccount:{account}"));
+    let claims = json!({"iss": "cluster", "aud": audience, "sub": sub, "iat": now_s, "exp": now_s + 3_600});
+    format!("authorization: Bearer {}\r\n", issuer.token(&claims.to_string()))
+}
+
+#[tokio::test]
+async fn a_token_reads_only_the_queues_on_which_it_has_a_grant() {
+    let site = Site::of_one_base("view").await;
+    let (broker, issuer) = (&site.teams.broker, trust(&site));
+    let [prod, staging, other] =
+        ["prod:app", "staging:app", "prod:other"].map(|account| bearer(&issuer, account, "broker"));
+    site.service.send("prod__jobs", vec![Outgoing::text("m")]).await.unwrap();
+    assert_eq!(query(broker, &prod, "jobs").await, "1");
+    assert_eq!(query(broker, &staging, "jobs").await, "0");
+    assert_begins(&query(broker, &other, "jobs").await, "404 ");
+    let foreign = query(broker, &staging, "prod__jobs").await;
+    assert_begins(&foreign, "404 ");
+    assert_eq!(foreign.replace("jobs", "none"), query(broker, &staging, "prod__none").await);
+    site.service.deny(&["prod/app".parse().unwrap()]);
+    assert_begins(&query(broker, &prod, "jobs").await, "403 ");
+}
+
+#[tokio::test]
+async fn a_broker_with_access_control_needs_a_valid_token() {
+    let site = Site::of_one_base("view").await;
+    let broker = &site.teams.broker;
+    assert_begins(&query(broker, "", "prod__jobs").await, "401 this broker takes no tokens");
+    let issuer = trust(&site);
+    for (header, expected) in [
+        (String::new(), "401 send a ServiceAccount token"),
+        (bearer(&issuer, "prod:app", "api-server"), "401 the token is for"),
+        (bearer(&TestIssuer::es256("k"), "prod:app", "broker"), "401 the token's signature"),
+    ] {
+        assert_begins(&query(broker, &header, "prod__jobs").await, expected);
+    }
+}
+
+#[tokio::test]
+async fn each_parameter_applies_or_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { is_clock_manual: true, ..Config::standalone(1, (1, [7; 32])) };
+    let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
+    let broker = Broker::serve(node, Setup::default(), Bounds::default()).await;
+    broker.sqs("CreateQueue", json!({"QueueName": "q"})).await.unwrap();
+    broker.service.send("q", vec![Outgoing::text("m"); 12]).await.unwrap();
+    broker.service.advance_clock(std::time::Duration::from_secs(55)).await.unwrap();
+    for (asked, workers) in [
+        ("q", "1"),
+        ("q&messagesPerWorker=3", "4"),
+        ("q&targetAgeSeconds=10", "5"),
+        ("q&messagesPerWorker=18446744073709551615", "1"),
+    ] {
+        assert_eq!(query(&broker, "", asked).await, workers, "{asked}");
+    }
+    for (asked, expected) in [
+        ("", "400 query must be"),
+        ("sum(up)", "400 query must be"),
+        ("%ff%00", "400 query must be"),
+        ("q&messagesPerWorker=0", "400 messagesPerWorker must be"),
+        ("q&targetAgeSeconds=1m", "400 targetAgeSeconds must be"),
+        ("q&queueLength=5", "400 unknown parameter"),
+        ("none", "404 queue none does not exist"),
+    ] {
+        assert_begins(&query(&broker, "", asked).await, expected);
+    }
+    assert_begins(&query(&broker, "origin: http://page.example\r\n", "q").await, "403 ");
+}

@@ -1,0 +1,71 @@
+//! `cmq move --from`: from an SQS queue to this broker.
+
+use std::cell::Cell;
+
+use anyhow::Result;
+
+use super::workers::Direction;
+use crate::aws::Attributes;
+use crate::aws::sqs::{Message, Sqs};
+use crate::destination::Destination;
+use crate::retry::Retry;
+
+pub(super) struct Inbound<'a> {
+    source: Sqs,
+    url: String,
+    destination: Destination<'a>,
+    /// Whether both ends may still turn out to be one queue.
+    may_loop: Cell<bool>,
+}
+
+impl<'a> Inbound<'a> {
+    pub(super) fn new(source: Sqs, url: String, destination: Destination<'a>) -> Self {
+        Self { source, url, destination, may_loop: Cell::new(true) }
+    }
+}
+
+impl Direction for Inbound<'_> {
+    type Message = Message;
+
+    const VISIBILITY_REMEDY: &'static str = "allow sqs:ChangeMessageVisibility";
+
+    fn source_retry(&self) -> &Retry {
+        self.source.retry()
+    }
+
+    fn destination(&self) -> &str {
+        self.destination.queue()
+    }
+
+    async fn backlog(&self) -> Result<u64> {
+        backlog(&self.source.attributes(&self.url).await?)
+    }
+
+    async fn receive(&self, wait_seconds: u32, visibility_timeout: u32) -> Result<Vec<Message>> {
+        self.source.receive(&self.url, wait_seconds, visibility_timeout).await
+    }
+
+    async fn change_visibility(&self, messages: &[&Message], seconds: u32) -> Result<()> {
+        self.source.change_visibility(&self.url, messages, seconds).await
+    }
+
+    async fn store(&self, pending: &mut Vec<&Message>, may_wait: impl Fn() -> bool) -> Result<()> {
+        if self.may_loop.get() {
+            self.destination.refuse_loop(pending[0]).await?;
+        }
+        self.destination.store(pending, may_wait).await?;
+        self.may_loop.set(false);
+        Ok(())
+    }
+
+    async fn delete(&self, messages: &[&Message]) -> Result<()> {
+        self.source.delete(&self.url, messages).await
+    }
+}
+
+/// Messages of an SQS queue in all states.
+pub(super) fn backlog(attributes: &Attributes) -> Result<u64> {
+    let in_state =
+        |state| Ok(attributes.number(&format!("ApproximateNumberOfMessages{state}"))?.unwrap_or(0));
+    ["", "NotVisible", "Delayed"].into_iter().map(in_state).sum()
+}

@@ -1,0 +1,61 @@
+//! How many workers a queue needs.
+//!
+//! An autoscaler takes the largest of its metrics, so it could not bound backlog and age by the work that can run in parallel. The broker
+//! therefore computes one number from all three.
+
+#[cfg(test)]
+mod tests;
+
+use std::num::NonZeroU64;
+
+use cmq_engine::shard::Demand;
+use cmq_replication::browse::STEP_LOOKS_MAX;
+
+use crate::Service;
+use crate::types::ServiceError;
+
+const MESSAGES_PER_WORKER_DEFAULT: NonZeroU64 = NonZeroU64::new(20).expect("it is not zero");
+
+/// When workers are added.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ScalingPolicy {
+    /// The backlog for which one worker is enough.
+    pub messages_per_worker: NonZeroU64,
+    /// For each multiple of this age of the oldest receivable message, one worker joins the busy ones. None: age does not count.
+    pub target_age_seconds: Option<NonZeroU64>,
+}
+
+impl Default for ScalingPolicy {
+    fn default() -> Self {
+        Self { messages_per_worker: MESSAGES_PER_WORKER_DEFAULT, target_age_seconds: None }
+    }
+}
+
+impl ScalingPolicy {
+    fn workers(&self, demand: &Demand, now_ms: u64) -> u64 {
+        // The broker cannot tell which tasks share a worker, so only one worker for each task keeps all busy ones.
+        let busy = demand.running;
+        let useful = busy + demand.runnable;
+        let age_seconds =
+            demand.oldest_runnable_ms.map_or(0, |sent_ms| now_ms.saturating_sub(sent_ms) / 1_000);
+        let by_age = busy + self.target_age_seconds.map_or(0, |target| age_seconds / target);
+        let by_backlog = demand.backlog.div_ceil(self.messages_per_worker.get());
+        by_backlog.max(by_age).min(useful)
+    }
+}
+
+impl Service {
+    /// The workers that a queue needs: at least those that have messages, and none that would get no message.
+    ///
+    /// # Errors
+    /// Queue missing, or the broker cannot take the call now.
+    pub async fn desired_workers(&self, queue: &str, policy: &ScalingPolicy) -> Result<u64, ServiceError> {
+        // A broker that is cut off must fail: its stale count could stop all workers.
+        self.catch_up().await?;
+        let id = self.known_queue(queue)?.id;
+        let demand =
+            self.query_for_client(move |driver| Demand::of(id, driver.shard_machines(), STEP_LOOKS_MAX));
+        Ok(policy.workers(&demand.await?, self.clock().0))
+    }
+}

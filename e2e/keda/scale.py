@@ -1,0 +1,168 @@
+"""scale.py KUSTOMIZATION: KEDA, installed from that folder, scales the workers of examples/keda.yaml.
+
+Runs in the network of the cluster of KUBECONFIG, which has the chart. A body says for how many seconds its job works.
+"""
+
+import base64
+import json
+import subprocess
+import sys
+import tempfile
+import time
+import uuid
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import boto3
+from botocore.config import Config
+from install import install_example, install_keda, kubectl
+
+HOST = "jobs-cmq.default.svc"
+# Two periods of the HorizontalPodAutoscaler, and some slack.
+STEADY_SECONDS = 35
+ENDLESS = "3600"
+
+
+class Queue:
+    def __init__(self, sqs: Any, name: str) -> None:
+        self._sqs, self._name = sqs, name
+        self.url = sqs.get_queue_url(QueueName=name)["QueueUrl"]
+
+    def send(self, count: int, body: str, group: str = "") -> None:
+        for _ in range(count):
+            fifo = {"MessageGroupId": group, "MessageDeduplicationId": uuid.uuid4().hex} if group else {}
+            self._sqs.send_message(QueueUrl=self.url, MessageBody=body, **fifo)
+
+    def fail_first(self) -> None:
+        assert self._sqs.receive_message(QueueUrl=self.url, VisibilityTimeout=1, WaitTimeSeconds=20)["Messages"]
+
+    def purge(self) -> None:
+        self._sqs.purge_queue(QueueUrl=self.url)
+
+    def ready_and_in_flight(self) -> list[int]:
+        attributes = self._sqs.get_queue_attributes(QueueUrl=self.url, AttributeNames=["All"])["Attributes"]
+        return [int(attributes[f"ApproximateNumberOfMessages{state}"]) for state in ("", "NotVisible")]
+
+    def patch(self, **spec: object) -> None:
+        resource, patch = f"queue/{self._name}", json.dumps({"spec": spec})
+        generation = kubectl("patch", resource, "--type=merge", "-p", patch, "-o", "jsonpath={.metadata.generation}")
+        until(generation, lambda: field(resource, ".status.observedGeneration"))
+
+
+def connect(ca: Path) -> Any:
+    ca.write_bytes(base64.b64decode(field("secret/jobs", r".data.ca\.crt")))
+
+    def client(service: str, *key: str) -> Any:
+        session = boto3.Session(*key, region_name="us-east-1")
+        return session.client(service, endpoint_url=f"https://{HOST}:9324", verify=str(ca), config=Config(proxies={}))
+
+    key = client("sts", "unused", "unused").assume_role_with_web_identity(
+        RoleArn="arn:aws:iam::000000000000:role/cmq",
+        RoleSessionName="test",
+        WebIdentityToken=kubectl("create", "token", "default", f"--audience={HOST}"),
+    )["Credentials"]
+    return client("sqs", key["AccessKeyId"], key["SecretAccessKey"], key["SessionToken"])
+
+
+def field(resource: str, path: str) -> str:
+    return kubectl("get", resource, f"--output=jsonpath={{{path}}}")
+
+
+def until(expected: object, read: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 240
+    while (found := read()) != expected:
+        assert time.monotonic() < deadline, f"expected {expected}, found {found}"
+        time.sleep(2)
+
+
+def replicas() -> int:
+    return int(field("deployment/worker", ".spec.replicas"))
+
+
+def pods() -> list[str]:
+    return kubectl("get", "pods", "--selector=app=worker", "--output=name").split()
+
+
+def reaches(workers: int) -> None:
+    until((workers, workers), lambda: (replicas(), len(pods())))
+
+
+def stays_at(workers: int, claim: str, ready: str = "True") -> None:
+    """Checks KEDA's condition too, because a trigger that fails also changes nothing."""
+    until(ready, lambda: field("scaledobject/worker", '.status.conditions[?(@.type=="Ready")].status'))
+    before, deadline = pods(), time.monotonic() + STEADY_SECONDS
+    while time.monotonic() < deadline:
+        assert (found := replicas()) == workers, f"{claim}: {found} workers instead of {workers}"
+        time.sleep(2)
+    assert pods() == before, f"{claim}: pods were replaced"
+    print(f"ok: {claim}", flush=True)
+
+
+def set_trigger(name: str, value: str) -> None:
+    patch = [{"op": "replace", "path": f"/spec/triggers/0/metadata/{name}", "value": value}]
+    kubectl("patch", "scaledobject/worker", "--type=json", "--patch", json.dumps(patch))
+
+
+def scales_by_age(queue: Queue) -> None:
+    queue.send(3, ENDLESS)
+    until([0, 3], queue.ready_and_in_flight)
+    stays_at(3, "three old messages get three workers, and keep them while in flight")
+    queue.purge()
+    reaches(0)
+
+
+def scales_by_backlog_unless_paused(queue: Queue) -> None:
+    set_trigger("queryParameters", "messagesPerWorker=20")
+    queue.patch(paused=True)
+    queue.send(70, ENDLESS)
+    stays_at(0, "a paused queue gets no worker")
+    queue.patch(paused=False)
+    until([66, 4], queue.ready_and_in_flight)
+    stays_at(4, "70 messages get four workers")
+    queue.purge()
+    reaches(0)
+
+
+def returns_to_zero(queue: Queue) -> None:
+    queue.send(10, "0.1")
+    until([0, 0], queue.ready_and_in_flight)
+    reaches(0)
+    print("ok: a worker starts, finishes all jobs, and is stopped", flush=True)
+
+
+def counts_groups(queue: Queue) -> None:
+    queue.send(50, ENDLESS, "failing")
+    queue.fail_first()
+    # No SQS call tells a lease of one second from the backoff that follows it.
+    time.sleep(10)
+    kubectl("set", "env", "deployment/worker", f"QUEUE_URL={queue.url}")
+    set_trigger("queryParameters", "messagesPerWorker=1,targetAgeSeconds=1")
+    set_trigger("query", "jobs.fifo")
+    stays_at(0, "a FIFO group that waits for its retry gets no worker")
+    for group in "ab":
+        queue.send(10, ENDLESS, group)
+    until([67, 3], queue.ready_and_in_flight)
+    stays_at(2, "two FIFO groups get two workers")
+    queue.patch(grants=[{"serviceAccount": "worker", "rights": ["receive"]}])
+    stays_at(2, "without its grant, KEDA reports an error and stops no worker", ready="False")
+
+
+def main(kustomization: str) -> None:
+    install_keda(kustomization)
+    install_example()
+    with tempfile.TemporaryDirectory() as folder:
+        sqs = connect(Path(folder, "ca.crt"))
+        reaches(0)
+        for scenario in (returns_to_zero, scales_by_age, scales_by_backlog_unless_paused):
+            scenario(Queue(sqs, "jobs"))
+        counts_groups(Queue(sqs, "jobs.fifo"))
+
+
+if __name__ == "__main__":
+    try:
+        main(sys.argv[1])
+    except Exception:
+        for command in ("get pods -A", "describe scaledobjects,hpa", "logs -n keda deployment/keda-operator --tail=40"):
+            subprocess.run(["kubectl", *command.split()], check=False)
+        raise
