@@ -26,7 +26,7 @@ def test_a_new_secret_reference_is_picked_up(tmp_path):
     assert stale.returncode == 1
     assert "configuration.yaml is out of date" in stale.stderr
     output(*generate)
-    configuration = yaml.safe_load((tmp_path / "gitops/kustomize/configuration.yaml").read_text())
+    configuration = yaml.safe_load((tmp_path / "gitops/kustomize/references/configuration.yaml").read_text())
     [fields] = [it["fieldSpecs"] for it in configuration["nameReference"] if it["kind"] == "Secret"]
     assert {"group": "cmq.dev", "kind": "Subscription", "path": "spec/identity/name"} in fields
 

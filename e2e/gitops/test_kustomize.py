@@ -1,7 +1,6 @@
 """The components, through `kubectl kustomize`."""
 
 import os
-import re
 import shutil
 
 import pytest
@@ -114,19 +113,6 @@ def test_grants_are_not_renamed_by_default(build, kind):
     spec = {"grants": [{"serviceAccount": "worker"}, {"serviceAccount": "worker", "namespace": "billing"}]}
     objects = [manifest(kind, "jobs", spec), manifest("ServiceAccount", "worker", api_version="v1")]
     assert build(objects, namePrefix="a-")[f"{kind}/a-jobs"]["spec"] == spec
-
-
-def test_the_replacement_of_the_manual_keeps_a_renamed_account_denied(build):
-    manual = re.search(r"```yaml\n(replacements:.*?)```", (ROOT / "docs/gitops.md").read_text(), re.DOTALL)[1]
-    others = ["billing/worker", "shop/worker-2", "workshop/worker"]
-    objects = [
-        manifest("Broker", "shop", {"access": {"deny": [*others, "shop/worker"]}}),
-        manifest("Queue", "jobs", {"grants": [{"serviceAccount": "worker"}]}),
-        manifest("ServiceAccount", "worker", api_version="v1"),
-    ]
-    built = build(objects, "kustomize", "kustomize/grants", namePrefix="a-", **yaml.safe_load(manual))
-    assert built["Queue/a-jobs"]["spec"]["grants"] == [{"serviceAccount": "a-worker"}]
-    assert built["Broker/a-shop"]["spec"]["access"]["deny"] == [*others, "shop/a-worker"]
 
 
 def test_a_placeholder_renames_the_binding_in_pods(build):

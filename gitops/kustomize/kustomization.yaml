@@ -1,4 +1,5 @@
-# Tells Kustomize which fields of cmq.dev name other objects or images: docs/gitops.md#kustomize
+# Keeps references intact, and fails a build that could rename an account out of `access.deny`: docs/gitops.md#kustomize
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
+components: [references]
 configurations: [configuration.yaml]

@@ -6,6 +6,6 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 components:
   - ../../../gitops/kustomize
-  # Safe here, with no `access.deny` and no grant to another namespace: docs/gitops.md#renamed-serviceaccounts
+  # Safe here, with no grant to another namespace: docs/gitops.md#renamed-serviceaccounts
   - ../../../gitops/kustomize/grants
 resources: [messaging.yaml]
