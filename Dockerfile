@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# The two images:
+# The two images. The cache mounts need BuildKit (Docker's buildx plugin) or buildah:
 #
 #   docker build --target broker   -t cmq-broker:0.3.0 .
 #   docker build --target operator -t cmq-operator:0.3.0 .

@@ -35,7 +35,7 @@ for package in json.load(sys.stdin)["packages"]:
 
 # Sets HELM: on PATH, from the test cluster's programs, or built.
 need_helm() {
-    local programs=../shared/cluster/programs.tar.xz
+    local programs="${CMQ_TEST_CLUSTER%/*}/programs.tar.xz"
     HELM="$(command -v helm || true)"
     [[ -z $HELM ]] || return 0
     HELM="$PWD/target/tools/bin/helm"

@@ -1,11 +1,27 @@
-# The core areas of e2e on a real cluster, which a machine without Docker can run where ../shared/cluster is.
+# The core areas of e2e on the real cluster that CMQ_TEST_CLUSTER names.
 
 step_cluster() {
     need_venv
     .venv/bin/pip install --quiet --requirement e2e/clients/python/requirements.txt
     PYTHONDONTWRITEBYTECODE=1 .venv/bin/python -m unittest discover e2e/clients/python
-    leave_out "kind, which needs Docker"
-    with_cluster core_areas
+    if uses_kind; then
+        on_kind --core
+        leave_out "growing volumes and e2e/kinds.py, which need a command in CMQ_TEST_CLUSTER"
+    else
+        leave_out "kind, which needs Docker"
+        with_cluster core_areas
+    fi
+}
+
+uses_kind() {
+    [[ $CMQ_TEST_CLUSTER == kind ]] && command -v kind >/dev/null
+}
+
+# on_kind ARGUMENTS...: the suite on a new kind cluster.
+on_kind() {
+    need_helm
+    build_tests
+    PATH="$PATH:${HELM%/*}" e2e/run --suite target/debug/cmq-e2e "$@"
 }
 
 core_areas() {
@@ -22,11 +38,12 @@ step_helm_upgrade() {
 
 # with_cluster FUNCTION ARGUMENTS...: calls FUNCTION CLUSTER ARGUMENTS... on a new cluster.
 with_cluster() {
-    local cluster="$PWD/../shared/cluster/cluster"
-    if [[ ! -x $cluster ]]; then
-        skip "there is no ../shared/cluster; e2e/run makes a kind cluster"
+    local cluster="$CMQ_TEST_CLUSTER"
+    if [[ $cluster == kind || $cluster == none ]]; then
+        skip "it needs a cluster: see CMQ_TEST_CLUSTER in docs/testing.md"
         return
     fi
+    [[ -x $cluster ]] || fail "CMQ_TEST_CLUSTER is $cluster: set it to kind, none or the path of a program"
     build_tests
     need_broker
     "$cluster" up

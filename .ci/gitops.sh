@@ -5,7 +5,7 @@ KUBECTL_VERSION=1.34.3
 
 step_gitops() {
     local built="$PWD/target/gitops"
-    local -x CMQ_STATUSES="$built/statuses"
+    local -x CMQ_STATUSES="$SCRATCH/statuses"
     local -x KUBECONFIG=/dev/null
     local kubectl="$PWD/target/tools/kubectl-$KUBECTL_VERSION"
     if [[ ! -x $kubectl/bin/kubectl ]] && command -v micromamba >/dev/null; then
@@ -18,9 +18,11 @@ step_gitops() {
     need_venv
     .venv/bin/pip install --quiet --requirement e2e/gitops/requirements.txt
     go -C e2e/gitops/go build -buildvcs=false -o "$built/bin/" . tool
-    rm -rf "$CMQ_STATUSES"
-    mkdir "$CMQ_STATUSES"
-    # No fault has this name, so each scenario of the operator runs once.
-    CMQ_FAULT=no-such-fault cargo test --locked --quiet --workspace --tests -- --ignored every_scenario_survives_every_fault_at_every_write
+    # The step `simulations` saves the statuses too.
+    if [[ ! -d $CMQ_STATUSES ]]; then
+        mkdir "$CMQ_STATUSES"
+        # No fault has this name, so each scenario of the operator runs once.
+        CMQ_FAULT=no-such-fault cargo test --locked --quiet --workspace --tests -- --ignored every_scenario_survives_every_fault_at_every_write
+    fi
     PATH="$built/bin:$kubectl/bin:$PATH" .venv/bin/python -B -m pytest --quiet -p no:cacheprovider e2e/gitops
 }

@@ -22,5 +22,5 @@ step_seeds() {
 
 # A sample of `cluster`.
 step_smoke() {
-    with_cluster on_cluster smoke
+    if uses_kind; then on_kind smoke; else with_cluster on_cluster smoke; fi
 }

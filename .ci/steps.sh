@@ -4,6 +4,8 @@ SUMMARY=()
 CURRENT=""
 # How the current step went: "ok", "in part" or "skipped".
 OUTCOME=""
+SKIPPED=""
+MAY_SKIP=yes
 SCRATCH="$(mktemp -d)"
 # Processes that a step leaves running if it fails.
 LEFT_RUNNING=()
@@ -76,6 +78,12 @@ leave_out() {
 skip() {
     leave_out "$*"
     OUTCOME="skipped"
+    SKIPPED=yes
+}
+
+# Makes a run with a skipped step fail, after the other steps have run.
+forbid_skips() {
+    MAY_SKIP=""
 }
 
 finish() {
@@ -89,6 +97,10 @@ finish() {
     rm -rf "$SCRATCH"
     if [[ -n $CURRENT ]]; then
         SUMMARY+=("$(printf '%-14s FAILED' "$CURRENT")")
+    fi
+    if [[ -n $SKIPPED && -z $MAY_SKIP ]]; then
+        SUMMARY+=("FAILED: this run may skip no step")
+        ((code)) || code=1
     fi
     echo ":::"
     printf '%s\n' "${SUMMARY[@]}"

@@ -27,6 +27,9 @@ jobs:
         with:
           version: v4.3.0
       - run: .ci/run
+        env:
+          # The job `kind` covers the step `smoke`.
+          CMQ_TEST_CLUSTER: none
       - run: .ci/run workflows
 
   kind:
@@ -38,7 +41,15 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: v4.3.0
-      - run: examples/try-on-kind && kind delete cluster --name cmq
+      # A version of kind pins its node image by digest: here Kubernetes 1.36.1.
+      - name: Install kind
+        run: |
+          GOBIN="$RUNNER_TEMP/bin" go install sigs.k8s.io/kind@v0.32.0
+          echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
+      - run: examples/try-on-kind
+      - if: failure()
+        run: kind export logs --name cmq target/e2e/try-on-kind
+      - run: kind delete cluster --name cmq
       - run: e2e/run --core
       - if: failure()
         uses: actions/upload-artifact@v6
@@ -47,6 +58,7 @@ jobs:
           path: |
             target/e2e
             !target/e2e/kubeconfig
+            !target/e2e/plugins
 
   macos:
     runs-on: macos-15

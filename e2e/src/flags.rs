@@ -69,6 +69,9 @@ pub(crate) struct Flags {
     /// A storage class whose volumes cannot.
     #[arg(long, value_name = "NAME")]
     pub(crate) fixed_class: Option<String>,
+    /// Any storage class but the fixed one, for a cluster without a growing class.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) other_class: Option<String>,
     /// Where events, logs and objects go when an area fails.
     #[arg(long, value_name = "DIR", default_value = "target/e2e")]
     pub(crate) artefacts: PathBuf,

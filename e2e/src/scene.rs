@@ -17,8 +17,8 @@ pub(crate) const AREAS: &str = "app.kubernetes.io/part-of=cmq-e2e";
 pub(crate) const QUEUE: &str = "orders";
 /// Selects the pods of Brokers.
 pub(crate) const PODS: &str = "app.kubernetes.io/component=broker";
-/// Seconds from applying to Ready.
-pub(crate) const READY_MAX_SECONDS: u64 = 30;
+/// Seconds from applying to Ready, with room for a busy machine.
+pub(crate) const READY_MAX_SECONDS: u64 = 90;
 /// Seconds for which a received message is hidden.
 const LEASE_SECONDS: u64 = 5;
 

@@ -11,7 +11,10 @@ use crate::wait;
 const NEEDS_A_CLASS: &str = "needs a storage class whose volumes grow (--growing-class)";
 
 pub(super) fn grown(scene: &Scene<'_>) -> Result<()> {
-    let Some(class) = &scene.flags.growing_class else { return scene.skip(NEEDS_A_CLASS) };
+    let Some(class) = &scene.flags.growing_class else {
+        refused(scene)?;
+        return scene.skip(NEEDS_A_CLASS);
+    };
     let load = scene.queue_under_load(json!({ "storage": { "storageClassName": class } }))?;
     let uid = scene.pod_uid()?;
     scene.change_broker(json!({ "storage": { "size": "2Gi" } }))?;
@@ -44,8 +47,9 @@ fn refused(scene: &Scene<'_>) -> Result<()> {
 
 /// Three pods get volumes of another class, one after the other.
 pub(super) fn replaced(scene: &Scene<'_>) -> Result<()> {
-    let (Some(before), Some(after)) = (&scene.flags.growing_class, &scene.flags.fixed_class) else {
-        return scene.skip("needs two storage classes (--growing-class, --fixed-class)");
+    let other = scene.flags.other_class.as_ref().or(scene.flags.growing_class.as_ref());
+    let (Some(before), Some(after)) = (other, &scene.flags.fixed_class) else {
+        return scene.skip("needs two storage classes (--fixed-class, and --growing-class or --other-class)");
     };
     scene.queue_with(json!({ "replicas": 3, "storage": { "storageClassName": before } }))?;
     let load = scene.load(&[])?;
