@@ -9,7 +9,7 @@ step_lint() {
     .venv/bin/pip install --quiet "${LINTERS[@]}"
     mapfile -t python < <(scripts_to_lint py python3)
     mapfile -t shell < <(scripts_to_lint sh '(ba)?sh')
-    mapfile -t sources < <(scripts_to_lint py python3 | grep -Ev '^e2e/|/tests/')
+    mapfile -t sources < <(scripts_to_lint py python3 | grep -Ev '^e2e/.*/|/tests/')
     .venv/bin/shellcheck "${shell[@]}"
     if ((${#python[@]})); then
         .venv/bin/ruff check --no-cache "${python[@]}"

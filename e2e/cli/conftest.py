@@ -32,7 +32,7 @@ def environment(monkeypatch, tmp_path):
 def start():
     """Starts a broker with flags; all end with the test."""
     with contextlib.ExitStack() as brokers:
-        yield lambda *flags: brokers.enter_context(contextlib.closing(Broker(*flags)))
+        yield lambda *flags: brokers.enter_context(Broker(*flags))
 
 
 @pytest.fixture

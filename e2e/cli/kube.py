@@ -2,7 +2,6 @@
 
 import json
 import subprocess
-import urllib.request
 from pathlib import Path
 
 from support import CMQ, until
@@ -13,9 +12,7 @@ class Cluster:
         self.api, self.broker = api, broker
 
     def operate(self, path, body):
-        url = f"{self.broker.url}/api/v1/{path}"
-        with urllib.request.urlopen(urllib.request.Request(url, json.dumps(body).encode(), {"X-Requested-By": "test"})):
-            pass
+        self.broker.admin("POST", f"/{path}", body)
 
     def add(self, namespace, kind, name, **fields):
         item = {"metadata": {"namespace": namespace, "name": name}, **fields}
@@ -42,8 +39,8 @@ class Cluster:
         return result.stdout + result.stderr
 
     def restart(self, *flags):
-        self.broker.close()
-        self.broker.arguments = [it for it in self.broker.arguments if it != "--naming=shared"] + list(flags)
-        self.broker.start()
+        self.broker.kill()
+        self.broker.flags = [it for it in self.broker.flags if it != "--naming=shared"] + list(flags)
+        self.broker.launch()
         status = self.command("platform", "status")
         until(lambda: subprocess.run(status, capture_output=True, check=False).returncode == 0)

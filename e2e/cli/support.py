@@ -4,34 +4,27 @@ import contextlib
 import json
 import os
 import pty
-import socket
 import subprocess
+import sys
+import tempfile
 import threading
-import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import boto3
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import broker_process
+
 ROOT = Path(__file__).resolve().parents[2]
 BROKER = ROOT / os.environ.get("BROKER_PROGRAM", "target/debug/cmq-broker")
 CMQ = ROOT / os.environ.get("CLI_PROGRAM", "target/debug/cmq")
 NEGATIVE = 3
-
-
-def free_address():
-    """The port stays in TIME_WAIT, so that the kernel gives it to nobody else before the broker binds it."""
-    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()):
-        listener.accept()[0].close()
-        return f"127.0.0.1:{listener.getsockname()[1]}"
+free_address = broker_process.free_address
 
 
 def until(condition):
-    deadline = time.monotonic() + 90
-    while not (result := condition()):
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.1)
-    return result
+    return broker_process.until("the condition holds", condition)
 
 
 def at_terminal(command, answer, **variables):
@@ -78,25 +71,17 @@ def serve(respond):
             server.shutdown()
 
 
-class Broker:
+class Broker(broker_process.BrokerProcess):
     def __init__(self, *flags):
-        admin, client = free_address(), free_address()
-        self.url, self.client_url = f"http://{admin}", f"http://{client}"
-        self.environment = {**os.environ, "CMQ_DATA_DIR": f"data-{admin}", "CMQ_NAME": "test-broker"}
-        self.arguments = [BROKER, "--push-loopback-only", "--admin-addr", admin, "--client-addr", client, *flags]
-        self.start()
+        super().__init__(Path(tempfile.mkdtemp(dir="."), "data"), *flags, capture_log=False)
+        self.url, self.client_url = f"http://{self.address('admin')}", f"http://{self.address('client')}"
+        self.launch()
 
-    def start(self):
-        self.process = subprocess.Popen(self.arguments, env=self.environment)
+    def launch(self):
+        self.spawn(BROKER, CMQ_NAME="test-broker")
 
     def ready(self, *flags):
-        until(lambda: self.process.poll() is not None or self.cmq("status", *flags, code=None).returncode == 0)
-        assert self.process.poll() is None
-        return self
-
-    def close(self):
-        self.process.kill()
-        self.process.wait()
+        return self.wait_ready(lambda: self.cmq("status", *flags, code=None).returncode == 0)
 
     def command(self, *arguments):
         return [CMQ, "--url", self.url, *arguments]

@@ -220,8 +220,8 @@ def test_a_move_outlasts_a_quota_and_a_restart(broker, start, name, spec):
     move = subprocess.Popen(new.command("move", "--from", source, name, "--yes", "--visibility-timeout=6"))
     if spec:
         until(lambda: new.backlog(name))
-        new.close()
-        new.start()
+        new.kill()
+        new.launch()
     assert move.wait(120) == 0
     messages = list(drain(aws_client("sqs", new.client_url), source))
     assert sorted(int(message["Body"]) for message in messages) == list(range(60))

@@ -112,9 +112,9 @@ def log():
 
 
 def restart(broker, down_for=0):
-    broker.close()
+    broker.kill()
     time.sleep(down_for)
-    broker.start()
+    broker.launch()
     broker.ready()
 
 

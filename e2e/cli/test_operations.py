@@ -35,9 +35,9 @@ def test_status_names_the_member_that_is_down(start):
     first.declare("work")
     second.cmq("send", "work", "one")
     until(lambda: third.bodies("work") == ["one"])
-    third.close()
+    third.kill()
     until(lambda: re.search(f"{peers[2]} .* unreachable", first.cmq("status", code=None).stdout))
-    second.close()
+    second.kill()
     until(lambda: "without a leader" in first.cmq("status", code=NEGATIVE).stdout)
     assert "Connection refused" in third.error("status")
     until(lambda: f"cannot reach {peers[1]}, {peers[2]}. Start them" in first.cmq("status", code=NEGATIVE).stdout)
@@ -45,10 +45,10 @@ def test_status_names_the_member_that_is_down(start):
     assert "stale" in queues.stdout and "No quorum" in queues.stderr
     assert first.json("queues")[0]["stale"]
     assert "No quorum" in first.error("topics")
-    first.close()
-    first.start()
+    first.kill()
+    first.launch()
     until(lambda: "has not reached a quorum" in first.error("status"))
-    second.start()
+    second.launch()
     until(lambda: ["stale" in queue for queue in first.json("queues", code=None)] == [False])
 
 

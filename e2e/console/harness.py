@@ -3,11 +3,9 @@
 import json
 import os
 import shutil
-import socket
-import subprocess
+import sys
 import tempfile
 import threading
-import time
 from contextlib import ExitStack, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -15,6 +13,9 @@ from urllib.error import HTTPError
 from urllib.request import ProxyHandler, Request, build_opener
 
 from playwright.sync_api import expect, sync_playwright
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from broker_process import BrokerProcess, free_address, until
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAM = ROOT / os.environ.get("BROKER_PROGRAM", "target/debug/cmq-broker")
@@ -24,13 +25,11 @@ BATCH = 16
 
 
 def wait_until(condition):
-    deadline = time.monotonic() + 4 * PATIENCE_S
-    while time.monotonic() < deadline:
+    def holds():
         with suppress(OSError):
-            if condition():
-                return
-        time.sleep(0.05)
-    raise TimeoutError(condition)
+            return condition()
+
+    until("the condition holds", holds, pause_s=0.05)
 
 
 def http(method, url, body=None, headers=None):
@@ -40,12 +39,6 @@ def http(method, url, body=None, headers=None):
         return build_opener(ProxyHandler({})).open(request, timeout=4 * PATIENCE_S)
     except HTTPError as response:
         return response
-
-
-def free_addresses(count):
-    with ExitStack() as stack:
-        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [f"127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
 
 
 def resource(kind, name, namespace="shop", **spec):
@@ -59,40 +52,30 @@ def dead_letter_policy(queue, receives=1):
     return {"queueRef": {"name": queue}, "maxReceiveCount": receives}
 
 
-class Broker:
-    """One process, and calls to its admin port."""
+class Broker(BrokerProcess):
+    def __init__(self, data_dir):
+        super().__init__(data_dir, capture_log=False)
+        self.url = self.console_url = f"http://{self.address('admin')}/"
+        self._options = {"name": "shop/main"}
 
-    def __init__(self, flags):
-        self.flags = flags
-        self.url = f"http://{flags['admin_addr']}/"
-        self.console_url = f"http://{flags.get('console_addr', flags['admin_addr'])}/"
-        self.start()
-
-    def start(self):
-        arguments = [
-            f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}") for name, value in self.flags.items()
+    def launch(self, **flags):
+        """Adds these flags to those of earlier launches."""
+        self._options |= flags
+        if "console_addr" in flags:
+            self.console_url = f"http://{flags['console_addr']}/"
+        self.flags = [
+            f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
+            for name, value in self._options.items()
         ]
-        self.process = subprocess.Popen([PROGRAM, "--push-loopback-only", *arguments], env={"CMQ_LOG": "error"})
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+        self.spawn(PROGRAM, CMQ_LOG="error")
 
     def restart(self, **flags):
         self.kill()
-        self.flags |= flags
-        self.start()
-        wait_until(self.is_ready)
-
-    def is_ready(self):
-        assert self.process.poll() is None, "the broker has exited"
-        return http("GET", f"{self.url}readyz").status == 200
+        self.launch(**flags)
+        self.wait_ready()
 
     def call(self, method, path, **body):
-        data = json.dumps(body).encode() if body else None
-        response = http(method, f"{self.url}api/v1/{path}", data, {"X-Requested-By": "test"})
-        assert response.status == 200, response.read()
-        return json.load(response)
+        return self.admin(method, f"/{path}", body)
 
     def apply(self, *resources):
         self.apply_yaml("\n---\n".join(map(json.dumps, resources)))
@@ -135,15 +118,11 @@ def brokers(count, **flags):
             if isinstance(value, list):
                 flags[name] = directory / name
                 flags[name].write_text(json.dumps(value))
-        ports = ["client_addr", "peer_addr", "admin_addr", *(["console_addr"] if "console_key" in flags else [])]
-        free = free_addresses(count * len(ports))
-        addresses = [{port: free.pop() for port in ports} for _ in range(count)]
+        members = [stack.enter_context(Broker(directory / str(index))) for index in range(count)]
         if count > 1:
-            flags |= {"shards": 3, "peers": ",".join(own["peer_addr"] for own in addresses)}
-        members = []
-        for index, own in enumerate(addresses):
-            members.append(Broker({"name": "shop/main", "data_dir": directory / str(index), **own, **flags}))
-            stack.callback(members[-1].kill)
+            flags |= {"shards": 3, "peers": ",".join(member.address("peer") for member in members)}
+        for member in members:
+            member.launch(**flags, **({"console_addr": free_address()} if "console_key" in flags else {}))
         wait_until(lambda: all(member.is_ready() for member in members))
         yield members
 

@@ -55,7 +55,7 @@ class Pod:
             RoleArn=f"arn:aws:iam::{ACCOUNT}:role/cmq", RoleSessionName="test", WebIdentityToken=token
         )["Credentials"]
         self._sqs = client(broker, "sqs", key["AccessKeyId"], key["SecretAccessKey"], key["SessionToken"])
-        self._url = f"http://{broker.flags['client_addr']}/{ACCOUNT}/{queue}"
+        self._url = f"http://{broker.address('client')}/{ACCOUNT}/{queue}"
 
     def send(self, body: str, **options: Any) -> str:
         return self._sqs.send_message(QueueUrl=self._url, MessageBody=body, **options)["MessageId"]
@@ -72,4 +72,4 @@ class Pod:
 def client(broker: Broker, service: str, *key: str) -> Any:
     with patch.dict(os.environ, ENVIRONMENT, clear=True):
         session = boto3.Session(*key, region_name="us-east-1")
-        return session.client(service, endpoint_url=f"http://{broker.flags['client_addr']}", config=Config(proxies={}))
+        return session.client(service, endpoint_url=f"http://{broker.address('client')}", config=Config(proxies={}))

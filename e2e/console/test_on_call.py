@@ -220,7 +220,7 @@ def test_what_happened_last_night(members, console):
     first.fail_all("orders")
     first.call("POST", "queues/dead/purge")
     leader = next(member["name"] for member in first.call("GET", "cluster")["members"] if member["leadsShards"])
-    survivor, _, lost = sorted(members, key=lambda member: member.flags["peer_addr"] == leader)
+    survivor, _, lost = sorted(members, key=lambda member: member.address("peer") == leader)
     lost.kill()
     wait_for(survivor, "history", "leader_changed", "expired")
     console.open(survivor)

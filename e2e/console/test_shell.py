@@ -124,7 +124,7 @@ def test_page_stays_readable_while_the_broker_is_away(broker, console):
     broker.kill()
     console.shows(re.compile(r"The broker does not respond. This page is \d+ s old"))
     expect(console.body).to_have_text("still here")
-    broker.start()
+    broker.launch()
     console.shows("Serving")
     expect(console.page.get_by_role("alert")).to_have_count(0)
 
@@ -136,7 +136,7 @@ def test_cluster_loses_a_member_and_then_its_quorum(servers, console):
     expect(console.rows.get_by_role("progressbar")).to_have_count(3)
     expect(console.rows.filter(has_text="catalogue")).to_have_count(1)
     members[1].kill()
-    expect(console.rows.filter(has_text=members[1].flags["peer_addr"])).to_contain_text("Unreachable")
+    expect(console.rows.filter(has_text=members[1].address("peer"))).to_contain_text("Unreachable")
     members[2].kill()
     console.shows("No leader for shards 1, 2, 3: counts and lists may be out of date")
 

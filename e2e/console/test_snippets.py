@@ -30,13 +30,13 @@ def test_snippets_send_and_receive(start, console, tmp_path, language):
         "AWS_SECRET_ACCESS_KEY": KEY["secret"],
         "AWS_REGION": "us-east-1",
         "AWS_EC2_METADATA_DISABLED": "true",
-        **{f"AWS_ENDPOINT_URL_{service}": f"http://{broker.flags['client_addr']}" for service in ["SQS", "SNS", "STS"]},
+        **{f"AWS_ENDPOINT_URL_{service}": f"http://{broker.address('client')}" for service in ["SQS", "SNS", "STS"]},
     }
 
     def run(name):
         file = tmp_path / f"{name}.{extension}"
         source = console.dialog.get_by_role("figure", name=file.name).locator("pre").inner_text()
-        assert broker.flags["client_addr"] in source and KEY["secret"] not in source
+        assert broker.address("client") in source and KEY["secret"] not in source
         file.write_text(source)
         return subprocess.check_output([*command, file], env=environment, text=True, timeout=600)
 

@@ -1,13 +1,11 @@
-from harness import free_addresses, resource
+from harness import free_address, resource
 from playwright.sync_api import expect
 from pods import Issuer
 
 
 def test_a_team_sees_its_own_namespace_on_every_page(start, console, tmp_path):
     token, broker = Issuer(tmp_path).token("shop/cmq-console"), start()
-    [address] = free_addresses(1)
-    broker.restart(identity=tmp_path, console_addr=address)
-    broker.console_url = f"http://{address}/"
+    broker.restart(identity=tmp_path, console_addr=free_address())
     for team in ["shop", "bank"]:
         broker.apply(resource("Queue", f"{team}-jobs", team), resource("Topic", f"{team}-news", team))
         broker.send(f"{team}-jobs", f"work for {team}")

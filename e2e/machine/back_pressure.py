@@ -27,7 +27,7 @@ RUNS_MAX = 24
 
 
 def runs(broker):
-    page = urllib.request.urlopen(f"http://{broker.admin_address}/metrics").read().decode()
+    page = urllib.request.urlopen(f"http://{broker.address('admin')}/metrics").read().decode()
     return int(re.search(r'^cmq_storage_table_runs{tree="log"} (\d+)', page, re.MULTILINE)[1])
 
 
@@ -47,7 +47,7 @@ def keep_full(broker, volume, ledgers, seconds):
                 for queue, rate in RATES.items():
                     consume(client, ledgers[queue], rate, queue=queue)
                 most_runs, least_free = max(most_runs, runs(broker)), min(least_free, volume.free())
-                assert most_runs <= RUNS_MAX, f"{most_runs} runs wait to be merged:\n{broker.log()}"
+                assert most_runs <= RUNS_MAX, f"{most_runs} runs wait to be merged:\n{broker.log_tail()}"
                 time.sleep(max(0, began + 1 - time.monotonic()))
         except BaseException:
             # That ends the producer.

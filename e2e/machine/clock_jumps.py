@@ -154,7 +154,7 @@ def over_restart_forward(start, clock, jump_s):
 
 def any_jump(broker, jump_s):
     """Whether a line of the log has a time that jumped; the queue that was made after the jump wrote one."""
-    stamps = [line[:19] for line in broker.lines]
+    stamps = [line[:19] for line in broker.log().splitlines()]
     times = [time.mktime(time.strptime(stamp, "%Y-%m-%dT%H:%M:%S")) for stamp in stamps if stamp[4:5] == "-"]
     return any(abs(later - earlier - jump_s) < 600 for earlier, later in zip(times, times[1:]))
 
@@ -188,11 +188,10 @@ def main():
         try:
             results[name] = f"PASS {name}: {scenario(start, clock, jump_s)}"
         except Exception:
-            log = brokers[-1].log() if brokers else ""
+            log = brokers[-1].log_tail() if brokers else ""
             results[name] = f"FAIL {name}: {traceback.format_exc()}\n{log}"
         for broker in brokers:
-            if broker.is_alive():
-                broker.kill()
+            broker.kill()
 
     with tempfile.TemporaryDirectory(prefix="cmq-clock-") as root:
         threads = []

@@ -200,10 +200,10 @@ def check(program, case, data, ledger):
     assert fingerprint(data) == before, "inspect or a dry repair changed the volume"
     if not starts:
         refused = Broker(program, data)
-        assert refused.wait_end(60) == 1, refused.log()
-        said = refused.lines[-1]
+        assert refused.process.wait(60) == 1, refused.log_tail()
+        said = refused.log_tail(1)
         assert re.search(case.says, said) and "cmq-broker repair --data-dir" in said, said
-        assert "panicked" not in refused.log(), refused.log()
+        assert "panicked" not in refused.log_tail(), refused.log_tail()
     for name in case.names:
         assert re.search(name, dry), f"a dry repair does not speak of {name}: {dry}"
     lost, reported = set(), dry
@@ -233,7 +233,7 @@ def check(program, case, data, ledger):
         if answer["code"] == 7000:
             queues.pop()
             continue
-        assert answer["code"] == 0, f"{answer}\n{broker.log()}"
+        assert answer["code"] == 0, f"{answer}\n{broker.log_tail()}"
         number = int(answer["msgBody"][:8])
         assert answer["msgBody"] == ledger.body(number) and answer["msgId"] == ledger.sent[number]
         assert number not in found, f"message {number} twice"

@@ -140,7 +140,7 @@ def fill(broker, **ledgers):
     workers = [threading.Thread(target=work) for _ in range(SENDERS)]
     [worker.start() for worker in workers]
     [worker.join(300) for worker in workers]
-    assert refusals, f"never refused:\n{broker.log()}"
+    assert refusals, f"never refused:\n{broker.log_tail()}"
     return refusals[0]
 
 
@@ -185,9 +185,9 @@ def try_small(program, root):
     volume = Volume(root, SMALL_IMAGE_BYTES)
     try:
         broker = Broker(program, os.path.join(volume.path, "data"))
-        code = broker.wait_end(60)
-        assert code == 1 and "at least" in broker.log() and volume.path in broker.log(), broker.log()
-        say(f"a volume of {volume.total() // MIB} MiB is refused: {broker.lines[-1]}")
+        code = broker.process.wait(60)
+        assert code == 1 and "at least" in broker.log_tail() and volume.path in broker.log_tail(), broker.log_tail()
+        say(f"a volume of {volume.total() // MIB} MiB is refused: {broker.log_tail(1)}")
     finally:
         volume.close()
 
@@ -231,7 +231,9 @@ def fill_and_purge_half(program, volume):
         client = broker.client()
         client.must("ClearQueue", queueName="junk")
         before = volume.free()
-        waited = until("the space of a purged queue comes back", lambda: volume.free() > before + stays // 2, 90, 1)
+        began = time.monotonic()
+        until("the space of a purged queue comes back", lambda: volume.free() > before + stays // 2, 90, 1)
+        waited = time.monotonic() - began
         until("sends come back", lambda: send_batch(client, ledger)["code"] == 0, 10)
         say(f"one is purged: {volume.free() // MIB} MiB free after {waited:.0f} s")
         consume(client, ledger, len(ledger.sent), wait=1)
@@ -273,14 +275,15 @@ def fill_and_drain(program, volume):
         ledger.deleted |= ledger.delete_in_doubt
         assert not ledger.open(), f"{len(ledger.open())} messages do not come"
         say(f"drained: all {len(ledger.sent)} acknowledged messages came, each whole")
-        waited = until("sends come back", lambda: send_batch(client, ledger)["code"] == 0, 400, 1)
+        began = time.monotonic()
+        until("sends come back", lambda: send_batch(client, ledger)["code"] == 0, 400, 1)
+        waited = time.monotonic() - began
         say(f"sends came back by themselves after {waited:.0f} s, {volume.free() // MIB} MiB free")
         consume(client, ledger, 10_000, wait=1)
         until("empty", lambda: consume(client, ledger, 10_000) == 0 and not ledger.open(), 60)
         broker.stop()
     finally:
-        if broker.is_alive():
-            broker.kill()
+        broker.kill()
 
 
 class Backlog:
@@ -316,7 +319,7 @@ class Backlog:
         """Takes half of the messages."""
         consume(self.broker.client(), self.ledger, len(self.ledger.sent) // 2)
         until("space comes back", lambda: self.volume.free() > 150 * MIB or not self.broker.is_alive(), 90, 1)
-        assert self.broker.is_alive(), self.broker.log()
+        assert self.broker.is_alive(), self.broker.log_tail()
 
     def drain(self, how):
         consume(self.broker.client(), self.ledger, len(self.ledger.sent), wait=1)
@@ -383,7 +386,7 @@ def fail_a_sync(program, root):
                 pass
         with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
             assert send_batch(client, Ledger())["code"] != 0
-        assert broker.wait_end(60) == 1 and "write the log" in broker.log(), broker.log()
+        assert broker.process.wait(60) == 1 and "write the log" in broker.log_tail(), broker.log_tail()
         os.remove(foreign)
 
         try:
@@ -421,7 +424,7 @@ def eat_the_reserve(broker, volume, ledger, program, data):
     with open(foreign, "wb", buffering=0) as file:
         # Whatever the broker frees is taken too. Its log is allocated ahead, so it fails when it next writes a table.
         while broker.is_alive():
-            assert time.monotonic() < deadline, f"the broker never met the full disk:\n{broker.log()}"
+            assert time.monotonic() < deadline, f"the broker never met the full disk:\n{broker.log_tail()}"
             take_all_room(file, volume)
             try:
                 consume(client, ledger, 1)
@@ -433,12 +436,12 @@ def eat_the_reserve(broker, volume, ledger, program, data):
                     raise
                 break
             time.sleep(0.2)
-    code = broker.wait_end(60)
-    say(f"a foreign file takes all room; the broker ended with {code}: {broker.lines[-1]}")
-    assert code == 1 and "ERROR" in broker.lines[-1] and "panicked" not in broker.log(), broker.log()
-    assert "No space left" in broker.lines[-1], broker.log()
+    code = broker.process.wait(60)
+    say(f"a foreign file takes all room; the broker ended with {code}: {broker.log_tail(1)}")
+    assert code == 1 and "ERROR" in broker.log_tail(1) and "panicked" not in broker.log_tail(), broker.log_tail()
+    assert "No space left" in broker.log_tail(1), broker.log_tail()
     broker = Broker(program, data).wait_ready()
-    assert any("ballast" in line for line in broker.lines), broker.log()
+    assert "ballast" in broker.log(), broker.log_tail()
     check_counts(broker.client(), ledger)
     say(f"opened again without its ballast, and {consume(broker.client(), ledger, 50)} messages came")
     os.remove(foreign)

@@ -10,8 +10,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-sys.path.append(str(Path(__file__).parents[1] / "upgrade"))
-from process import Broker, until
+sys.path.append(str(Path(__file__).parents[1]))
+from broker_process import BrokerProcess, until
 
 SHARDS = 2
 # All that the commands get, so that they never see the developer's own keys or endpoints.
@@ -34,7 +34,7 @@ class Site:
         self.backups.mkdir(parents=True)
         self._program = program
         self._brokers = [
-            stack.enter_context(Broker(directory / f"{directory.name}-{number}")) for number in range(size)
+            stack.enter_context(BrokerProcess(directory / f"{directory.name}-{number}")) for number in range(size)
         ]
         self._turns = itertools.cycle(self._brokers)
 
@@ -63,7 +63,7 @@ class Site:
     def grow(self) -> None:
         """Gives the other brokers a replica of what was restored."""
 
-        def volume(broker: Broker) -> Any:
+        def volume(broker: BrokerProcess) -> Any:
             with contextlib.suppress(ConnectionError):
                 return json.loads(broker.request("admin", "GET", "/api/v1/members")[1]).get("volume")
 
@@ -104,10 +104,10 @@ class Site:
 
     def _spawn(self, *flags: str) -> None:
         for broker in self._brokers:
-            broker.flags = ["--push-loopback-only", *flags]
+            broker.flags = list(flags)
             broker.spawn(self._program)
 
-    def _serve_from(self, brokers: list[Broker]) -> None:
+    def _serve_from(self, brokers: list[BrokerProcess]) -> None:
         until("the brokers are ready", lambda: all(broker.is_ready() for broker in brokers))
         self._turns = itertools.cycle(brokers)
 

@@ -4,8 +4,8 @@ import base64
 import contextlib
 import json
 import os
-import socket
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -16,19 +16,15 @@ from azure.storage.blob import ContainerClient
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from broker_process import BrokerProcess, free_port
+
 BROKER = Path(__file__).resolve().parents[2] / os.environ.get("BROKER_PROGRAM", "target/debug/cmq-broker")
 SECRET = base64.b64encode(b"only-for-tests").decode()
 BUCKET = "backups"
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 os.environ["no_proxy"] = "127.0.0.1"
-
-
-def free_port():
-    """The port stays in TIME_WAIT, so that the kernel gives it to nobody else before the server binds it."""
-    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()):
-        listener.accept()[0].close()
-        return listener.getsockname()[1]
 
 
 @contextlib.contextmanager
@@ -147,11 +143,9 @@ def start_broker(tmp_path):
     with contextlib.ExitStack() as brokers:
 
         def start(data_dir):
-            admin, client = (f"127.0.0.1:{free_port()}" for _ in range(2))
-            flags = [f"--data-dir={data_dir}", f"--admin-addr={admin}", f"--client-addr={client}"]
-            sqs = aws_client("sqs", f"http://{client}")
-            brokers.enter_context(serving([BROKER, "--push-loopback-only", *flags], tmp_path, sqs.list_queues))
-            return f"http://{admin}", sqs
+            broker = brokers.enter_context(BrokerProcess(tmp_path / data_dir, capture_log=False))
+            broker.start(BROKER)
+            return f"http://{broker.address('admin')}", aws_client("sqs", f"http://{broker.address('client')}")
 
         yield start
 

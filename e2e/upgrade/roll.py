@@ -95,7 +95,7 @@ def main(old, new, stack):
     last.stop()
     last.spawn(old)
     assert last.process.wait(60) == 1
-    assert f"engine version {newest}" in last.log.read_text().splitlines()[-1]
+    assert f"engine version {newest}" in last.log_tail(1)
     last.start(new)
 
     for broker in brokers:

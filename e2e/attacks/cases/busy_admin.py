@@ -9,10 +9,10 @@ ATTACKER = "127.0.0.2"
 
 
 def probe(broker):
-    (asking,) = connect(broker.admin_address)
+    (asking,) = connect(broker.address("admin"))
     # The attacker wants its place back before the probe has asked.
     time.sleep(0.02)
-    _more = connect(broker.admin_address, 3, ATTACKER)
+    _more = connect(broker.address("admin"), 3, ATTACKER)
     time.sleep(0.02)
     try:
         asking.sendall(b"GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n")
@@ -22,7 +22,7 @@ def probe(broker):
 
 
 def attack(broker):
-    with busy_with_unread(broker.admin_address, get("/livez"), connections=256, unread=2, replaced=1, source=ATTACKER):
+    with busy_with_unread(broker.address("admin"), get("/livez"), connections=256, unread=2, replaced=1, source=ATTACKER):
         # Like the kubelet: on a busy machine, one probe may be too slow.
         answers = [probe(broker) for _ in range(3)]
     assert b"HTTP/1.1 200" in answers, f"the probes were answered {answers}"

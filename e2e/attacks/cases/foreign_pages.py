@@ -18,10 +18,10 @@ def attack(broker):
     client.must("SendMessage", queueName="orders", msgBody="secret")
     for headers in BROWSERS:
         for action in ["SendMessage&msgBody=forged", "ReceiveMessage", "DeleteQueue"]:
-            answer = get(broker.address, f"/v2/index.php?queueName=orders&Action={action}", headers)
+            answer = get(broker.address("client"), f"/v2/index.php?queueName=orders&Action={action}", headers)
             assert '"code":0' not in answer, f"{headers}: {answer}"
     for path in ["/metrics", "/api/v1/queues"]:
-        assert "orders" in get(broker.admin_address, path, {})
+        assert "orders" in get(broker.address("admin"), path, {})
         for headers in BROWSERS:
-            assert "orders" not in get(broker.admin_address, path, headers), f"{headers}: {path} tells names"
+            assert "orders" not in get(broker.address("admin"), path, headers), f"{headers}: {path} tells names"
     assert client.must("GetQueueAttributes", queueName="orders")["activeMsgNum"] == 1

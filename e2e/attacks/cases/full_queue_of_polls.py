@@ -14,10 +14,10 @@ def receive(wait_s):
 
 def attack(broker):
     broker.client().must("CreateQueue", queueName="orders")
-    waiting = connect(broker.address, LONG_POLLS)
+    waiting = connect(broker.address("client"), LONG_POLLS)
     for consumer in waiting:
         consumer.sendall(receive(30))
-    (consumer,) = connect(broker.address)
+    (consumer,) = connect(broker.address("client"))
     # Answered behind all that came before it.
     consumer.sendall(receive(0))
     consumer.recv(4096)

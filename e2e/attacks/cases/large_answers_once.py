@@ -15,7 +15,7 @@ def attack(broker):
     for _ in range(8):
         # JSON writes each of these as six bytes.
         client.must("SendMessage", queueName="orders", msgBody="\1" * (MIB - 1))
-    attackers = connect(broker.address, CONNECTIONS)
+    attackers = connect(broker.address("client"), CONNECTIONS)
     for attacker in attackers:
         attacker.sendall(
             b"GET /?Action=ReceiveMessage&queueName=orders&pollingWaitSeconds=10 HTTP/1.1\r\nhost: localhost\r\n\r\n"

@@ -24,7 +24,7 @@ def attack(broker):
     client = broker.client()
     client.must("CreateQueue", queueName="orders")
     poll = get("/?Action=ReceiveMessage&queueName=orders&pollingWaitSeconds=30")
-    attackers = [http2(broker.address, []) for _ in range(CONNECTIONS)]
+    attackers = [http2(broker.address("client"), []) for _ in range(CONNECTIONS)]
     for number in range(ROUNDS):
         streams = range(2 * number * POLLS_A_ROUND + 1, 2 * (number + 1) * POLLS_A_ROUND, 2)
         for attacker in attackers:

@@ -16,7 +16,7 @@ def attack(broker):
     paths = [
         f"/?Action=ReceiveMessage&queueName=empty{number % 8}&pollingWaitSeconds=30" for number in range(CALLS_A_CONNECTION)
     ]
-    attackers = [http2(broker.address, paths) for _ in range(CONNECTIONS)]
+    attackers = [http2(broker.address("client"), paths) for _ in range(CONNECTIONS)]
     time.sleep(1)
     all_are_served(others(broker, 3))
     assert len(attackers) == CONNECTIONS

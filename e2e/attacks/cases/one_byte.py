@@ -6,7 +6,7 @@ from support import connect, cpu_seconds
 
 
 def attack(broker):
-    attackers = connect(broker.address, 5_000)
+    attackers = connect(broker.address("client"), 5_000)
     for attacker in attackers:
         attacker.sendall(b"P")
     time.sleep(1)

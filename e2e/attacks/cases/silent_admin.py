@@ -6,11 +6,11 @@ from support import connect
 
 
 def attack(broker):
-    attackers = connect(broker.admin_address, 300)
+    attackers = connect(broker.address("admin"), 300)
     for attacker in attackers[:100]:
         attacker.sendall(b"G")
     for _ in range(50):
         # More come all the time.
-        attackers += connect(broker.admin_address, 5)
+        attackers += connect(broker.address("admin"), 5)
         for path in "livez", "readyz":
-            assert urllib.request.urlopen(f"http://{broker.admin_address}/{path}", timeout=5).status == 200
+            assert urllib.request.urlopen(f"http://{broker.address('admin')}/{path}", timeout=5).status == 200

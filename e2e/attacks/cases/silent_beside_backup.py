@@ -15,12 +15,12 @@ def attack(broker):
     client.must("CreateQueue", queueName="orders")
     for _ in range(MESSAGES):
         client.must("SendMessage", queueName="orders", msgBody="x" * BODY_BYTES)
-    reader = http.client.HTTPConnection(broker.admin_address, timeout=20)
+    reader = http.client.HTTPConnection(broker.address("admin"), timeout=20)
     reader.request("POST", "/api/v1/backup", headers={"X-Requested-By": "test"})
     backup = reader.getresponse()
     assert backup.status == 200, backup.read()
     time.sleep(0.3)
-    _attackers = connect(broker.admin_address, 300)
+    _attackers = connect(broker.address("admin"), 300)
     time.sleep(0.3)
     try:
         assert len(backup.read()) > MESSAGES * BODY_BYTES

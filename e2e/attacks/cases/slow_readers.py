@@ -38,5 +38,5 @@ def attack(broker):
     for _ in range(CONSUMERS):
         client.must("SendMessage", queueName="orders", msgBody="x" * 1_000_000)
     with concurrent.futures.ThreadPoolExecutor(CONSUMERS) as consumers:
-        for received in consumers.map(receive_slowly, [broker.address] * CONSUMERS):
+        for received in consumers.map(receive_slowly, [broker.address("client")] * CONSUMERS):
             assert received["code"] == 0, received

@@ -11,7 +11,7 @@ BODY_BYTES = 4 * MIB
 
 def attack(broker):
     broker.client().must("CreateQueue", queueName="orders")
-    attackers = connect(broker.address, 8)
+    attackers = connect(broker.address("client"), 8)
     for attacker in attackers:
         attacker.sendall(b"POST / HTTP/1.1\r\nhost: localhost\r\ncontent-length: %d\r\n\r\n" % BODY_BYTES)
         attacker.sendall(b"x" * (BODY_BYTES - 1))

@@ -9,7 +9,7 @@ ENVIRONMENT = {"CMQ_MEMORY": str(64 * MIB)}
 
 def attack(broker):
     broker.client().must("CreateQueue", queueName="orders")
-    attackers = connect(broker.address, 300)
+    attackers = connect(broker.address("client"), 300)
     for attacker in attackers:
         attacker.sendall(b"GET /?a=" + b"x" * 50_000)
     time.sleep(0.5)

@@ -15,7 +15,7 @@ def attack(broker):
     client.must("CreateQueue", queueName="orders", maxMsgSize=MIB)
     for _ in range(CONNECTIONS):
         client.must("SendMessage", queueName="orders", msgBody="\1" * (MIB - 1))
-    host, port = broker.address.split(":")
+    host, port = broker.address("client").split(":")
     attackers = []
     for _ in range(CONNECTIONS):
         attacker = socket.socket()

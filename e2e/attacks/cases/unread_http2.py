@@ -16,7 +16,7 @@ def attack(broker):
         client.must("SendMessage", queueName="theirs", msgBody="x" * 200_000)
         client.must("SendMessage", queueName="mine", msgBody="x" * 20_000)
     path = "/?Action=ReceiveMessage&queueName=theirs"
-    attacker = http2(broker.address, [path] * MESSAGES, NO_WINDOW)
+    attacker = http2(broker.address("client"), [path] * MESSAGES, NO_WINDOW)
     time.sleep(1)
     for _ in range(MESSAGES):
         received = client.must("ReceiveMessage", queueName="mine")

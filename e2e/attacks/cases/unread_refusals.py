@@ -16,7 +16,7 @@ def attack(broker):
     before, attackers = resident_mib(broker), []
     for _ in range(CONNECTIONS):
         with contextlib.suppress(OSError):
-            attackers.append(http2(broker.address, ["/nowhere"] * STREAMS, NO_WINDOW))
+            attackers.append(http2(broker.address("client"), ["/nowhere"] * STREAMS, NO_WINDOW))
         time.sleep(0.005)
     assert len(attackers) > CONNECTIONS // 2, f"only {len(attackers)} connections were made"
     all_are_served(others(broker, 1))

@@ -109,7 +109,7 @@ class AccessTest(unittest.TestCase):
         with Broker(self.site.dir / "open", "--manifests", self.site.dir / "queues.yaml") as broker:
             broker.start(PROGRAM)
             broker.send("orders", ["unsigned"])
-            self.assertIn("grants are not enforced", broker.log.read_text())
+            self.assertIn("grants are not enforced", broker.log())
             self.assertEqual(broker.request("client", "POST", "/", "Action=AssumeRoleWithWebIdentity")[0], 403)
             self.assertTrue(broker.admin("GET", "/can-i?identity=a/b&right=send&queue=orders")["allowed"])
 
@@ -256,7 +256,7 @@ class AccessTest(unittest.TestCase):
         self.assertEqual(
             (purge["keyId"], purge["pod"], purge["address"]), (key["AccessKeyId"], "worker-0", "127.0.0.1")
         )
-        logs = audit + broker.log.read_text()
+        logs = audit + broker.log()
         self.assertNotIn("planted-body", logs)
         signing_key = (site.dir / "signing.key").read_text()
         for secret in token[-40:], key["SecretAccessKey"], key["SessionToken"], signing_key, handle:
