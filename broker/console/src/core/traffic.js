@@ -22,7 +22,7 @@ export class Traffic {
   /**
    * @param {Activity} activity
    * @param {number} atMs
-   * @param {History} [history]
+   * @param {History | null} [history]
    */
   record({ counts, counters }, atMs, history) {
     if (history) this.#history = historyPoints(history);

@@ -31,7 +31,7 @@ export function bodyBytes(body) {
 /**
  * The displays that suit a body, by label; the first is the default.
  * @param {Exclude<Body, { damaged: string }>} body
- * @param {Decoded} [decoded]
+ * @param {Decoded | null} [decoded]
  * @returns {Record<string, unknown>}
  */
 export function displays(body, decoded) {

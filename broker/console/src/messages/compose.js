@@ -1,6 +1,6 @@
 // The dialogs that send to a queue and publish to a topic.
 
-/** @import { Attribute, Message, Queue, SendResults, Topic } from "../types.js" */
+/** @import { Attribute, Message, PublishResponse, Queue, Replaced, SendResults, Topic } from "../types.js" */
 /** @import { Values } from "../ui/form.js" */
 /** @import { Scope } from "./actions.js" */
 import { ApiError, change, path } from "../core/api.js";
@@ -85,7 +85,7 @@ export function openReplace({ broker, queue, onChange }, original) {
           ID, and goes to the end of the queue.
         </p>`,
     async run(values) {
-      /** @type {{ to: string, warning: string | null }} */
+      /** @type {Replaced} */
       const { to, warning } = await change("POST", path`queues/${queue.name}/messages/${ref}/replace`, {
         ...draft.content,
         to: values.to.trim() || undefined,
@@ -129,7 +129,7 @@ export function openPublish(topic, onChange) {
       html`${draft.view()}
         <div class="fields">${field("Subject", "subject")}${fields}</div>`,
     async run(options) {
-      /** @type {{ matched: number }} */
+      /** @type {PublishResponse} */
       const { matched } = await change("POST", path`topics/${name}/messages`, {
         ...draft.content,
         ...Object.fromEntries(Object.entries(options).filter(([, value]) => value)),

@@ -7,6 +7,7 @@ import { copy, save } from "../ui/save.js";
 import { badge, button, facts, notice, queueLink, segments, when } from "../ui/widgets.js";
 import { bodyBytes, displays, SHOWN_BYTES } from "./body.js";
 
+/** @type {Record<string, string>} */
 const REASONS = { receive_count: "received too often", time_to_live: "waited too long" };
 
 /** Shows whole messages, one at a time. The chosen form of the body holds for the next message too. */
@@ -132,7 +133,7 @@ function properties(message) {
       "Deduplication ID": message.deduplicationId,
       Sender: message.sender,
       "Trace header": message.traceHeader,
-      "SQS ID": traceLink(message.sqsId),
+      "SQS ID": message.sqsId && traceLink(message.sqsId),
       "CMQ ID": html`<code>${message.id}</code>`,
     })}
   </div>`;

@@ -17,6 +17,7 @@ const TONES = /** @type {const} */ ({ ready: "good", in_flight: "info", delayed:
  * @param {BlockedGroups} [blocked]
  */
 export function stateBadge({ id, state, group }, blocked) {
+  if (state === "deleted") return badge("Deleted");
   const blockage = blocked?.groups.find((candidate) => candidate.group === group);
   if (blockage?.blocker.id === id && blockage.stuck) return badge("Blocks its group", "bad");
   if (blockage && blockage.blocker.id !== id && state === "ready")

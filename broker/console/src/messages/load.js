@@ -1,6 +1,6 @@
 // Sends the messages of an export to a queue.
 
-/** @import { Message, Queue, SendResults } from "../types.js" */
+/** @import { Broker, Message, Queue, SendResults } from "../types.js" */
 /** @import { Job } from "../ui/dialog.js" */
 /** @import { Scope } from "./actions.js" */
 /** @typedef {{ line: number, size: number, message: Partial<Message> }} Entry */
@@ -29,6 +29,7 @@ export function openLoad({ broker, queue, onChange }) {
     async run(values, job) {
       const file = new Blob([values.file]);
       if (file.size > MAX_FILE_BYTES) throw new Error(`Use cmq load for a file over ${bytes(MAX_FILE_BYTES)}.`);
+      /** @type {Broker} */
       const { nowMs } = await get("broker");
       return sendAll(queue, parse(await file.text(), queue, nowMs), job).finally(onChange);
     },

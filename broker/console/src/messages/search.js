@@ -61,7 +61,7 @@ export class Search {
     this.#cursor = page.cursor;
     this.#searched += page.searched;
     this.#partlySearched += page.partlySearched;
-    this.#total = page.total;
+    this.#total = page.total ?? undefined;
     this.#partial ||= page.partial ?? false;
     // A message whose delay or visibility timeout ends during the search can be on two pages.
     const unseen = page.messages.filter(({ id }) => !this.#seen.has(id));

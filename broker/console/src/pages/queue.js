@@ -1,4 +1,4 @@
-/** @import { Access, BlockedGroups, Broker, Consumers, History, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
+/** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
 import { get, getCached, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
@@ -24,7 +24,7 @@ import { grantsCard } from "./grants.js";
 /**
  * @typedef {object} Data The optional parts are loaded only if they are shown.
  * @property {Queue} queue
- * @property {History} history
+ * @property {MarkedHistory} history
  * @property {Queue} [deadLetterQueue]
  * @property {BlockedGroups} [blocked]
  * @property {Consumers} [consumers]

@@ -1,4 +1,4 @@
-/** @import { Broker, History, QueueList, QueueSummary, Totals } from "../types.js" */
+/** @import { Broker, MarkedHistory, QueueList, QueueSummary, Totals } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
 /** @import { Finding } from "./attention.js" */
 /** @typedef {QueueSummary & { traffic: Traffic }} Row */
@@ -45,14 +45,14 @@ const COLUMNS = [
 export class QueuesPage {
   title = "Queues";
   #traffic = new Traffic();
-  /** @type {{ totals: Totals, history: History, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
+  /** @type {{ totals: Totals, history: MarkedHistory, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
   #data;
 
   /** @param {Broker} broker */
   async load(broker) {
     const { search, sort, cursor, dead_letters } = route().params;
     const query = { search: search?.trim(), sort, cursor, dead_letters, limit: PAGE_SIZE };
-    /** @type {[Totals, History, QueueList, QueueList, Finding[]]} */
+    /** @type {[Totals, MarkedHistory, QueueList, QueueList, Finding[]]} */
     const [totals, history, list, histories, findings] = await Promise.all([
       get("totals"),
       loadHistory(),

@@ -90,10 +90,10 @@ function holder({ holder, message }) {
 }
 
 /** @param {TraceLocation} location */
-function locationHref({ queue, topic = "", subscription = "", parked, message }) {
+function locationHref({ queue, topic, subscription, parked, message }) {
   if (queue) return messageHref(queue, message);
-  if (!parked) return topicHref(topic);
-  return withQuery(parkedHref({ topic, name: subscription }), { message: message.id });
+  if (!parked) return topicHref(topic ?? "");
+  return withQuery(parkedHref({ topic: topic ?? "", name: subscription ?? "" }), { message: message.id });
 }
 
 /**

@@ -71,7 +71,7 @@ function list(scope, groups, consumers) {
  * @param {Consumers} [consumers]
  */
 function diagnosis({ blocker, explanation, remedy }, consumers) {
-  const holder = consumers?.consumers.find(({ holds }) => holds.includes(blocker.sqsId));
+  const holder = consumers?.consumers.find(({ holds }) => blocker.sqsId && holds.includes(blocker.sqsId));
   return html`${explanation}${when(holder, ({ caller }) => ` Held by ${callerText(caller)}.`)}<small>${remedy}</small>`;
 }
 

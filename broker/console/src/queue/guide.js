@@ -1,4 +1,4 @@
-/** @import { Broker, ErrorDetail, Message, MessagePage, Queue, ReceivedMessage } from "../types.js" */
+/** @import { AcknowledgeResponse, Broker, Message, MessagePage, Queue, ReceiveResponse } from "../types.js" */
 import { ApiError, change, get, path } from "../core/api.js";
 import { duration, plural } from "../core/format.js";
 import { html, nothing } from "../core/screen.js";
@@ -130,7 +130,7 @@ export class Guide {
 
   /** @param {Queue} queue */
   async #receive({ name }) {
-    /** @type {{ messages: ReceivedMessage[] }} */
+    /** @type {ReceiveResponse} */
     const { messages } = await change("POST", path`queues/${name}/receive`, { waitSeconds: 2 });
     // A real message may have arrived since the last poll. The guide must never delete that one.
     const own = messages.find(({ id }) => id === this.#sentId);
@@ -140,7 +140,7 @@ export class Guide {
 
   /** @param {Queue} queue */
   async #delete({ name }) {
-    /** @type {{ errors: (ErrorDetail | null)[] }} */
+    /** @type {AcknowledgeResponse} */
     const { errors } = await change("POST", path`queues/${name}/acknowledge`, {
       receiptHandles: [this.#receiptHandle],
     });

@@ -48,7 +48,10 @@ export class FilterFields {
    * @returns {Filter | undefined}
    */
   read({ filter }) {
-    if (!this.#kind) return undefined;
-    return { [this.#kind]: this.#kind.endsWith("Policy") ? filter : commaList(filter) };
+    if (this.#kind === "attributePolicy") return { attributePolicy: filter };
+    if (this.#kind === "bodyPolicy") return { bodyPolicy: filter };
+    if (this.#kind === "tags") return { tags: commaList(filter) };
+    if (this.#kind === "bindingKeys") return { bindingKeys: commaList(filter) };
+    return undefined;
   }
 }

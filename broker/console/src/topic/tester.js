@@ -1,4 +1,4 @@
-/** @import { FilterResult, Topic } from "../types.js" */
+/** @import { FilterResult, FilterResults, Topic } from "../types.js" */
 /** @import { Values } from "../ui/form.js" */
 import { change, errorText, path } from "../core/api.js";
 import { html, nothing, redraw } from "../core/screen.js";
@@ -28,7 +28,7 @@ export function openTester(topic) {
   /** @param {Values} values */
   async function test(values) {
     try {
-      /** @type {{ results: FilterResult[] }} */
+      /** @type {FilterResults} */
       const { results } = await change("POST", path`topics/${topic.name}/test`, {
         message: { ...draft.content, ...routing(values) },
         filter: filter.read(values),

@@ -14,6 +14,7 @@ const METRICS = {
   ageMs: { label: "Oldest message", format: duration },
 };
 
+/** @type {Record<string, { symbol: string, noun: string }>} */
 export const MARKS = {
   expired: { symbol: "▲", noun: "expired message" },
   dead_lettered: { symbol: "◆", noun: "dead-lettered message" },

@@ -1,7 +1,7 @@
 // The charts of a page, with the choice of their range and the events that explain them.
 
 /** @import { Traffic } from "../core/traffic.js" */
-/** @import { History, Mark } from "../types.js" */
+/** @import { Mark, MarkedHistory } from "../types.js" */
 import { getCached } from "../core/api.js";
 import { shortTime } from "../core/format.js";
 import { route, setParams } from "../core/route.js";
@@ -17,7 +17,7 @@ function showsDay() {
 
 /**
  * @param {string} [queue] Default: all queues.
- * @returns {Promise<History>}
+ * @returns {Promise<MarkedHistory>}
  */
 export function loadHistory(queue) {
   return getCached(10, "history", { queue, range: showsDay() ? "day" : null });
@@ -25,7 +25,7 @@ export function loadHistory(queue) {
 
 /**
  * @param {Traffic} traffic
- * @param {History} history
+ * @param {MarkedHistory} history
  * @param {number} nowMs
  */
 export function historyPanel(traffic, { marks = [], sinceMs }, nowMs) {
