@@ -53,9 +53,6 @@ impl Publication {
 
     /// Refuses a message that no queue could store with all its attributes, even without an envelope.
     pub(super) fn check_packed_size(&self) -> Result<(), TopicError> {
-        if self.attributes.len() <= ATTRIBUTES_MAX {
-            return Ok(());
-        }
         check_storable(self.size_with(&oversize::packed(&self.attributes)))
     }
 

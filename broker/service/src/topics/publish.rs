@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use cmq_admin::names::Naming;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
+use cmq_engine::head::{ATTRIBUTES_MAX, BESIDE_BYTES_MAX, TAGS_MAX};
 use futures_util::{StreamExt, stream};
 
 use super::bounds::Intake;
@@ -192,8 +191,7 @@ impl Publisher {
         if size > limit as usize {
             return Err(TopicError::MessageTooLarge { size, limit });
         }
-        // Between isolated teams, the largest message must not depend on who subscribes.
-        if self.service.naming() == Naming::PerNamespace {
+        if message.attributes.len() > ATTRIBUTES_MAX && self.service.must_fit_any_format(&self.topic) {
             message.check_packed_size()?;
         }
         require(message.has_body(), "the message is empty")?;

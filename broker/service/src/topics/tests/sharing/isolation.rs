@@ -89,10 +89,11 @@ async fn an_empty_raw_copy_is_parked_and_reaches_no_consumer() {
 }
 
 #[tokio::test]
-async fn with_names_per_namespace_a_subscription_does_not_lower_the_largest_message() {
-    for name in ["t", "t.fifo"] {
+async fn a_subscription_does_not_lower_the_largest_message() {
+    let namings = [Naming::default(), Naming::PerNamespace];
+    for (name, naming) in namings.into_iter().flat_map(|naming| [("t", naming), ("t.fifo", naming)]) {
         let (service, _node) = start_teams(name).await;
-        service.set_naming(Naming::PerNamespace);
+        service.set_naming(naming);
         let sized = |bytes: usize| Publication {
             attributes: attributes(600),
             ..message(&"m".repeat(bytes - 600 * 11))
@@ -104,6 +105,15 @@ async fn with_names_per_namespace_a_subscription_does_not_lower_the_largest_mess
         let _dispatchers = dispatch::testing::start(&service);
         assert!(parked(&service, name).await.contains("the others as JSON"));
     }
+}
+
+#[tokio::test]
+async fn a_standard_topic_of_one_team_counts_attributes_unpacked() {
+    let (service, _node) = start_engine(3).await;
+    let item = json!({"object": object("shop", "t"), "topicName": "t", "maxMessageBytes": MIB});
+    declare(&service, Realm::Cluster, "topics", item).await;
+    let largest = Publication { attributes: attributes(600), ..message(&"m".repeat(MIB - 600 * 11)) };
+    assert_eq!(publish(&service, "t", largest).await.unwrap().matched, 0);
 }
 
 #[tokio::test]
