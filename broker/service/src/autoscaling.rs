@@ -24,19 +24,25 @@ pub struct ScalingPolicy {
     pub messages_per_worker: NonZeroU64,
     /// For each multiple of this age of the oldest receivable message, one worker joins the busy ones. None: age does not count.
     pub target_age_seconds: Option<NonZeroU64>,
+    /// The messages, or groups of a FIFO queue, that one worker holds at once. The broker cannot tell which share a worker.
+    pub concurrency: NonZeroU64,
 }
 
 impl Default for ScalingPolicy {
     fn default() -> Self {
-        Self { messages_per_worker: MESSAGES_PER_WORKER_DEFAULT, target_age_seconds: None }
+        Self {
+            messages_per_worker: MESSAGES_PER_WORKER_DEFAULT,
+            target_age_seconds: None,
+            concurrency: NonZeroU64::MIN,
+        }
     }
 }
 
 impl ScalingPolicy {
     fn workers(&self, demand: &Demand, now_ms: u64) -> u64 {
-        // The broker cannot tell which tasks share a worker, so only one worker for each task keeps all busy ones.
-        let busy = demand.running;
-        let useful = busy + demand.runnable;
+        let busy = demand.running.div_ceil(self.concurrency.get());
+        // A worker with half a batch may receive no more until it is done, so its free places do not count.
+        let useful = busy + demand.runnable.div_ceil(self.concurrency.get());
         let age_seconds =
             demand.oldest_runnable_ms.map_or(0, |sent_ms| now_ms.saturating_sub(sent_ms) / 1_000);
         let by_age = busy + self.target_age_seconds.map_or(0, |target| age_seconds / target);

@@ -113,11 +113,12 @@ fn parse(query: &str) -> Result<(String, ScalingPolicy), Error> {
             "query" => queue = value.to_string(),
             "messagesPerWorker" => policy.messages_per_worker = number()?,
             "targetAgeSeconds" => policy.target_age_seconds = Some(number()?),
+            "concurrency" => policy.concurrency = number()?,
             // KEDA always sends the present time.
             "time" => {}
             _ => {
                 return Err(invalid(
-                    "unknown parameter; allowed are query, messagesPerWorker and targetAgeSeconds",
+                    "unknown parameter; allowed are query, messagesPerWorker, targetAgeSeconds and concurrency",
                 ));
             }
         }

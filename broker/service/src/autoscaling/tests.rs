@@ -21,6 +21,7 @@ const fn policy(messages_per_worker: u64, target_age_seconds: u64) -> ScalingPol
     ScalingPolicy {
         messages_per_worker: NonZeroU64::new(messages_per_worker).unwrap(),
         target_age_seconds: NonZeroU64::new(target_age_seconds),
+        concurrency: NonZeroU64::MIN,
     }
 }
 
@@ -130,6 +131,19 @@ async fn a_long_job_gets_help_and_each_busy_worker_stays() {
     assert_eq!(queue.workers(policy(100, 30)).await, 2);
     queue.receive(4).await;
     assert_eq!(queue.workers(policy(100, 0)).await, 5);
+    queue.node.end().await;
+}
+
+#[tokio::test]
+async fn a_batch_in_flight_asks_for_no_more_workers_than_hold_it() {
+    let batches = |policy| ScalingPolicy { concurrency: NonZeroU64::new(10).unwrap(), ..policy };
+    let queue = Fixture::start(|_| ()).await;
+    queue.send(None, 15).await;
+    queue.receive(10).await;
+    assert_eq!(queue.workers(batches(policy(100, 0))).await, 1);
+    queue.receive(2).await;
+    assert_eq!(queue.workers(batches(policy(100, 0))).await, 2);
+    assert_eq!(queue.workers(batches(EAGER)).await, 3);
     queue.node.end().await;
 }
 

@@ -82,6 +82,7 @@ async fn each_parameter_applies_or_is_refused() {
         ("q", "1"),
         ("q&messagesPerWorker=3", "4"),
         ("q&targetAgeSeconds=10", "5"),
+        ("q&messagesPerWorker=1&concurrency=10", "2"),
         ("q&messagesPerWorker=18446744073709551615", "1"),
     ] {
         assert_eq!(query(&broker, "", asked).await, workers, "{asked}");
