@@ -9,7 +9,8 @@ use serde_json::{Value, json};
 
 static DIRECTORY: LazyLock<Option<PathBuf>> =
     LazyLock::new(|| env::var_os("CMQ_STATUSES").map(PathBuf::from));
-static SEEN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+/// None once recording has stopped.
+static SEEN: Mutex<Option<BTreeSet<String>>> = Mutex::new(Some(BTreeSet::new()));
 
 /// Writes an object of our kinds into the directory `CMQ_STATUSES`, if that is set and no earlier object was in the same state.
 pub(crate) fn record(object: &Value) {
@@ -17,11 +18,17 @@ pub(crate) fn record(object: &Value) {
     if object["apiVersion"] != "cmq.dev/v1alpha1" {
         return;
     }
-    let mut seen = SEEN.lock().expect("no holder panics");
-    if seen.insert(state(object)) {
+    if let Some(seen) = SEEN.lock().expect("no holder panics").as_mut()
+        && seen.insert(state(object))
+    {
         let file = directory.join(format!("{}.json", seen.len()));
         fs::write(file, object.to_string()).expect("CMQ_STATUSES names a directory");
     }
+}
+
+/// Ends the recording, so that a run with faults saves the same statuses as one without.
+pub(crate) fn stop() {
+    *SEEN.lock().expect("no holder panics") = None;
 }
 
 /// Everything that decides the health of an object.

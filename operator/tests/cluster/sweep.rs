@@ -54,6 +54,7 @@ const RUNS: usize = 2;
 fn every_scenario_survives_every_fault_at_every_write() {
     crate::log();
     let (recorded, mut findings) = sort(on_all_cores(&chosen(), record));
+    crate::statuses::stop();
     let runs: Vec<(&Recorded, Vec<Plan>)> = recorded
         .iter()
         .flat_map(|recorded| recorded.runs().into_iter().map(move |plans| (recorded, plans)))
