@@ -18,6 +18,7 @@ from process import newest_engine_version, until
 QUEUES = {"orders": {"broker": {"replicas": 3, "storage": {"size": "2Gi"}}}, "held": {"brokerRef": {"name": "orders"}}}
 ENGINE_VERSIONS = {"0.1.0": 1, "0.2.0": 2}
 ENDPOINT = "http://orders-cmq.default.svc:9324"
+RECIPIENT = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"
 
 
 def kubectl(*arguments, stdin=None):
@@ -42,6 +43,38 @@ def serves_with(version):
 
 def app_version(chart):
     return re.search(r"^appVersion: (\S+)", Path(chart, "Chart.yaml").read_text(), re.MULTILINE)[1]
+
+
+def broker_says(text: str) -> bool:
+    time.sleep(1)
+    return text in kubectl("get", "broker/orders", "--output=jsonpath={.status.conditions[*].message}")
+
+
+def encrypts_and_pauses() -> bool:
+    time.sleep(1)
+    arguments = kubectl("get", "cronjobs,statefulsets", "--output=json")
+    return f"--encrypt-to={RECIPIENT}" in arguments and "--push-paused" in arguments
+
+
+def check_rollback_fence(new_chart: str) -> None:
+    """Backups stay encrypted and pushes paused through a rollback to 0.2.0 and the next upgrade."""
+    backup = {"schedule": "0 3 * * *", "suspend": True, "volumeClaimName": "backups", "encryptTo": [RECIPIENT]}
+    patch = json.dumps({"spec": {"broker": {"backup": backup, "push": {"paused": True}}}})
+    kubectl("patch", "queue/orders", "--type=merge", f"--patch={patch}")
+    until("the CronJob and the StatefulSet have the flags", encrypts_and_pauses, 180)
+
+    helm("rollback", "1", "--cleanup-on-fail")
+    until("0.2.0 stops at the fence", lambda: broker_says("ConfigMap orders-cmq exists and was not made"), 180)
+    assert encrypts_and_pauses()
+    # This edit stores the pruned spec, and must not count as a removal of the fields.
+    kubectl("patch", "queue/orders", "--type=merge", '--patch={"spec":{"broker":{"backup":{"keep":5}}}}')
+
+    helm("upgrade", new_chart, "--reset-then-reuse-values")
+    until("the pruned fields are named", lambda: broker_says("dropped backup.encryptTo, push.paused"), 180)
+    assert encrypts_and_pauses()
+    kubectl("patch", "queue/orders", "--type=merge", f"--patch={patch}")
+    until("the operator goes on", lambda: not broker_says("ConfigMap orders-cmq"), 180)
+    assert encrypts_and_pauses()
 
 
 def main(old_chart, new_chart, *runner):
@@ -69,6 +102,8 @@ def main(old_chart, new_chart, *runner):
         kubectl("wait", "queues,brokers", "--all", "--for=condition=Ready", "--timeout=180s")
         wait_for_traffic([flowing, held])
         verify([flowing, held])
+    if app_version(old_chart) == "0.2.0":
+        check_rollback_fence(new_chart)
 
 
 if __name__ == "__main__":

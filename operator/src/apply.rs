@@ -272,7 +272,10 @@ where
 /// # Errors
 /// When the controller is somebody else, or nobody.
 pub fn owned(meta: &ObjectMeta, kind: &str, reference: &OwnerReference) -> Result<String, ApplyError> {
-    let controller = meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
+    let marked =
+        |flag: bool| meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(flag));
+    // `broker::fence` hides a ConfigMap from the operator of 0.2.0 with `controller: false`.
+    let controller = marked(true).or_else(|| marked(false).filter(|_| kind == "ConfigMap"));
     let (kind, name) = (kind.to_owned(), meta.name.clone().unwrap_or_default());
     match controller {
         Some(owner) if owner.uid == reference.uid => Ok(meta.uid.clone().unwrap_or_default()),

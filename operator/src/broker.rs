@@ -40,6 +40,7 @@ mod certificates;
 mod cleanup;
 pub mod cluster;
 mod console;
+mod fence;
 mod keeper;
 mod members;
 pub mod model;

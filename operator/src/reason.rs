@@ -153,7 +153,7 @@ reasons! {
     DataDamaged: "A broker has found damaged data on its volume. It serves, but may end when it needs that data."
         => "Do what the message says, soon.",
     NameConflict: "The operator must create an object whose name is in use."
-        => "Delete the object that the message names, or choose another name.",
+        => "Delete the object that the message names, or choose another name. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
     Invalid: "The spec is wrong."
         => "Correct the field that the message names.",
     SecretMissing: "A Secret that the spec names does not exist, or does not have the key."

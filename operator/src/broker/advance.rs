@@ -15,7 +15,7 @@ use super::refusal::Refusal;
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership};
-use super::{Error, backup, certificates, console, members, quorum, self_service, set, upgrade};
+use super::{Error, backup, certificates, console, fence, members, quorum, self_service, set, upgrade};
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
@@ -70,7 +70,7 @@ pub(super) async fn advance(
     // First, for it may guard the only copy. Its failure holds up neither certificates nor the network policy.
     let budget = apply::child(&context.client, broker, all.disruption_budget.clone()).await;
     outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
-    children(context, broker, &model, &all, outcome).await?;
+    children(context, broker, &model, observed, &all, outcome).await?;
     budget?;
     restart_pods(context, &model, &restart).await?;
     let done = pods_and_volumes(context, broker, &model, observed, outcome).await;
@@ -207,12 +207,13 @@ async fn children(
     context: &Context,
     broker: &Broker,
     model: &Model<'_>,
+    observed: &Observed,
     all: &Children,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let client = &context.client;
     apply::child(client, broker, all.service_account.clone()).await?;
-    apply::child(client, broker, all.config_map.clone()).await?;
+    fence::apply_config_map(context, broker, observed.config_map.as_ref(), all.config_map.clone()).await?;
     // Before what a spec can make wrong: nobody is let in because something else is refused.
     match all.network_policy.clone() {
         Some(policy) => _ = apply::child(client, broker, policy).await?,

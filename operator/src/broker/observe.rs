@@ -60,7 +60,10 @@ impl Observed {
     /// somebody deleted gets the id back that was seen last.
     pub(super) fn told<'a>(&'a self, broker: &'a Broker) -> (Option<&'a str>, Option<&'a str>) {
         let is_of_former = |map: &ConfigMap| {
-            matches!(owned(&map.metadata, "", &owner_reference(broker)), Err(ApplyError::Leaving { .. }))
+            matches!(
+                owned(&map.metadata, "ConfigMap", &owner_reference(broker)),
+                Err(ApplyError::Leaving { .. })
+            )
         };
         let Some(map) = self.config_map.as_ref().filter(|map| !is_of_former(map)) else {
             let id = broker.status.as_ref().and_then(|status| status.cluster_id.as_deref());

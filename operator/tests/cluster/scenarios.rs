@@ -24,6 +24,7 @@ mod queues;
 pub(crate) mod refused;
 mod renames;
 mod restores;
+mod rollback;
 mod rolls;
 mod schedules;
 mod shape;
@@ -42,6 +43,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         shape::SCENARIOS,
         specs::SCENARIOS,
         rolls::SCENARIOS,
+        rollback::SCENARIOS,
         upgrade::SCENARIOS,
         refused::SCENARIOS,
         members::SCENARIOS,

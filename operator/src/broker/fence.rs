@@ -1,0 +1,88 @@
+//! Keeps a rollback to 0.2.0 from storing plain backups or resuming pushes.
+//!
+//! Every operator applies a Broker's ConfigMap before its StatefulSet and CronJob, and 0.2.0 stops at a child whose controller is not
+//! the Broker. So while a field of [`FIELDS`] is set, the Broker owns its ConfigMap with `controller: false`.
+//!
+//! The CRDs of 0.2.0 also prune these fields, and the record of [`crate::consent`] with them. This operator sees the pruned spec during
+//! the rollback and after the next upgrade. So the ConfigMap lists the fields, and this operator stops too if one of them was pruned.
+
+use cmq_crds::annotation::ALLOW_REMOVAL;
+use cmq_crds::broker::Broker;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::ResourceExt;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::apply::{self, ApplyError};
+use crate::carried;
+use crate::context::Context;
+
+const KIND: &str = "ConfigMap";
+/// On the ConfigMap: the [`Fence`] as JSON.
+const ANNOTATION: &str = "cmq.dev/rollback-fence";
+/// Fields that 0.2.0 would drop from the CronJob or the StatefulSet.
+const FIELDS: [&str; 4] = ["backup.encryptTo", "backup.gcs", "backup.azure", "push.paused"];
+
+#[derive(Serialize, Deserialize)]
+struct Fence {
+    fields: Vec<String>,
+    /// A user who removes a field changes this or `consent`. Pruning changes neither.
+    generation: Option<i64>,
+    consent: Option<String>,
+}
+
+impl Fence {
+    fn of(broker: &Broker) -> Self {
+        let object = carried::to_json(broker);
+        let is_set = |field: &&str| match field.split('.').fold(&object["spec"], |block, key| &block[key]) {
+            Value::Null | Value::Bool(false) => false,
+            Value::Array(items) => !items.is_empty(),
+            _ => true,
+        };
+        Self {
+            fields: FIELDS.into_iter().filter(is_set).map(String::from).collect(),
+            generation: broker.metadata.generation,
+            consent: broker.annotations().get(ALLOW_REMOVAL).cloned(),
+        }
+    }
+
+    /// The fields that `map` lists, and that have left the spec although no user is known to have removed them.
+    fn pruned(&self, broker: &Broker, map: &ConfigMap) -> Option<String> {
+        let mut before: Self = serde_json::from_str(map.annotations().get(ANNOTATION)?).ok()?;
+        before.fields.retain(|field| !self.fields.contains(field));
+        let is_edited = before.generation != self.generation || before.consent != self.consent;
+        let is_removed = is_edited && !has_stopped_at(broker, map);
+        (!before.fields.is_empty() && !is_removed).then(|| before.fields.join(", "))
+    }
+}
+
+/// Whether an operator of either version has reported [`ApplyError::NotOurs`] for `map`. Later edits were made to a pruned spec.
+fn has_stopped_at(broker: &Broker, map: &ConfigMap) -> bool {
+    let report = format!("{KIND} {} exists and", map.name_any());
+    broker.status.iter().flat_map(|status| &status.conditions).any(|it| it.message.contains(&report))
+}
+
+/// Applies the ConfigMap, with the fence if the spec needs one. Fails if a fenced field was pruned.
+pub(super) async fn apply_config_map(
+    context: &Context,
+    broker: &Broker,
+    present: Option<&ConfigMap>,
+    mut wanted: ConfigMap,
+) -> Result<(), ApplyError> {
+    let fence = Fence::of(broker);
+    let mut reference = apply::owner_reference(broker);
+    let present = present.filter(|map| apply::owned(&map.metadata, KIND, &reference).is_ok());
+    if let Some(fields) = present.and_then(|map| fence.pruned(broker, map)) {
+        let owner = format!(
+            "records that a rollback dropped {fields} from the spec. Apply the manifest again, or consent by removing the \
+             annotation {ANNOTATION} from the ConfigMap"
+        );
+        return Err(ApplyError::NotOurs { kind: KIND.into(), name: wanted.name_any(), owner });
+    }
+    if !fence.fields.is_empty() {
+        reference.controller = Some(false);
+        wanted.annotations_mut().insert(ANNOTATION.into(), json!(fence).to_string());
+    }
+    let maps = context.api::<ConfigMap>(&broker.namespace().unwrap_or_default());
+    apply::child_of(&maps, KIND, reference, wanted).await.map(drop)
+}
