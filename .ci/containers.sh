@@ -76,8 +76,8 @@ build_from_source() {
     ln -s usr/bin usr/lib usr/lib64 "$tree"
     import_image "$tree" localhost/stand-in-rust "${profile[@]}" "ENV PATH=/toolchain:/usr/bin" "ENV RUSTC=$sysroot/bin/rustc" \
         "ENV CARGO_HOME=$home" "ENV CARGO_BUILD_BUILD_DIR=$PWD/target" "ENV CARGO_NET_OFFLINE=true"
-    # Cargo records the CRDs that cmq-manifests embeds by their absolute path, and would compile and link the broker again without it.
-    for path in /usr/{bin,include,lib,lib64,libexec} /etc/alternatives "$home" "$sysroot" "$PWD/crds/manifests"; do
+    # Cargo records the embedded CRDs by an absolute path through broker/manifests, and would build the broker again without both folders.
+    for path in /usr/{bin,include,lib,lib64,libexec} /etc/alternatives "$home" "$sysroot" "$PWD"/{broker,crds}/manifests; do
         [[ ! -d $path ]] || mounts+=(--volume "$path:$path:ro")
     done
     cp --archive --reflink=auto target/release "$cache"
