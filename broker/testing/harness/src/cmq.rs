@@ -1,4 +1,6 @@
-//! A CMQ client on one keep-alive connection: the v2 form protocol, without signatures.
+//! A CMQ client on one keep-alive connection: the v2 form protocol.
+
+mod key;
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -8,6 +10,7 @@ use serde::Deserialize;
 
 use crate::error::{Error, Result};
 use crate::http::{self, Connection};
+use key::Key;
 
 /// Where CMQ calls go.
 pub const PATH: &str = "/v2/index.php";
@@ -20,6 +23,8 @@ pub const BATCH_MESSAGES_MAX: usize = 16;
 pub const OK: i64 = 0;
 /// A receive found nothing.
 pub const NO_MESSAGE: i64 = 7000;
+/// The signature is wrong, or the caller lacks a right.
+pub const ACCESS_DENIED: i64 = 4100;
 /// The handle is not valid (any more).
 pub const HANDLE_INVALID: i64 = 4430;
 /// The queue does not exist.
@@ -107,6 +112,7 @@ pub struct Client {
     addresses: VecDeque<SocketAddr>,
     answer_within: Duration,
     connection: Option<Connection>,
+    key: Option<Box<Key>>,
 }
 
 impl Client {
@@ -119,7 +125,13 @@ impl Client {
     /// A caller of brokers that answer as one. It begins with the first, and goes on at the next after a call that had no
     /// answer within `answer_within`.
     pub fn of_cluster(addresses: impl IntoIterator<Item = SocketAddr>, answer_within: Duration) -> Client {
-        Client { addresses: addresses.into_iter().collect(), answer_within, connection: None }
+        Client { addresses: addresses.into_iter().collect(), answer_within, connection: None, key: None }
+    }
+
+    /// The same client, which signs its CMQ calls with this access key.
+    #[must_use]
+    pub fn with_key(self, id: &str, secret: &str) -> Client {
+        Client { key: Some(Box::new(Key::new(id, secret))), ..self }
     }
 
     /// Connects, if there is no connection. What fails here was never sent.
@@ -148,7 +160,24 @@ impl Client {
     ) -> Result<Reply> {
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.append_pair("Action", action).append_pair("queueName", queue).extend_pairs(parameters);
-        let request = http::post(PATH, FORM, form.finish().as_bytes());
+        self.post(action, form.finish()).await
+    }
+
+    /// Publishes one message to a topic.
+    ///
+    /// # Errors
+    /// As `call`.
+    pub async fn publish(&mut self, topic: &str, body: &str) -> Result<Reply> {
+        let pairs = [("Action", "PublishMessage"), ("topicName", topic), ("msgBody", body)];
+        let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
+        self.post("PublishMessage", form).await
+    }
+
+    async fn post(&mut self, action: &str, mut form: String) -> Result<Reply> {
+        if let Some(key) = &self.key {
+            form = key.sign(&form);
+        }
+        let request = http::post(PATH, FORM, form.as_bytes());
         self.exchange(action, &request, |answer| {
             serde_json::from_slice(answer.success()?).map_err(|error| Error::Http(error.to_string()))
         })

@@ -240,6 +240,16 @@ impl Ledger {
         }
     }
 
+    /// Enters an acknowledged publish, of which this queue must get a copy. The id of the copy is unknown until it is received.
+    pub fn published(&mut self, number: u64, end: Duration) {
+        self.totals.add(Event::Sent, 1);
+        let deleted = self.deleted.get_mut(&number).map(|deleted| &mut deleted.message);
+        if let Some(message) = self.open.get_mut(&number).or(deleted) {
+            message.send.end = end;
+            message.sending = Sending::Stored;
+        }
+    }
+
     /// Enters a receive that had no answer; it may have leased up to `messages_max` messages.
     pub fn receive_in_doubt(&mut self, end: Duration, messages_max: u64) {
         self.totals.add(Event::ReceiveInDoubt, 1);

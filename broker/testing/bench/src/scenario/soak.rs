@@ -3,6 +3,7 @@
 
 mod caller;
 mod chores;
+mod grants;
 mod lanes;
 mod traffic;
 mod trend;
@@ -62,10 +63,12 @@ impl Soak {
 /// The broker does not start or ends, or the file cannot be written. Calls that fail are findings, not errors.
 pub async fn measure(bench: &Bench, soak: &Soak) -> Result<[Section; 2]> {
     println!("{}\n", verdict::bounds());
-    let mut broker = bench.start_broker("soak").await?;
-    let world = Rc::new(World::new(broker.client, lanes()));
+    let lanes = lanes();
+    let [keys, manifests] = grants::write_files(bench.dir.path(), &lanes)?;
+    let mut broker = bench.start_broker_with("soak", &[keys.as_str(), manifests.as_str()]).await?;
+    let world = Rc::new(World::new(broker.client, lanes));
     let mut caller = Caller::new(&world);
-    for lane in &world.lanes {
+    for lane in world.lanes.iter().filter(|lane| !lane.subscribes) {
         if !chores::create(&mut caller, lane).await {
             return Err(Error::Server(format!("no queue {}: {:?}", lane.name, world.failures())));
         }
@@ -94,7 +97,7 @@ pub async fn measure(bench: &Bench, soak: &Soak) -> Result<[Section; 2]> {
     let mut sections = [verdict::series(&watch, settled), verdict::messages(&world)];
     let [series, _] = &mut sections;
     let text = format!(
-        " {} messages a second of 1,024 bytes for {:.0} minutes, ten kinds of queues, default flags.",
+        " {} messages a second of 1,024 bytes for {:.0} minutes, ten kinds of queues and a topic with grants, signed calls.",
         grouped(soak.rate),
         soak.time.as_secs_f64() / 60.0
     );

@@ -401,3 +401,20 @@ fn cleared_messages_stay_away() {
     gone.receive(&mut ledger, 13, 1);
     check("received after the clear", ledger, &[Finding::CameBack]);
 }
+
+#[test]
+fn the_copy_of_a_publish_may_have_any_id_but_must_arrive() {
+    for arrives in [true, false] {
+        let mut ledger = ledger(Rules::default());
+        let (number, msg_body) = ledger.sending(s(1), Duration::ZERO, 300);
+        ledger.published(number, at(1).end);
+        if arrives {
+            let copy = cmq::Message { msg_id: "42".into(), msg_body, ..cmq::Message::default() };
+            let held = ledger.received(Place::Queue, at(2), copy).unwrap();
+            ledger.deleted(&held, at(3), DONE);
+        }
+        ledger.close();
+        let (counts, lost) = (&ledger.findings.counts, u64::from(!arrives));
+        assert_eq!((counts.get(Finding::Lost), counts.total()), (lost, lost));
+    }
+}

@@ -4,10 +4,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cmq_harness::cmq::{self, Client, Message, Reply, numbered};
-use cmq_harness::error::Result;
+use cmq_harness::error::{Error, Result};
 use cmq_harness::ledger::{Held, Place};
 use cmq_harness::session::Session;
 
+use super::grants::Role;
+use super::lanes::TOPIC;
 use super::world::{Kind, World};
 
 /// Size of a body, in bytes.
@@ -16,7 +18,7 @@ const BODY_BYTES: usize = 1024;
 /// Wait after a failed call, so that a broker that is gone is not called in a loop.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// One connection for calls that are entered in the ledgers, and one for all others.
+/// One connection for the sends, receives and deletes of lanes, and one for all other calls.
 pub(super) struct Caller {
     world: Rc<World>,
     session: Session,
@@ -25,8 +27,12 @@ pub(super) struct Caller {
 
 impl Caller {
     pub(super) fn new(world: &Rc<World>) -> Caller {
-        let session = Session::new(&world.book, world.broker);
-        Caller { world: world.clone(), session, client: Client::new(world.broker) }
+        Caller::with_role(world, Role::Owner)
+    }
+
+    pub(super) fn with_role(world: &Rc<World>, role: Role) -> Caller {
+        let session = Session::by(&world.book, role.client(world));
+        Caller { world: world.clone(), session, client: role.client(world) }
     }
 
     /// Counts a call's latency, or its failure. None when it had no answer.
@@ -49,6 +55,26 @@ impl Caller {
         let sizes = vec![BODY_BYTES; count];
         let sent = self.session.send(lane, Duration::from_secs(delay_s), &sizes).await;
         self.end(if count == 1 { Kind::Send } else { Kind::BatchSend }, since, sent).await;
+    }
+
+    /// Publishes a message, and enters it in the ledger of every subscriber. After a failure it stays in doubt there.
+    pub(super) async fn publish(&mut self, since: Duration) {
+        let (world, start) = (self.world.clone(), self.world.now());
+        let copies: Vec<(u64, String)> = world
+            .subscribers()
+            .map(|queue| queue.ledger().sending(start, Duration::ZERO, BODY_BYTES))
+            .collect();
+        // The ledgers share their seed, so all copies are equal.
+        let (number, body) = &copies[0];
+        let published = self.client.publish(TOPIC, body).await.and_then(|reply| match reply.code {
+            cmq::OK => Ok(()),
+            _ => Err(Error::refused("PublishMessage", reply.message.as_bytes())),
+        });
+        if self.end(Kind::Publish, since, published).await.is_some() {
+            for queue in world.subscribers() {
+                queue.ledger().published(*number, world.now());
+            }
+        }
     }
 
     /// Receives up to `max` messages. A receive that does not wait is timed.

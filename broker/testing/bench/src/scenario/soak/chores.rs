@@ -7,6 +7,7 @@ use cmq_harness::cmq::Reply;
 use cmq_harness::ledger::Span;
 
 use super::caller::Caller;
+use super::grants;
 use super::lanes::Lane;
 use super::traffic::rest;
 use super::world::{Kind, Phase, World};
@@ -32,6 +33,7 @@ pub(super) fn start(world: &Rc<World>) {
         match lane.name {
             "rewound" => drop(tokio::task::spawn_local(rewind(world.clone(), number))),
             "cleared" => drop(tokio::task::spawn_local(clear(world.clone(), number))),
+            _ if lane.subscribes => drop(tokio::task::spawn_local(grants::probe(world.clone(), lane.name))),
             _ => {}
         }
     }

@@ -8,6 +8,9 @@ use cmq_harness::ledger::{DeadLetters, Rules};
 /// milliseconds; this is for a machine that does something else for a while.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 
+/// The topic that lanes subscribe to.
+pub(super) const TOPIC: &str = "events";
+
 /// How consumers take messages.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Taking {
@@ -40,6 +43,8 @@ pub(super) struct Lane {
     pub(super) attributes: &'static [(&'static str, &'static str)],
     /// The queue that its dead letters go to.
     pub(super) dead_letter_queue: Option<&'static str>,
+    /// Whether it is declared with grants, and gets its messages from [`TOPIC`]. All such lanes have the same share.
+    pub(super) subscribes: bool,
     /// Part of the rate of all messages.
     pub(super) share: f64,
     /// Messages in a send.
@@ -67,7 +72,8 @@ pub(super) fn lanes() -> Vec<Lane> {
         about: "long polls take and delete",
         attributes: &[],
         dead_letter_queue: None,
-        share: 0.25,
+        subscribes: false,
+        share: 0.15,
         batch: 1,
         delay_max: 0,
         taking: Taking::Waiting { poll: 5, takers: 4 },
@@ -76,8 +82,16 @@ pub(super) fn lanes() -> Vec<Lane> {
     };
     let unwatched = Rules { wait: None, ..plain.rules };
     let standing = Taking::Paced { share: 1.05, depth: DEPTH };
+    let subscriber = Lane {
+        about: "a copy of each publish, under grants",
+        subscribes: true,
+        share: 0.05,
+        ..plain.clone()
+    };
     vec![
         plain.clone(),
+        Lane { name: "subscriber-1", ..subscriber.clone() },
+        Lane { name: "subscriber-2", ..subscriber },
         Lane {
             name: "standing",
             about: "10,000 messages lie there; taken one by one",

@@ -7,6 +7,7 @@ use cmq_harness::cmq::BATCH_MESSAGES_MAX;
 use cmq_harness::ledger::Place;
 
 use super::caller::Caller;
+use super::grants::Role;
 use super::lanes::Taking;
 use super::world::{Kind, Phase, World};
 use crate::load::Schedule;
@@ -30,7 +31,9 @@ pub(super) fn start(world: &Rc<World>, lane: usize, rate: f64) {
     let shape = &world.lanes[lane];
     let rate = rate * shape.share;
     let calls = rate / shape.batch as f64;
-    let senders = connections(calls);
+    // The publishers of the first subscriber feed the others too.
+    let is_fed = shape.subscribes && world.lanes[..lane].iter().any(|earlier| earlier.subscribes);
+    let senders = if is_fed { 0 } else { connections(calls) };
     for sender in 0..senders {
         let seed = (lane as u64) << 32 | sender as u64;
         tokio::task::spawn_local(send(world.clone(), lane, Schedule::new(calls / senders as f64, seed)));
@@ -73,7 +76,8 @@ pub(super) async fn fill(world: &Rc<World>, lane: usize) {
 
 /// Sends at the times of the schedule, whatever the broker does; what is late counts from its time.
 async fn send(world: Rc<World>, lane: usize, mut schedule: Schedule) {
-    let mut caller = Caller::new(&world);
+    let role = if world.lanes[lane].subscribes { Role::Publisher } else { Role::Owner };
+    let mut caller = Caller::with_role(&world, role);
     let begin = world.now();
     let mut calls = 0u64;
     loop {
@@ -84,14 +88,19 @@ async fn send(world: Rc<World>, lane: usize, mut schedule: Schedule) {
         }
         let shape = &world.lanes[lane];
         let delay = if shape.delay_max == 0 { 0 } else { 1 + (calls * 7) % shape.delay_max };
-        caller.send(lane, shape.batch, delay, at).await;
+        if shape.subscribes {
+            caller.publish(at).await;
+        } else {
+            caller.send(lane, shape.batch, delay, at).await;
+        }
         calls += 1;
     }
 }
 
 /// Takes what comes.
 async fn take(world: Rc<World>, from: (usize, Place), poll: u32) {
-    let mut caller = Caller::new(&world);
+    let role = if world.lanes[from.0].subscribes { Role::Consumer } else { Role::Owner };
+    let mut caller = Caller::with_role(&world, role);
     let deletes = world.lanes[from.0].deletes || from.1 == Place::DeadLetterQueue;
     while world.phase.get() != Phase::Over {
         // In the end nobody waits for long, so that everybody sees the end.

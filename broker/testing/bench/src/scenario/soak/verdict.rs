@@ -31,8 +31,8 @@ const LATENCY_PERCENT_MAX: f64 = 20.0;
 /// Latencies below this count as this, in milliseconds: a sync and a turn of the scheduler swing by as much.
 const LATENCY_MS_MIN: f64 = 5.0;
 
-/// Latencies that are judged: those with hundreds of calls between two looks.
-const JUDGED: [Kind; 4] = [Kind::Send, Kind::Receive, Kind::Delete, Kind::Delivery];
+/// Latencies that are judged: those with about a hundred calls or more between two looks.
+const JUDGED: [Kind; 5] = [Kind::Send, Kind::Publish, Kind::Receive, Kind::Delete, Kind::Delivery];
 
 /// The bounds in words, for the start of the run.
 pub(super) fn bounds() -> String {

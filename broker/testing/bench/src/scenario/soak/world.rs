@@ -14,11 +14,15 @@ use crate::stats::Latencies;
 /// Failed calls that are kept with their text.
 const SHOWN_MAX: usize = 5;
 
+/// The seed of all subscribers' ledgers, which must expect the same bodies.
+const TOPIC_SEED: u64 = u64::MAX;
+
 /// What is timed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Send,
     BatchSend,
+    Publish,
     Receive,
     BatchReceive,
     /// A receive that waits.
@@ -34,9 +38,10 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 12] = [
+    pub(super) const ALL: [Kind; 13] = [
         Kind::Send,
         Kind::BatchSend,
+        Kind::Publish,
         Kind::Receive,
         Kind::BatchReceive,
         Kind::Poll,
@@ -54,6 +59,7 @@ impl Kind {
         match self {
             Kind::Send => "send",
             Kind::BatchSend => "batch_send",
+            Kind::Publish => "publish",
             Kind::Receive => "receive",
             Kind::BatchReceive => "batch_receive",
             Kind::Poll => "poll",
@@ -99,6 +105,7 @@ pub(super) struct World {
 impl World {
     pub(super) fn new(broker: SocketAddr, lanes: Vec<Lane>) -> World {
         let queue = |(seed, lane): (u64, &Lane)| {
+            let seed = if lane.subscribes { TOPIC_SEED } else { seed };
             let mut queue = Queue::new(lane.name, Ledger::new(seed, lane.rules));
             queue.dead_letter_queue = lane.dead_letter_queue.map(str::to_owned);
             queue
@@ -114,6 +121,11 @@ impl World {
             failed: Cell::new(0),
             failures: RefCell::default(),
         }
+    }
+
+    /// The queues that get a copy of each publish.
+    pub(super) fn subscribers(&self) -> impl Iterator<Item = &Queue> {
+        self.lanes.iter().zip(&self.book.queues).filter(|(lane, _)| lane.subscribes).map(|(_, queue)| queue)
     }
 
     /// Duration since the start.
