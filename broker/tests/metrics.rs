@@ -216,6 +216,38 @@ fn wrong_files_are_shown_until_they_are_mended() {
 }
 
 #[test]
+fn a_broker_at_its_volume_cap_refuses_sends_and_drains() {
+    let dir = tempfile::tempdir().unwrap();
+    let flags = ["--volume-cap", "1GiB"];
+    let send = |broker: &Broker| broker.call("Action=SendMessage&queueName=orders&msgBody=x")["code"].clone();
+    let send_until = |broker: &Broker, code: i64| {
+        let begun = Instant::now();
+        while send(broker) != code {
+            assert!(begun.elapsed() < Duration::from_secs(60), "no send has the code {code}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    };
+    let broker = start(&dir, &flags);
+    assert_eq!(broker.call("Action=CreateQueue&queueName=orders&visibilityTimeout=600")["code"], 0);
+    assert_eq!(send(&broker), 0);
+    let sparse = dir.path().join("data/sparse");
+    fs::File::create(&sparse).unwrap().set_len(1 << 30).unwrap();
+    send_until(&broker, 6000);
+
+    drop(broker);
+    let broker = start(&dir, &flags);
+    assert_eq!(page(&broker).value("cmq_storage_free_bytes"), 0.0);
+    assert_eq!(send(&broker), 6000);
+    let received = broker.call("Action=ReceiveMessage&queueName=orders");
+    let handle = received["receiptHandle"].as_str().unwrap();
+    let delete = format!("Action=DeleteMessage&queueName=orders&receiptHandle={handle}");
+    assert_eq!(broker.call(&delete)["code"], 0);
+
+    fs::remove_file(sparse).unwrap();
+    send_until(&broker, 0);
+}
+
+#[test]
 fn damage_that_nobody_reads_is_shown() {
     let dir = tempfile::tempdir().unwrap();
     let broker = start(&dir, &["--scrub-interval", "1"]);

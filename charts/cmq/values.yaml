@@ -28,6 +28,9 @@ broker:
     digest: ""
     # -- When a node pulls the image. A Broker can say otherwise in `spec.imagePullPolicy`.
     pullPolicy: IfNotPresent
+  # -- Whether brokers keep to `storage.size` themselves, for storage classes that do not enforce it, such as kind's. A change
+  # restarts all brokers.
+  capVolumes: false
 
 # -- Secrets with the credentials for the operator's image, each `{name: …}`. Brokers have their own in
 # `spec.imagePullSecrets`.

@@ -72,6 +72,9 @@ pub(crate) struct Flags {
     /// Any storage class but the fixed one, for a cluster without a growing class.
     #[arg(long, value_name = "NAME")]
     pub(crate) other_class: Option<String>,
+    /// Makes brokers keep to the size of their claims, for storage classes that do not enforce it.
+    #[arg(long)]
+    pub(crate) cap_volumes: bool,
     /// Where events, logs and objects go when an area fails.
     #[arg(long, value_name = "DIR", default_value = "target/e2e")]
     pub(crate) artefacts: PathBuf,

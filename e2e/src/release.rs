@@ -38,6 +38,9 @@ impl<'a> Release<'a> {
         let chart = self.flags.chart.to_string_lossy().into_owned();
         let tags = format!("operator.image.tag={tag},broker.image.tag={tag}", tag = self.flags.tag);
         let mut arguments = vec!["upgrade", "--install", NAME, &chart, "--create-namespace", "--set", &tags];
+        if self.flags.cap_volumes {
+            arguments.extend(["--set", "broker.capVolumes=true"]);
+        }
         for value in values {
             arguments.extend(["--set", value]);
         }

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Args, Command, CommandFactory, Parser, Subcommand, ValueEnum};
 
 use crate::uninstall::Policy;
 use crate::watch::Scope;
@@ -122,6 +122,23 @@ pub struct Config {
     pub log: String,
 }
 
+/// The flags that [`Config`], which is released, cannot take.
+#[derive(Clone, Copy, Debug, Default, Args)]
+#[non_exhaustive]
+pub struct Options {
+    /// Make brokers keep to the size of their claims, for storage classes that do not enforce it.
+    #[arg(long, env = "CMQ_OPERATOR_CAP_VOLUMES")]
+    pub cap_volumes: bool,
+}
+
+/// The command line of [`Cli`] and [`Options`].
+#[must_use]
+pub fn command() -> Command {
+    // Only the flags are taken, because `augment_args` would replace the description of the command too.
+    let options = Options::augment_args(Command::new("options"));
+    Cli::command().args(options.get_arguments().cloned())
+}
+
 /// A flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Switch {
@@ -154,14 +171,12 @@ pub enum PullPolicy {
 
 #[cfg(test)]
 mod tests {
-    use clap::{CommandFactory, Parser};
-
     use super::*;
 
     #[test]
     fn every_flag_has_an_environment_variable_and_help() {
-        Cli::command().debug_assert();
-        let mut command = Cli::command();
+        command().debug_assert();
+        let mut command = command();
         command.build();
         for flag in command.get_opts() {
             let id = flag.get_id().as_str();

@@ -12,6 +12,7 @@ use kube::{Api, Client, Resource};
 
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
 use crate::broker::turns::Turns;
+use crate::config::Options;
 use crate::events::Events;
 use crate::issuer::IssuerCache;
 use crate::metrics::Metrics;
@@ -68,6 +69,8 @@ pub struct Context {
     pub client: Client,
     /// What the operator is configured with.
     pub settings: Settings,
+    /// The flags that [`Settings`], which is released, cannot take.
+    pub(crate) options: Options,
     /// The time.
     pub clock: Arc<dyn Clock>,
     /// The brokers' admin API.
@@ -131,6 +134,18 @@ impl Context {
         clock: Arc<dyn Clock>,
         metrics: Arc<Metrics>,
     ) -> (Arc<Self>, Writers) {
+        Self::with_options(client, settings, Options::default(), connector, clock, metrics)
+    }
+
+    /// [`Context::new`] with all flags.
+    pub fn with_options(
+        client: Client,
+        settings: Settings,
+        options: Options,
+        connector: Arc<dyn BrokerConnector>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<Metrics>,
+    ) -> (Arc<Self>, Writers) {
         let (brokers, broker_writers) = View::new(&settings.scope);
         let (queues, queue_writers) = View::new(&settings.scope);
         let events = Events::new(client.clone());
@@ -154,6 +169,7 @@ impl Context {
             silences: Failures::default(),
             client,
             settings,
+            options,
             clock,
             connector,
             brokers,

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 
 use crate::admin::https::HttpsConnector;
-use crate::config::{Config, Installation, LogFormat, PullPolicy, Switch};
+use crate::config::{Config, Installation, LogFormat, Options, PullPolicy, Switch};
 use crate::context::{Context, Settings, SystemClock};
 use crate::health::Health;
 use crate::lease::Candidate;
@@ -55,6 +55,11 @@ type Stop = Shared<future::BoxFuture<'static, ()>>;
 
 /// Runs the operator until a signal, or until the Lease is lost.
 pub fn run(config: &Config) -> ExitCode {
+    run_with(config, Options::default())
+}
+
+/// [`run`] with all flags.
+pub fn run_with(config: &Config, options: Options) -> ExitCode {
     // Its spans would put the same fields into each of our lines once more. A filter of the user's own for it wins.
     let filter = match EnvFilter::builder().parse(format!("kube_runtime=warn,{}", config.log)) {
         Ok(filter) => filter,
@@ -77,7 +82,7 @@ pub fn run(config: &Config) -> ExitCode {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let result = runtime.map_err(ProcessError::Start).and_then(|runtime| {
-        let result = runtime.block_on(work(config));
+        let result = runtime.block_on(work(config, options));
         // Nothing that still runs may hold the process up, least of all when the Lease is lost.
         runtime.shutdown_background();
         result
@@ -91,7 +96,7 @@ pub fn run(config: &Config) -> ExitCode {
     }
 }
 
-async fn work(config: &Config) -> Result<(), ProcessError> {
+async fn work(config: &Config, options: Options) -> Result<(), ProcessError> {
     let metrics = Arc::new(Metrics::new());
     let health = Health::new(metrics.clone());
     let listener =
@@ -128,7 +133,7 @@ async fn work(config: &Config) -> Result<(), ProcessError> {
 
     let connector = Arc::new(HttpsConnector::new(metrics.clone()));
     let (context, writers) =
-        Context::new(client, settings, connector, Arc::new(SystemClock), metrics.clone());
+        Context::with_options(client, settings, options, connector, Arc::new(SystemClock), metrics.clone());
     let controllers = crate::run(context, writers, stop.clone());
     let ended = lead(controllers, &mut candidate, stop, &health).await;
     metrics.set_leader(false);

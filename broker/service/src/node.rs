@@ -161,9 +161,24 @@ pub async fn start(
     feed: Feed,
     recovered: watch::Sender<bool>,
 ) -> Result<(Node, DiskStore), NodeError> {
+    start_capped(config, None, budget, peers, feed, recovered).await
+}
+
+/// [`start`] on at most `volume_cap` bytes of the volume.
+///
+/// # Errors
+/// The volume cannot be opened, or belongs to another cluster.
+pub async fn start_capped(
+    config: &NodeOptions,
+    volume_cap: Option<u64>,
+    budget: MemoryBudget,
+    peers: Option<Peers>,
+    feed: Feed,
+    recovered: watch::Sender<bool>,
+) -> Result<(Node, DiskStore), NodeError> {
     let config = config.clone();
     // Opening a volume takes seconds of disk work.
-    let open = move || open(&config, budget, peers, feed, recovered);
+    let open = move || open(&config, volume_cap, budget, peers, feed, recovered);
     tokio::task::spawn_blocking(open)
         .await
         .map_err(|error| NodeError::System("open the volume", error.into()))?
@@ -171,6 +186,7 @@ pub async fn start(
 
 fn open(
     config: &NodeOptions,
+    volume_cap: Option<u64>,
     budget: MemoryBudget,
     peers: Option<Peers>,
     feed: Feed,
@@ -181,7 +197,8 @@ fn open(
         return Err(NodeError::NoCluster { dir: config.data_dir.clone(), wanted });
     }
     let scrub_interval = config.scrub_interval;
-    let store = DiskStore::open(&Options { scrub_interval, ..Options::new(&config.data_dir, budget) })?;
+    let options = Options { scrub_interval, ..Options::new(&config.data_dir, budget) };
+    let store = DiskStore::open_capped(&options, volume_cap)?;
     let cluster_id = u128::from_be_bytes(random()?).max(1);
     let alone = driver::Config::standalone(config.shards, (cluster_id, random()?));
     let driver = driver::Config {

@@ -8,7 +8,7 @@ use super::{Cli, Options};
 
 /// Each heading with the prefixes of its flags. The first match wins.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Storage", &["data-dir", "memory", "state-memory", "scrub", "shards"]),
+    ("Storage", &["data-dir", "volume", "memory", "state-memory", "scrub", "shards"]),
     ("Network", &["client-addr", "peer-addr", "admin-addr", "public-url", "idle"]),
     ("TLS", &["client-tls", "peer-tls", "admin-tls"]),
     (

@@ -32,9 +32,17 @@ pub struct Options {
     /// Give all brokers the same.
     #[arg(long, env = "CMQ_PUSH_PAUSED")]
     pub push_paused: bool,
+    /// Treat the volume as no larger than this, for a data directory on a shared disk; at least 1GiB. Default: the whole file system.
+    #[arg(long, env = "CMQ_VOLUME_CAP", value_name = "SIZE", value_parser = volume_cap)]
+    pub volume_cap: Option<u64>,
     /// Public networks that pushes treat as private.
     #[command(flatten)]
     pub private_networks: cmq_push::PrivateNetworks,
+}
+
+fn volume_cap(text: &str) -> Result<u64, String> {
+    // The errors of `size_from` suggest sizes that are too small for a volume.
+    super::size_from(1 << 30, text).map_err(|_| "allowed: 1GiB or more, such as 10GiB or 50GB".to_owned())
 }
 
 fn naming() -> impl TypedValueParser<Value = Naming> {

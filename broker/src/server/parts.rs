@@ -166,7 +166,9 @@ impl Parts {
         };
         let (recovered, has_recovered) = watch::channel(false);
         let (budget, feed) = (memory(config), Feed::default());
-        let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
+        let (node, store) =
+            node::start_capped(&options, self.options.volume_cap, budget, peers, feed.clone(), recovered)
+                .await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
         service.set_naming(self.options.naming);
         if let Some(region) = &self.options.region {

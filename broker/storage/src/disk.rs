@@ -86,7 +86,15 @@ impl DiskStore {
     /// Every state in which the volume must not be used, with what to do about it: in use, too small, too new, damaged,
     /// shorter than what had been synced, or refused by the operating system.
     pub fn open(options: &Options) -> Result<Self, StoreError> {
-        open::open(options)
+        Self::open_capped(options, None)
+    }
+
+    /// Opens the volume as if it had at most `cap` bytes, of which only the files in `options.dir` are in use.
+    ///
+    /// # Errors
+    /// As [`DiskStore::open`].
+    pub fn open_capped(options: &Options, cap: Option<u64>) -> Result<Self, StoreError> {
+        open::open(options, cap)
     }
 
     /// Whether a directory has a volume, or a part of one.

@@ -46,6 +46,12 @@ impl Volume {
         })
     }
 
+    /// The part of the volume that `dir` may take, if its files are limited to `cap` bytes.
+    pub(super) fn capped(self, dir: &Path, cap: Option<u64>) -> Self {
+        let Some(cap) = cap else { return self };
+        Self { total: self.total.min(cap), free: self.free.min(cap.saturating_sub(file_bytes(dir))) }
+    }
+
     /// Refuses a volume that cannot hold the reserve and a useful amount of messages.
     pub(super) fn check_size(self, dir: &Path) -> Result<(), StoreError> {
         if self.total < VOLUME_BYTES_MIN {
@@ -59,11 +65,26 @@ impl Volume {
     }
 }
 
+/// The size of all files below `dir`. Errors are skipped: merges delete tables meanwhile, and only root may read `lost+found`.
+fn file_bytes(dir: &Path) -> u64 {
+    let Ok(entries) = std::fs::read_dir(dir) else { return 0 };
+    entries
+        .map_while(Result::ok)
+        .filter_map(|entry| {
+            let metadata = entry.metadata().ok()?;
+            Some(if metadata.is_dir() { file_bytes(&entry.path()) } else { metadata.len() })
+        })
+        .sum()
+}
+
 /// What the last look at the volume said; cheap to read from any thread.
 #[derive(Debug)]
 pub(super) struct Space {
     dir: PathBuf,
+    cap: Option<u64>,
     free: AtomicU64,
+    /// Free bytes of the file system that the cap leaves out of `free`.
+    beyond_cap: AtomicU64,
     total: AtomicU64,
     short: AtomicBool,
     /// By [`Tree`]: the free bytes that its next merge waits for.
@@ -73,17 +94,19 @@ pub(super) struct Space {
 }
 
 impl Space {
-    pub(super) fn look(dir: &Path) -> Result<Self, StoreError> {
+    pub(super) fn look(dir: &Path, cap: Option<u64>) -> Result<Self, StoreError> {
         let (free, total, short) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
-        let (merges, compaction) = Default::default();
-        let space = Self { dir: dir.to_owned(), free, total, short, merges, compaction };
+        let (beyond_cap, merges, compaction) = Default::default();
+        let space = Self { dir: dir.to_owned(), cap, free, beyond_cap, total, short, merges, compaction };
         space.refresh()?;
         Ok(space)
     }
 
     /// Looks again.
     pub(super) fn refresh(&self) -> Result<Volume, StoreError> {
-        let volume = Volume::of(&self.dir)?;
+        let whole = Volume::of(&self.dir)?;
+        let volume = whole.capped(&self.dir, self.cap);
+        self.beyond_cap.store(whole.free - volume.free, Ordering::Relaxed);
         self.total.store(volume.total, Ordering::Relaxed);
         self.note(volume.free);
         Ok(volume)
@@ -143,6 +166,11 @@ impl Space {
 
     pub(super) fn free(&self) -> u64 {
         self.free.load(Ordering::Relaxed)
+    }
+
+    /// Free bytes for rewrites. Like merges, they may exceed the cap: a store above its cap could otherwise never shrink.
+    pub(super) fn uncapped_free(&self) -> u64 {
+        self.free().saturating_add(self.beyond_cap.load(Ordering::Relaxed))
     }
 
     pub(super) fn total(&self) -> u64 {
@@ -221,7 +249,7 @@ mod tests {
     #[test]
     fn sends_stop_at_the_reserve_and_come_back_above_it() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::look(dir.path()).unwrap();
+        let space = Space::look(dir.path(), None).unwrap();
         assert!(space.free() > 0);
         for (free, room) in [
             (RESERVE_BYTES, Room::AboveReserve),
@@ -239,7 +267,7 @@ mod tests {
     #[test]
     fn sends_wait_for_a_merge_that_needs_more_than_the_reserve() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::look(dir.path()).unwrap();
+        let space = Space::look(dir.path(), None).unwrap();
         let needed = 2 * RESERVE_BYTES;
         space.keep_for_merge(Tree::Log, needed).unwrap();
         space.keep_for_merge(Tree::State, 0).unwrap();
@@ -252,6 +280,24 @@ mod tests {
         assert_eq!(with(needed + RESERVE_HYSTERESIS_BYTES), (Room::AboveReserve, false));
         space.keep_for_merge(Tree::Log, 0).unwrap();
         assert_eq!(with(needed - 1), (Room::AboveReserve, false));
+    }
+
+    #[test]
+    fn a_cap_counts_all_files_and_never_adds_room() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::create_dir_all(dir.path().join("db/log")).unwrap();
+        std::fs::write(dir.path().join("db/log/segment"), [0; 70]).unwrap();
+        std::fs::write(dir.path().join("ballast"), [0; 30]).unwrap();
+        let whole = Volume { total: 1000, free: 500 };
+        for (cap, total, free) in [
+            (None, 1000, 500),
+            (Some(2000), 1000, 500),
+            (Some(800), 800, 500),
+            (Some(300), 300, 200),
+            (Some(99), 99, 0),
+        ] {
+            assert_eq!(whole.capped(dir.path(), cap), Volume { total, free }, "{cap:?}");
+        }
     }
 
     #[test]

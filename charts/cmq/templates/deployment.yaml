@@ -52,6 +52,10 @@ spec:
               value: {{ include "cmq.image" (dict "image" .Values.broker.image "root" .) }}
             - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
               value: {{ .Values.broker.image.pullPolicy }}
+            {{- if .Values.broker.capVolumes }}
+            - name: CMQ_OPERATOR_CAP_VOLUMES
+              value: "true"
+            {{- end }}
             {{- if .Values.openshift }}
             - name: CMQ_OPERATOR_OPENSHIFT
               value: "on"

@@ -27,6 +27,7 @@ pub(super) mod self_service;
 pub mod services;
 pub mod stateful_set;
 pub(super) mod store;
+pub(super) mod volume_cap;
 
 /// The children that are applied as they are; the StatefulSet, the CronJob and the Secrets have rules of their own.
 pub struct Children {

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::advance::{end_pod, restart_pods};
 use super::backup::permitted_restore;
-use super::build::{pod, policy, region, self_service, stateful_set};
+use super::build::{pod, policy, region, self_service, stateful_set, volume_cap};
 use super::model::Model;
 use super::observe::Observed;
 use super::pods::{PodView, Trouble};
@@ -86,6 +86,9 @@ pub(super) async fn ensure(
     })?;
     policy::add_carried_flags(broker, &mut template);
     region::add(broker, &mut template);
+    if context.options.cap_volumes {
+        volume_cap::add(model, observed.set.as_ref().and_then(claim), &mut template);
+    }
     self_service::mark_pods(broker, &mut template);
     let mut wanted = digest(&template);
     let Some(set) = &observed.set else {

@@ -22,6 +22,7 @@ mod statuses;
 mod sweep;
 mod truth;
 mod uninstall;
+mod volume_cap;
 mod world;
 
 /// Faster than that of the system, which the operator has, and so [`scale`] must have in a release.

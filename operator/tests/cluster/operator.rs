@@ -12,6 +12,7 @@ use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress,
     QueueDeclarations, QueuePage,
 };
+use cmq_operator::config::Options;
 use cmq_operator::context::{Clock, Context, Settings};
 use cmq_operator::metrics::Metrics;
 use cmq_operator::watch::Scope;
@@ -66,6 +67,15 @@ impl Operator {
     }
 
     pub(crate) fn start_with(world: &World, faults: &Faults, settings: Settings) -> Self {
+        Self::start_with_options(world, faults, settings, Options::default())
+    }
+
+    pub(crate) fn start_with_options(
+        world: &World,
+        faults: &Faults,
+        settings: Settings,
+        options: Options,
+    ) -> Self {
         let is_confined = settings.scope != Scope::Cluster;
         let life = Life {
             world: world.clone(),
@@ -80,7 +90,8 @@ impl Operator {
         let clock = Arc::new(life.clone());
         let image = settings.broker_image.clone();
         let metrics = Arc::new(Metrics::new());
-        let (context, writers) = Context::new(client, settings, connector, clock, metrics.clone());
+        let (context, writers) =
+            Context::with_options(client, settings, options, connector, clock, metrics.clone());
         let never = std::future::pending::<()>().boxed().shared();
         let task = tokio::spawn(cmq_operator::run(context, writers, never));
         Self { life, task, image, metrics }

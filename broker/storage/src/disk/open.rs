@@ -98,7 +98,7 @@ pub(super) fn delete_aside(dir: &Path) -> Result<(), StoreError> {
     std::fs::remove_dir_all(&aside).map_err(|error| io_error("delete replaced data", &aside, &error))
 }
 
-pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
+pub(super) fn open(options: &Options, cap: Option<u64>) -> Result<DiskStore, StoreError> {
     format1::refuse(&options.dir)?;
     // A symbolic link may be turned to another directory. Until the lock tells, nothing must be written there.
     let dir = std::fs::create_dir_all(&options.dir).and_then(|()| options.dir.canonicalize());
@@ -108,7 +108,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
         return Err(StoreError::HalfRestored(dir.display().to_string()));
     }
     check_not_half_repaired(dir)?;
-    let volume = Volume::of(dir)?;
+    let volume = Volume::of(dir)?.capped(dir, cap);
     volume.check_size(dir)?;
     let ballast = ballast(dir);
     ballast.release_if_full(volume.free)?;
@@ -154,7 +154,7 @@ pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
             scrub_interval: options.scrub_interval,
             last_batch: end.next.batch,
             durable: AtomicU64::new(end.next.batch),
-            space: Space::look(dir)?,
+            space: Space::look(dir, cap)?,
             ballast,
             counters: Counters::new(),
             damage: DamageMark::read(&database(dir))?,

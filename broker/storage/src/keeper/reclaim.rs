@@ -207,7 +207,7 @@ impl Pass {
                 is_worth_it(plan.dropped, plan.kept, freed_percent_min(store.space()), store.reclaim_policy())
             };
             if let Some(due) = plan.as_ref().filter(is_due) {
-                if !fits(due.kept, store.free_bytes()) {
+                if !fits(due.kept, store.space().uncapped_free()) {
                     lacks_room = true;
                 } else {
                     let moving = store.moving();
@@ -264,7 +264,7 @@ mod tests {
 
     use super::*;
     use crate::budget::MemoryBudget;
-    use crate::options::{LAST_RESERVE_BYTES, Options};
+    use crate::options::{LAST_RESERVE_BYTES, Options, VOLUME_BYTES_MIN};
     use crate::pace::Pace;
 
     const MIB: u64 = 1 << 20;
@@ -287,7 +287,7 @@ mod tests {
     #[test]
     fn smaller_gains_count_while_sends_are_refused() {
         let dir = tempfile::tempdir().unwrap();
-        let space = Space::look(dir.path()).unwrap();
+        let space = Space::look(dir.path(), None).unwrap();
         // Bytes before and after, and whether that is enough above the reserve and below it.
         for (dropped, kept, expected) in [
             (30 * MIB, 15 * MIB, [true, true]),
@@ -334,6 +334,27 @@ mod tests {
         assert!(fits(MIB, 0));
         assert!(!fits(2 * MIB, COMPACTION_BYTES_MAX));
         assert!(fits(2 * MIB, COMPACTION_BYTES_MAX + 2 * MIB));
+    }
+
+    #[test]
+    fn a_store_above_its_cap_wins_space_back() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::File::create(dir.path().join("sparse")).unwrap().set_len(VOLUME_BYTES_MIN).unwrap();
+        let reclaim = ReclaimPolicy { tree_bytes_min: 1, ..ReclaimPolicy::default() };
+        let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
+        let store = DiskStore::open_capped(&options, Some(VOLUME_BYTES_MIN)).unwrap();
+        assert_eq!(store.free_bytes(), 0);
+        store.tables().stop_compactor();
+        let mut incompressible = vec![0; 64 << 10];
+        fastrand::Rng::with_seed(1).fill(&mut incompressible);
+        ingest(&store, 200, Some(incompressible.into()));
+        ingest(&store, 150, None);
+        let before = store.tree_figures(Tree::Log).bytes;
+
+        let mut pass = Pass { store, queue: Arc::new(Queue::new(0)), plans: Plans::new(), is_due: false };
+        pass.run(Plans::new(), false).unwrap();
+        let after = pass.store.tree_figures(Tree::Log).bytes;
+        assert!(FEW_BYTES < after && after < before / 2, "{after} of {before} bytes");
     }
 
     /// A member that begins anew, and a restore, go on with the directory in the same process.
