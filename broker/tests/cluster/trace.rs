@@ -40,6 +40,11 @@ async fn each_broker_names_all_callers_also_after_one_is_killed() {
         .await
         .unwrap();
     for ports in &ports {
+        // Gossip is sent once, and a cluster serves before its followers have connected to each other.
+        until("all links", async || {
+            rows(&members(ports, None).await["members"], &["/reachable"]) == json!([[true], [true], [true]])
+        })
+        .await;
         until("the switch", async || {
             get(ports, "trace?queue=orders").await["gaps"][0]["cause"] == "not_started"
         })

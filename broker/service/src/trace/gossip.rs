@@ -65,8 +65,7 @@ impl Gossip {
             self.expire(others);
         }
         let recorder = &self.service.inner.recorder;
-        // Before it knows its cluster, a broker cannot tell that it is alone.
-        let notes = recorder.take_for_peers(!others.is_empty() || self.service.directory.handles().is_none());
+        let notes = recorder.take_for_peers();
         let rows = recorder.consumers().take_unsent();
         let matches =
             if is_heartbeat && !others.is_empty() { self.service.match_report().await } else { Vec::new() };

@@ -31,7 +31,7 @@ pub(crate) struct Recorder {
     pending: Mutex<Pending>,
     store: Mutex<Store>,
     consumers: Mutex<Consumers>,
-    for_peers: Mutex<Option<Spool>>,
+    for_peers: Mutex<Spool>,
     for_log: Mutex<Option<Spool>>,
     heard: OnceLock<mpsc::Sender<(NodeId, Bytes)>>,
 }
@@ -111,13 +111,13 @@ impl Recorder {
     pub(super) fn add_notes<'a>(&self, notes: impl IntoIterator<Item = Record<'a>>) {
         let (mut store, mut log, mut peers) = (self.store(), lock(&self.for_log), lock(&self.for_peers));
         for note in notes.into_iter().filter(|note| store.add(note)) {
-            log.iter_mut().chain(peers.as_mut()).for_each(|spool| spool.push(&note));
+            log.iter_mut().chain([&mut *peers]).for_each(|spool| spool.push(&note));
         }
     }
 
-    /// Takes the notes for the other brokers, and collects more if there are any.
-    pub(super) fn take_for_peers(&self, has_peers: bool) -> Spool {
-        std::mem::replace(&mut *lock(&self.for_peers), has_peers.then(Spool::default)).unwrap_or_default()
+    /// Takes the notes for the other brokers. A broker without any collects them too: it may have peers by the next call.
+    pub(super) fn take_for_peers(&self) -> Spool {
+        std::mem::take(&mut *lock(&self.for_peers))
     }
 
     /// Takes the records for the log. They are collected from the first call on.

@@ -69,6 +69,18 @@ async fn a_busy_queue_leaves_the_trace_of_a_quiet_one_whole() {
 }
 
 #[tokio::test]
+async fn peers_that_appear_between_two_ticks_get_the_notes() {
+    let node = TestNode::start(1, Rules::default()).await;
+    traced(&node.service, "q").await;
+    let mut gossip = Gossip::new(node.service.clone());
+    assert_eq!(gossip.next_message(&[]).await, None);
+    send(&Caller::new(Some("shop/web"), None, None).calling(&node.service), "q").await;
+    let message = gossip.next_message(&[2]).await.unwrap();
+    assert!(String::from_utf8_lossy(&message).contains("shop/web"));
+    node.end().await;
+}
+
+#[tokio::test]
 async fn lost_notes_and_snapshots_are_gaps() {
     let node = TestNode::start(1, Rules::default()).await;
     let (service, recorder) = (&node.service, &node.service.inner.recorder);
