@@ -54,7 +54,8 @@ pub trait AnswerMemory: Debug + Send + Sync {
 
     /// What a receive of messages with `body_bytes` together must set aside.
     fn needed_for(&self, body_bytes: usize) -> usize {
-        answer_bytes(body_bytes)
+        // A topic's copy is larger than a message only by escapes, which `BYTES_PER_BYTE` has counted already.
+        answer_bytes(body_bytes).min(ANSWERS_BYTES_MIN)
     }
 }
 

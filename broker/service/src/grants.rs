@@ -119,11 +119,6 @@ pub(crate) fn admit_subscribe_calls(topic: &QueueEntry, namespace: &str) -> bool
     })
 }
 
-/// The namespace of each grant of an entry.
-pub(crate) fn namespaces(entry: &QueueEntry) -> impl Iterator<Item = &str> {
-    lines(entry.labels.grants()).filter_map(|(subject, _)| subject.split('/').next())
-}
-
 /// The subjects to which an entry grants a right.
 fn holders(entry: &QueueEntry, right: Right) -> Vec<&str> {
     let granted = lines(entry.labels.grants()).filter(|(_, rights)| includes(rights, right));

@@ -127,14 +127,6 @@ impl Topic {
             || subscriber_namespace(&subscription.labels).is_some_and(|it| self.admits_calls_of(it))
     }
 
-    /// Whether any namespace but its own may subscribe.
-    pub(super) fn admits_others(&self) -> bool {
-        let listed = self.settings.subscribers.iter().map(String::as_str);
-        listed
-            .chain(grants::namespaces(&self.entry))
-            .any(|namespace| self.namespace() != Some(namespace) && self.admits_calls_of(namespace))
-    }
-
     pub(super) fn admits_calls_of(&self, namespace: &str) -> bool {
         self.admits(Some(namespace)) || grants::admit_subscribe_calls(&self.entry, namespace)
     }

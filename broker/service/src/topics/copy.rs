@@ -1,7 +1,7 @@
 //! One subscription's copy of a message, and its form in a queue and in an outbox.
 
 pub(super) mod origin;
-pub(super) mod oversize;
+mod oversize;
 
 use bytes::Bytes;
 use cmq_engine::attributes::{QueueId, QueueKind};
@@ -141,7 +141,8 @@ impl MessageCopy {
     pub(super) fn fits(&self, queue: &QueueEntry) -> bool {
         let limit = queue.attributes.max_message_bytes as usize;
         !self.message.body.is_empty()
-            && (self.size() <= limit || self.contents().is_some_and(|contents| contents.size() <= limit))
+            && (self.counted_size() <= limit
+                || self.contents().is_some_and(|contents| contents.size() <= limit))
     }
 
     /// Whether it fits its target queue, in the format of its subscription.

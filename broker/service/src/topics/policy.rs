@@ -105,13 +105,6 @@ impl Service {
             && self.is_foreign(topic, subscription)
     }
 
-    /// Whether the largest message of a topic must not depend on its subscriptions. Other teams choose their own formats, and the format
-    /// of a FIFO subscription can change between publish and fan-out.
-    pub(super) fn must_fit_any_format(&self, topic: &Topic) -> bool {
-        self.naming() == Naming::PerNamespace
-            || self.inner.node.has_tenants() && (topic.settings.fifo.is_some() || topic.admits_others())
-    }
-
     /// Whether a subscription is another team's than its topic. With shared names, a topic that nobody declares may be the subscriber's own.
     pub(super) fn is_foreign(&self, topic: &Topic, subscription: &Subscription) -> bool {
         (topic.namespace().is_some() || self.naming() == Naming::PerNamespace)

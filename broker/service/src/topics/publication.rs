@@ -8,7 +8,7 @@ use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
 use uuid::{Builder, Uuid};
 
-use super::copy::{MessageCopy, Source, oversize};
+use super::copy::{MessageCopy, Source};
 use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
 use crate::Service;
 use crate::envelope::{CmqNotification, Notification, Signature, Signer};
@@ -48,18 +48,9 @@ pub struct Publication {
 impl Publication {
     /// Bytes that count against the limit of the topic: the largest body, and the attributes.
     pub(super) fn size(&self) -> usize {
-        self.size_with(&self.attributes)
-    }
-
-    /// Refuses a message that no queue could store with all its attributes, even without an envelope.
-    pub(super) fn check_packed_size(&self) -> Result<(), TopicError> {
-        check_storable(self.size_with(&oversize::packed(&self.attributes)))
-    }
-
-    fn size_with(&self, attributes: &[Attribute]) -> usize {
         let others = [&self.queue_body, &self.http_body, &self.https_body].into_iter().flatten();
         let body = others.map(Bytes::len).fold(self.body.len(), usize::max);
-        body + attributes.iter().map(Attribute::size).sum::<usize>()
+        body + self.attributes.iter().map(Attribute::size).sum::<usize>()
     }
 
     pub(super) fn has_body(&self) -> bool {
@@ -218,11 +209,12 @@ impl Original {
         subscription: &Subscription,
         service: &Service,
     ) -> Result<(), TopicError> {
+        // Another team's copy is parked if it is unfit, so its format fails no publish.
+        if subscription.has_relays() && service.is_foreign(topic, subscription) {
+            return Ok(());
+        }
         let settings = &subscription.settings;
-        // Another team's copy is parked if it is unfit, so only its parked form must be storable.
-        let can_be_parked = subscription.has_relays() && service.is_foreign(topic, subscription);
-        if !can_be_parked
-            && settings.format == Format::Raw
+        if settings.format == Format::Raw
             && self.message.body_for(&settings.target).is_empty()
             && settings.queues().next().is_some()
         {
@@ -231,8 +223,8 @@ impl Original {
         if self.message.size() <= SURELY_FITS_BYTES {
             return Ok(());
         }
-        let copy = if can_be_parked { Self::copy_for } else { Self::render };
-        check_storable(copy(self, topic, subscription, service).size())
+        let (size, limit) = (self.render(topic, subscription, service).size(), *MAX_MESSAGE_BYTES.end());
+        if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
     }
 
     fn sns_envelope(
@@ -284,11 +276,6 @@ impl Original {
         };
         notification.render().into()
     }
-}
-
-fn check_storable(size: usize) -> Result<(), TopicError> {
-    let limit = *MAX_MESSAGE_BYTES.end();
-    if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
 }
 
 /// Always twenty digits, so that the order as texts is that as numbers.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_engine::attributes::QueueId;
-use cmq_engine::head::{ATTRIBUTES_MAX, BESIDE_BYTES_MAX, TAGS_MAX};
+use cmq_engine::head::{BESIDE_BYTES_MAX, TAGS_MAX};
 use futures_util::{StreamExt, stream};
 
 use super::bounds::Intake;
@@ -190,9 +190,6 @@ impl Publisher {
         let (size, limit) = (message.size(), self.topic.settings.max_message_bytes);
         if size > limit as usize {
             return Err(TopicError::MessageTooLarge { size, limit });
-        }
-        if message.attributes.len() > ATTRIBUTES_MAX && self.service.must_fit_any_format(&self.topic) {
-            message.check_packed_size()?;
         }
         require(message.has_body(), "the message is empty")?;
         require(message.tags.len() <= TAGS_MAX, "the message has too many tags")?;

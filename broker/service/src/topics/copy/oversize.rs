@@ -21,6 +21,12 @@ impl MessageCopy {
         self.size() <= *MAX_MESSAGE_BYTES.end() as usize
     }
 
+    /// Bytes that count against the limit of a queue. No message is published larger than the highest limit, so any excess is the JSON of
+    /// [`packed`] or of an envelope.
+    pub(super) fn counted_size(&self) -> usize {
+        self.size().min(*MAX_MESSAGE_BYTES.end() as usize)
+    }
+
     /// The same copy with the body and the attributes that were published.
     pub(in crate::topics) fn without_envelope(mut self, body: &Bytes, attributes: &[Attribute]) -> Self {
         (self.message.kind, self.message.body) = (MessageKind::Raw, body.clone());
@@ -30,8 +36,8 @@ impl MessageCopy {
     }
 }
 
-/// All of these attributes, in as many as a queue's message can have.
-pub(in crate::topics) fn packed(attributes: &[Attribute]) -> Vec<Attribute> {
+/// All of these attributes, in as many as a queue's message can have. The text that SNS allows at most doubles in JSON.
+fn packed(attributes: &[Attribute]) -> Vec<Attribute> {
     let mut attributes = attributes.to_vec();
     if attributes.len() > ATTRIBUTES_MAX {
         // JSON adds least to the smallest. A publisher's own attribute of the reserved name goes with them.

@@ -1,9 +1,12 @@
 //! Whatever `bank` subscribes to a topic of `shop`, it fails no publish and takes no more than its share.
 
+use cmq_base::answers::{ANSWERS_BYTES_MIN, AnswerShare};
+use cmq_base::testing::Memory;
 use cmq_engine::head::{Attribute, AttributeValue};
 use cmq_engine::limits::tenant_share;
 
 use super::*;
+use crate::envelope::attributes_json;
 use crate::operator::MessageOrder;
 use crate::quotas::Policy;
 use crate::topics::tests::parking::everything;
@@ -56,7 +59,7 @@ async fn an_oversize_envelope_with_many_attributes_is_parked_and_can_be_redriven
         let (service, _node) = start_teams(name).await;
         subscribe(&service, name, "q", |it| it.format = format).await;
         let _dispatchers = dispatch::testing::start(&service);
-        let largest = MIB - all.iter().map(Attribute::size).sum::<usize>();
+        let largest = MIB - 11 * 11;
         let sized = |bytes| Publication { attributes: attributes(11), ..message(&"\"".repeat(bytes)) };
         publish(&service, name, sized(largest)).await.unwrap();
         assert!(parked(&service, name).await.contains("the others as JSON"));
@@ -88,32 +91,48 @@ async fn an_empty_raw_copy_is_parked_and_reaches_no_consumer() {
     }
 }
 
+/// A message of 1 MiB whose 256 attributes nearly double in JSON.
+fn hardest_to_pack() -> Publication {
+    let quoted = |plain| Attribute { value: AttributeValue::Text("\"".repeat(4_000).into()), ..plain };
+    let attributes = attributes(256).into_iter().map(quoted).collect();
+    Publication { attributes, ..message(&"m".repeat(MIB - 256 * 4_010)) }
+}
+
+async fn assert_redrives_hardest(service: &Service, topic: &str) {
+    assert!(parked(service, topic).await.contains("the others as JSON"));
+    service.redrive_parked(&*subscription(service, topic, "q").await, everything()).await.unwrap();
+    let mut least_memory = AnswerShare::new(Memory::new(ANSWERS_BYTES_MIN));
+    let received = service.receive("q", 1, Some(SOON), None, &mut least_memory).await.unwrap().remove(0);
+    let sent = hardest_to_pack();
+    assert!(received.body == sent.body && received.head.attributes[1..] == sent.attributes[..9]);
+    assert!(received.head.attributes[0].value.bytes() == attributes_json(&sent.attributes[9..]).as_bytes());
+}
+
 #[tokio::test]
 async fn a_subscription_does_not_lower_the_largest_message() {
     let namings = [Naming::default(), Naming::PerNamespace];
     for (name, naming) in namings.into_iter().flat_map(|naming| [("t", naming), ("t.fifo", naming)]) {
         let (service, _node) = start_teams(name).await;
         service.set_naming(naming);
-        let sized = |bytes: usize| Publication {
-            attributes: attributes(600),
-            ..message(&"m".repeat(bytes - 600 * 11))
-        };
-        let refusal = service.publisher(name).await.unwrap().publish(vec![sized(MIB)]).await;
-        let Err(TopicError::MessageTooLarge { size, limit }) = refusal else { panic!("{refusal:?}") };
-        subscribe(&service, name, "q", |_| ()).await;
-        publish(&service, name, sized(MIB + limit as usize - size)).await.unwrap();
+        subscribe(&service, name, "q", |it| it.format = Format::Sns).await;
+        publish(&service, name, hardest_to_pack()).await.unwrap();
         let _dispatchers = dispatch::testing::start(&service);
-        assert!(parked(&service, name).await.contains("the others as JSON"));
+        assert_redrives_hardest(&service, name).await;
     }
 }
 
 #[tokio::test]
-async fn a_standard_topic_of_one_team_counts_attributes_unpacked() {
-    let (service, _node) = start_engine(3).await;
-    let item = json!({"object": object("shop", "t"), "topicName": "t", "maxMessageBytes": MIB});
-    declare(&service, Realm::Cluster, "topics", item).await;
-    let largest = Publication { attributes: attributes(600), ..message(&"m".repeat(MIB - 600 * 11)) };
-    assert_eq!(publish(&service, "t", largest).await.unwrap().matched, 0);
+async fn a_format_that_changes_before_the_fan_out_loses_no_large_message() {
+    let (service, _node) = start_teams("t.fifo").await;
+    subscribe(&service, "t.fifo", "q", |it| it.format = Format::Cmq).await;
+    publish(&service, "t.fifo", hardest_to_pack()).await.unwrap();
+    let change = service.update_subscription::<TopicError>("t.fifo", SubscriptionKey::Name("q"), |it, _| {
+        it.format = Format::Sns;
+        Ok(())
+    });
+    change.await.unwrap();
+    let _dispatchers = dispatch::testing::start(&service);
+    assert_redrives_hardest(&service, "t.fifo").await;
 }
 
 #[tokio::test]
