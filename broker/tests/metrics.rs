@@ -236,7 +236,8 @@ fn a_broker_at_its_volume_cap_refuses_sends_and_drains() {
 
     drop(broker);
     let broker = start(&dir, &flags);
-    assert_eq!(page(&broker).value("cmq_storage_free_bytes"), 0.0);
+    let free = page(&broker).value("cmq_storage_free_bytes");
+    assert!(free > cmq_storage::options::LAST_RESERVE_BYTES as f64, "transfers need more than {free} bytes");
     assert_eq!(send(&broker), 6000);
     let received = broker.call("Action=ReceiveMessage&queueName=orders");
     let handle = received["receiptHandle"].as_str().unwrap();

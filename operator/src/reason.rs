@@ -127,7 +127,7 @@ reasons! {
     Resizing: "Volumes grow, or are replaced by new ones, one after the other."
         => "Wait. If this lasts, the events of the PersistentVolumeClaim say why.",
     ResizeRefused: "The storage class cannot grow volumes."
-        => "Set spec.storage.size back, or scale to 3 pods: then each gets a new volume.",
+        => "Set spec.storage.size back, or scale to 3 pods: then each gets a new volume. To raise a cap, set CMQ_VOLUME_CAP in podTemplate.",
     ShrinkRefused: "spec.storage.size is smaller than the volumes, or than their data needs. Volumes never shrink."
         => "Set spec.storage.size to what the message says, or scale to 3 pods: then each gets a new volume.",
     ClassRefused: "The volumes are of another storage class than the spec asks for."

@@ -1,5 +1,7 @@
 //! Room on the volume: how much is free, when sends must stop, and the ballast that lets a full volume open.
 
+mod cap;
+
 use std::fs::File;
 use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -13,6 +15,7 @@ use super::options::{
     BALLAST_BYTES, LAST_RESERVE_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN,
 };
 use super::{StoreError, Tree};
+use cap::Cap;
 
 /// Whether new messages may be taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,12 +49,6 @@ impl Volume {
         })
     }
 
-    /// The part of the volume that `dir` may take, if its files are limited to `cap` bytes.
-    pub(super) fn capped(self, dir: &Path, cap: Option<u64>) -> Self {
-        let Some(cap) = cap else { return self };
-        Self { total: self.total.min(cap), free: self.free.min(cap.saturating_sub(file_bytes(dir))) }
-    }
-
     /// Refuses a volume that cannot hold the reserve and a useful amount of messages.
     pub(super) fn check_size(self, dir: &Path) -> Result<(), StoreError> {
         if self.total < VOLUME_BYTES_MIN {
@@ -65,23 +62,11 @@ impl Volume {
     }
 }
 
-/// The size of all files below `dir`. Errors are skipped: merges delete tables meanwhile, and only root may read `lost+found`.
-fn file_bytes(dir: &Path) -> u64 {
-    let Ok(entries) = std::fs::read_dir(dir) else { return 0 };
-    entries
-        .map_while(Result::ok)
-        .filter_map(|entry| {
-            let metadata = entry.metadata().ok()?;
-            Some(if metadata.is_dir() { file_bytes(&entry.path()) } else { metadata.len() })
-        })
-        .sum()
-}
-
 /// What the last look at the volume said; cheap to read from any thread.
 #[derive(Debug)]
 pub(super) struct Space {
     dir: PathBuf,
-    cap: Option<u64>,
+    cap: Option<Cap>,
     free: AtomicU64,
     /// Free bytes of the file system that the cap leaves out of `free`.
     beyond_cap: AtomicU64,
@@ -97,7 +82,8 @@ impl Space {
     pub(super) fn look(dir: &Path, cap: Option<u64>) -> Result<Self, StoreError> {
         let (free, total, short) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
         let (beyond_cap, merges, compaction) = Default::default();
-        let space = Self { dir: dir.to_owned(), cap, free, beyond_cap, total, short, merges, compaction };
+        let (dir, cap) = (dir.to_owned(), cap.map(Cap::new));
+        let space = Self { dir, cap, free, beyond_cap, total, short, merges, compaction };
         space.refresh()?;
         Ok(space)
     }
@@ -105,7 +91,7 @@ impl Space {
     /// Looks again.
     pub(super) fn refresh(&self) -> Result<Volume, StoreError> {
         let whole = Volume::of(&self.dir)?;
-        let volume = whole.capped(&self.dir, self.cap);
+        let volume = self.cap.as_ref().map_or(whole, |cap| cap.apply(whole, &self.dir));
         self.beyond_cap.store(whole.free - volume.free, Ordering::Relaxed);
         self.total.store(volume.total, Ordering::Relaxed);
         self.note(volume.free);
@@ -280,24 +266,6 @@ mod tests {
         assert_eq!(with(needed + RESERVE_HYSTERESIS_BYTES), (Room::AboveReserve, false));
         space.keep_for_merge(Tree::Log, 0).unwrap();
         assert_eq!(with(needed - 1), (Room::AboveReserve, false));
-    }
-
-    #[test]
-    fn a_cap_counts_all_files_and_never_adds_room() {
-        let dir = tempfile::tempdir().unwrap();
-        std::fs::create_dir_all(dir.path().join("db/log")).unwrap();
-        std::fs::write(dir.path().join("db/log/segment"), [0; 70]).unwrap();
-        std::fs::write(dir.path().join("ballast"), [0; 30]).unwrap();
-        let whole = Volume { total: 1000, free: 500 };
-        for (cap, total, free) in [
-            (None, 1000, 500),
-            (Some(2000), 1000, 500),
-            (Some(800), 800, 500),
-            (Some(300), 300, 200),
-            (Some(99), 99, 0),
-        ] {
-            assert_eq!(whole.capped(dir.path(), cap), Volume { total, free }, "{cap:?}");
-        }
     }
 
     #[test]

@@ -108,7 +108,8 @@ pub(super) fn open(options: &Options, cap: Option<u64>) -> Result<DiskStore, Sto
         return Err(StoreError::HalfRestored(dir.display().to_string()));
     }
     check_not_half_repaired(dir)?;
-    let volume = Volume::of(dir)?.capped(dir, cap);
+    let mut volume = Volume::of(dir)?;
+    volume.total = volume.total.min(cap.unwrap_or(u64::MAX));
     volume.check_size(dir)?;
     let ballast = ballast(dir);
     ballast.release_if_full(volume.free)?;

@@ -339,11 +339,11 @@ mod tests {
     #[test]
     fn a_store_above_its_cap_wins_space_back() {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::File::create(dir.path().join("sparse")).unwrap().set_len(VOLUME_BYTES_MIN).unwrap();
         let reclaim = ReclaimPolicy { tree_bytes_min: 1, ..ReclaimPolicy::default() };
         let options = Options { reclaim, ..Options::new(dir.path(), MemoryBudget::split(64 * MIB).unwrap()) };
         let store = DiskStore::open_capped(&options, Some(VOLUME_BYTES_MIN)).unwrap();
-        assert_eq!(store.free_bytes(), 0);
+        std::fs::File::create(dir.path().join("sparse")).unwrap().set_len(VOLUME_BYTES_MIN).unwrap();
+        assert_eq!(store.space().refresh().unwrap().free, 0);
         store.tables().stop_compactor();
         let mut incompressible = vec![0; 64 << 10];
         fastrand::Rng::with_seed(1).fill(&mut incompressible);
