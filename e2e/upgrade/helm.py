@@ -25,8 +25,8 @@ def kubectl(*arguments, stdin=None):
     return subprocess.check_output(["kubectl", "--namespace=default", *arguments], input=stdin, text=True)
 
 
-def helm(verb, chart, flag):
-    command = ["helm", verb, "cmq", chart, flag, "--namespace=cmq-system", "--wait", "--timeout=180s"]
+def helm(verb, chart, *flags):
+    command = ["helm", verb, "cmq", chart, *flags, "--namespace=cmq-system", "--wait", "--timeout=180s"]
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
@@ -45,9 +45,9 @@ def app_version(chart):
     return re.search(r"^appVersion: (\S+)", Path(chart, "Chart.yaml").read_text(), re.MULTILINE)[1]
 
 
-def broker_says(text: str) -> bool:
+def broker_says(text: str, name: str = "orders") -> bool:
     time.sleep(1)
-    return text in kubectl("get", "broker/orders", "--output=jsonpath={.status.conditions[*].message}")
+    return text in kubectl("get", "broker", name, "--output=jsonpath={.status.conditions[*].message}")
 
 
 def encrypts_and_pauses() -> bool:
@@ -56,8 +56,17 @@ def encrypts_and_pauses() -> bool:
     return f"--encrypt-to={RECIPIENT}" in arguments and "--push-paused" in arguments
 
 
+def teams_have_role() -> bool:
+    time.sleep(1)
+    return "teams-cmq-self-service" in kubectl("get", "roles", "--output=name")
+
+
 def check_rollback_fence(new_chart: str) -> None:
-    """Backups stay encrypted and pushes paused through a rollback to 0.2.0 and the next upgrade."""
+    """Backups stay encrypted, pushes paused and metrics guarded through a rollback to 0.2.0 and the next upgrade."""
+    spec = {"selfService": True, "access": {"serviceAccounts": {"allowPlainHttp": True}}, "storage": {"size": "1Gi"}}
+    teams = {"apiVersion": "cmq.dev/v1alpha1", "kind": "Broker", "metadata": {"name": "teams"}, "spec": spec}
+    kubectl("apply", "--filename=-", stdin=json.dumps(teams))
+    until("teams have their Role", teams_have_role, 180)
     backup = {"schedule": "0 3 * * *", "suspend": True, "volumeClaimName": "backups", "encryptTo": [RECIPIENT]}
     patch = json.dumps({"spec": {"broker": {"backup": backup, "push": {"paused": True}}}})
     kubectl("patch", "queue/orders", "--type=merge", f"--patch={patch}")
@@ -66,10 +75,14 @@ def check_rollback_fence(new_chart: str) -> None:
     helm("rollback", "1", "--cleanup-on-fail")
     until("0.2.0 stops at the fence", lambda: broker_says("ConfigMap orders-cmq exists and was not made"), 180)
     assert encrypts_and_pauses()
+    # The new operator removes the Role if it sees the pruned spec before it is replaced.
+    until("no Role, or the fence", lambda: not teams_have_role() or broker_says("was not made", "teams"), 180)
+    assert "CMQ_GUARD_LOCAL_METRICS" in kubectl("get", "statefulsets", "--output=json") or not teams_have_role()
     # This edit stores the pruned spec, and must not count as a removal of the fields.
     kubectl("patch", "queue/orders", "--type=merge", '--patch={"spec":{"broker":{"backup":{"keep":5}}}}')
 
     helm("upgrade", new_chart, "--reset-then-reuse-values")
+    until("self-service is off", lambda: not teams_have_role(), 180)
     until("the pruned fields are named", lambda: broker_says("dropped backup.encryptTo, push.paused"), 180)
     assert encrypts_and_pauses()
     kubectl("patch", "queue/orders", "--type=merge", f"--patch={patch}")
@@ -91,7 +104,7 @@ def main(old_chart, new_chart, *runner):
     ):
         wait_for_traffic([flowing, held])
         version, newest = app_version(new_chart), newest_engine_version()
-        helm("upgrade", new_chart, "--reset-then-reuse-values")
+        helm("upgrade", new_chart, "--reset-then-reuse-values", "--set=rbac.selfService=true")
         until(f"three pods serve with {version}", lambda: serves_with(version), 400)
         wait_for_broker("upgrade.engineVersion", newest)
         wait_for_broker("engineVersion", ENGINE_VERSIONS[app_version(old_chart)])

@@ -67,9 +67,9 @@ pub fn read_identity(dir: &Path) -> Result<(Exchange, Source<Exchange>), Setting
         }
         let Some(policy) = files.get(2) else { return Ok(exchange) };
         exchange
-            .with_policy(policy.yaml(
-                "{selfService, selfServiceNamespaces, guardLocalMetrics, formerIssuers: [{issuer, until}]}",
-            )?)
+            .with_policy(
+                policy.yaml("{selfService, selfServiceNamespaces, formerIssuers: [{issuer, until}]}")?,
+            )
             .map_err(|problem| SettingsError::new(&policy.path, problem))
     };
     let paths = [ISSUER_FILE, SIGNING_KEY_FILE, TOKEN_POLICY_FILE].map(|name| dir.join(name));

@@ -25,6 +25,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "strict",
             "api3",
             "admin-bodies",
+            "guard",
         ],
     ),
     ("Cluster", &["peers", "join", "cluster", "upgrade", "force-new-cluster"]),

@@ -32,6 +32,9 @@ pub struct Options {
     /// Give all brokers the same.
     #[arg(long, env = "CMQ_PUSH_PAUSED")]
     pub push_paused: bool,
+    /// Ask for the admin API's credentials on `/metrics` from localhost, where port forwards arrive. Self-service implies it.
+    #[arg(long, env = "CMQ_GUARD_LOCAL_METRICS")]
+    pub guard_local_metrics: bool,
     /// Treat the volume as no larger than this, for a data directory on a shared disk; at least 1GiB. Default: the whole file system.
     #[arg(long, env = "CMQ_VOLUME_CAP", value_name = "SIZE", value_parser = volume_cap)]
     pub volume_cap: Option<u64>,

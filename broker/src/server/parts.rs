@@ -113,7 +113,10 @@ impl Parts {
             admin_tls: inputs.admin_tls.clone(),
             client_tls: inputs.client_tls.clone(),
         };
-        let console = Arc::new(Console::with_options(settings, options));
+        let console = Arc::new(
+            Console::with_options(settings, options)
+                .with_local_metrics_guard(self.options.guard_local_metrics),
+        );
         let ports = [
             (&inputs.admin_tls, &self.metrics.admin_port.tls),
             (&inputs.client_tls, &self.metrics.client_port.tls),

@@ -55,7 +55,6 @@ pub(super) async fn ensure_secret(
         stored(TOKEN_POLICY_FILE).and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
     tokens.self_service = sharing::of(broker).self_service;
     tokens.self_service_namespaces = Some(outcome.teams.iter().cloned().collect());
-    tokens.guard_local_metrics = tokens.self_service || outcome.role_remains || may_have_forwards;
     let mut state = IssuerKeys::Current;
     if spec.service_accounts().is_some() {
         signing_key.get_or_insert_with(new_signing_key);

@@ -135,7 +135,7 @@ async fn pods_and_volumes(
     });
     let pods = decide::pod_count(pods, model.restore.is_some(), observed);
     let growth = resize::grow(context, broker, model, observed).await?;
-    // A team could forward a port to a pod of the new template, and keep it open after the guard of the metrics has ended.
+    // A team could forward a port to a pod of the new template, which does not guard its metrics.
     let may_roll = may_start && !outcome.role_remains;
     let done = set::ensure(context, broker, model, observed, &growth, pods, may_roll).await;
     let growth = outcome.growth.insert(growth);
@@ -213,7 +213,8 @@ async fn children(
 ) -> Result<(), Error> {
     let client = &context.client;
     apply::child(client, broker, all.service_account.clone()).await?;
-    fence::apply_config_map(context, broker, observed.config_map.as_ref(), all.config_map.clone()).await?;
+    let (present, wanted) = (observed.config_map.as_ref(), all.config_map.clone());
+    fence::apply_config_map(context, broker, present, wanted, outcome.role_remains).await?;
     // Before what a spec can make wrong: nobody is let in because something else is refused.
     match all.network_policy.clone() {
         Some(policy) => _ = apply::child(client, broker, policy).await?,

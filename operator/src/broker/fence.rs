@@ -1,7 +1,8 @@
-//! Keeps a rollback to 0.2.0 from storing plain backups or resuming pushes.
+//! Keeps a rollback to 0.2.0 from storing plain backups, resuming pushes, or showing all metrics to teams.
 //!
 //! Every operator applies a Broker's ConfigMap before its StatefulSet and CronJob, and 0.2.0 stops at a child whose controller is not
-//! the Broker. So while a field of [`FIELDS`] is set, the Broker owns its ConfigMap with `controller: false`.
+//! the Broker. So while a field of [`FIELDS`] is set, the Broker owns its ConfigMap with `controller: false`. The same holds while
+//! teams have their Role: 0.2.0 would leave it, and start pods that do not guard their metrics.
 //!
 //! The CRDs of 0.2.0 also prune these fields, and the record of [`crate::consent`] with them. This operator sees the pruned spec during
 //! the rollback and after the next upgrade. So the ConfigMap lists the fields, and this operator stops too if one of them was pruned.
@@ -14,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::apply::{self, ApplyError};
-use crate::carried;
 use crate::context::Context;
+use crate::{carried, sharing};
 
 const KIND: &str = "ConfigMap";
 /// On the ConfigMap: the [`Fence`] as JSON.
@@ -68,6 +69,7 @@ pub(super) async fn apply_config_map(
     broker: &Broker,
     present: Option<&ConfigMap>,
     mut wanted: ConfigMap,
+    role_remains: bool,
 ) -> Result<(), ApplyError> {
     let fence = Fence::of(broker);
     let mut reference = apply::owner_reference(broker);
@@ -79,8 +81,10 @@ pub(super) async fn apply_config_map(
         );
         return Err(ApplyError::NotOurs { kind: KIND.into(), name: wanted.name_any(), owner });
     }
-    if !fence.fields.is_empty() {
+    if !fence.fields.is_empty() || sharing::of(broker).self_service || role_remains {
         reference.controller = Some(false);
+    }
+    if !fence.fields.is_empty() {
         wanted.annotations_mut().insert(ANNOTATION.into(), json!(fence).to_string());
     }
     let maps = context.api::<ConfigMap>(&broker.namespace().unwrap_or_default());

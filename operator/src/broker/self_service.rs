@@ -57,7 +57,7 @@ pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>
     }
 }
 
-/// A pod that has not loaded the setting shows the metrics of all teams to whoever forwards a port, and may take any call.
+/// A pod from before the setting shows the metrics of all teams to whoever forwards a port, and may take any call.
 async fn follow_pods(
     context: &Context,
     broker: &Broker,

@@ -25,8 +25,6 @@ pub struct TokenPolicy {
     pub self_service: bool,
     /// The namespaces that have self-service; all if absent. Calls on the client port do not depend on it.
     pub self_service_namespaces: Option<BTreeSet<String>>,
-    /// Whether `/metrics` needs credentials from localhost even without self-service, which a port forward can outlast.
-    pub guard_local_metrics: bool,
 }
 
 /// A name that the issuer had.

@@ -26,6 +26,7 @@ pub struct Console {
     declaring: Arc<Mutex<()>>,
     backups: Backups,
     shares: Shares,
+    guards_local_metrics: bool,
 }
 
 /// What the flags of the process say to the admin API.
@@ -119,7 +120,18 @@ impl Console {
             declaring: Arc::default(),
             backups: Backups::default(),
             shares: Shares::default(),
+            guards_local_metrics: false,
         }
+    }
+
+    /// Sets whether `/metrics` needs credentials from localhost even without self-service, which a port forward can outlast.
+    #[must_use]
+    pub fn with_local_metrics_guard(self, is_on: bool) -> Self {
+        Self { guards_local_metrics: is_on, ..self }
+    }
+
+    pub(super) fn guards_local_metrics(&self) -> bool {
+        self.guards_local_metrics
     }
 
     /// Says that the broker is open. The first one stays.

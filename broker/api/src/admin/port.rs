@@ -206,7 +206,7 @@ impl Port {
         // The sidecar of a service mesh connects from another loopback address.
         let is_forwarded = peer.to_canonical() == Ipv4Addr::LOCALHOST || peer == Ipv6Addr::LOCALHOST;
         if is_forwarded
-            && team::may_hold_forward(access)
+            && (self.console.guards_local_metrics() || team::has_self_service(access))
             && self.guard.authenticate(head, Need::Read, access).await?.identity().is_some()
         {
             return Err(team::not_for_teams());

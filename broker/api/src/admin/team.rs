@@ -28,9 +28,8 @@ fn policy_says(access: &Access, test: impl FnOnce(&TokenPolicy) -> bool) -> bool
     access.keys().is_some_and(|(keys, _)| keys.exchange().is_some_and(|it| test(it.policy())))
 }
 
-/// Whether a team may have a port forward to this broker.
-pub(super) fn may_hold_forward(access: &Access) -> bool {
-    policy_says(access, |policy| policy.self_service || policy.guard_local_metrics)
+pub(super) fn has_self_service(access: &Access) -> bool {
+    policy_says(access, |policy| policy.self_service)
 }
 
 /// Kubernetes checks the right to a port forward only when it opens, so the broker checks the namespace at each call.

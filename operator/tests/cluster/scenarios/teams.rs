@@ -4,6 +4,7 @@ use cmq_admin::{EngineInfo, EngineWait};
 use serde_json::{Value, json};
 
 use super::access::{OLD_IMAGE, file, with_tokens};
+use super::rollback::is_fenced;
 use super::{
     SHOP, annotate, apply, apply_in, broker, condition, decoded, delete, get, messages, queue, ready,
     remember_pods, same_pod, says, set, text,
@@ -79,7 +80,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(BANK_IS_FIRST),
     Scenario::new("teams: metrics are guarded until the pods of self-service are gone", FORWARDS, |world| {
         assert!(!same_pod(world, "bus-cmq-0"));
-        assert_eq!(token_policy(world)["guardLocalMetrics"], false);
+        assert!(!guards_metrics(world) && !is_fenced(world, "bus-cmq"));
         ready(world, "Broker", &["bus"]);
     })
     .after(SHOP_ALONE),
@@ -208,6 +209,7 @@ const FORWARDS: &[Act] = &[
     },
     |world| {
         assert_eq!(subjects(world), ["shop/cmq-console"]);
+        assert!(is_fenced(world, "bus-cmq"));
         remember_pods(world);
         switch_without_rollout(world, false);
     },
@@ -216,7 +218,7 @@ const FORWARDS: &[Act] = &[
     |world| {
         assert!(same_pod(world, "bus-cmq-0") && get(world, "Role", ROLE).is_null());
         assert_eq!(token_policy(world)["selfService"], false);
-        assert_eq!(token_policy(world)["guardLocalMetrics"], true);
+        assert!(guards_metrics(world));
         set(world, "Broker", "bus", "/spec/memory", Value::Null);
     },
 ];
@@ -341,6 +343,12 @@ fn subjects(world: &World) -> Vec<String> {
     let namespaces = Vec::from_iter(subjects.iter().map(|subject| &subject["namespace"]));
     assert_eq!(token_policy(world)["selfServiceNamespaces"], json!(namespaces));
     subjects.iter().map(identity).collect()
+}
+
+fn guards_metrics(world: &World) -> bool {
+    let pod = get(world, "Pod", "bus-cmq-0");
+    let variables = pod["spec"]["containers"][0]["env"].as_array().unwrap();
+    variables.contains(&json!({ "name": "CMQ_GUARD_LOCAL_METRICS", "value": "true" }))
 }
 
 fn token_policy(world: &World) -> Value {

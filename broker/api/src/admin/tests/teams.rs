@@ -50,6 +50,10 @@ struct Teams {
 
 impl Teams {
     async fn start(is_read_only: bool) -> Self {
+        Self::start_with(is_read_only, |console| console).await
+    }
+
+    async fn start_with(is_read_only: bool, adjust: fn(Console) -> Console) -> Self {
         let (broker, dir, issuer) =
             (Broker::start(1, true).await, TempDir::new().unwrap(), TestIssuer::es256("k"));
         let trusted = json!({"issuer": "cluster", "audience": "broker", "keys": [issuer.jwk()]});
@@ -65,7 +69,7 @@ impl Teams {
         let port = ConsolePort::Admin(Some(ConsoleKey::new(dir.path().join("key"))));
         let options =
             ConsoleOptions { port, is_read_only, access: access.clone(), ..ConsoleOptions::default() };
-        let console = Arc::new(Console::with_options(Settings::default(), options));
+        let console = Arc::new(adjust(Console::with_options(Settings::default(), options)));
         let volume = VolumeState { takes_sends: true, is_damaged: false, free_bytes: 1, total_bytes: 2 };
         console.open(broker.service.clone(), move || volume);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -268,9 +272,9 @@ async fn a_token_counts_only_as_far_as_the_owner_of_the_broker_allows() {
     assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
     teams.broker.service.deny(&["shop/*".parse().unwrap()]);
     assert_eq!(teams.as_shop("GET queues", "").await.0, "access_denied");
-    teams.set_policy("guardLocalMetrics: true");
+    teams.set_policy("{}");
     assert_eq!(teams.as_shop("GET queues", "").await.0, "token_refused");
-    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
+    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "200");
     teams.end().await;
 }
 

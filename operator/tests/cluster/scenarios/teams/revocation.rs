@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    BANK, BANK_IS_FIRST, ROLE, SHOP_ALONE, base, grants, of_bank, revoke, shared, shut_out, subjects,
-    subscribe, token_policy,
+    BANK, BANK_IS_FIRST, ROLE, SHOP_ALONE, base, grants, guards_metrics, is_fenced, of_bank, revoke, shared,
+    shut_out, subjects, subscribe,
 };
 use crate::operator::NO_ROLES;
 use crate::scenario::{Act, Scenario};
@@ -153,7 +153,7 @@ fn hold_role(world: &World) {
 
 fn release_role(world: &World) {
     assert!(same_pod(world, "bus-cmq-0"));
-    assert_eq!(token_policy(world)["guardLocalMetrics"], true);
+    assert!(guards_metrics(world) && is_fenced(world, "bus-cmq"));
     assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
     for kind in ["Role", "RoleBinding"] {
         set(world, kind, ROLE, "/metadata/finalizers", Value::Null);
@@ -162,7 +162,7 @@ fn release_role(world: &World) {
 
 fn is_switched_off(world: &World) {
     assert!(get(world, "Role", ROLE).is_null() && !same_pod(world, "bus-cmq-0"));
-    assert_eq!(token_policy(world)["guardLocalMetrics"], false);
+    assert!(!guards_metrics(world) && !is_fenced(world, "bus-cmq"));
     ready(world, "Broker", &["bus"]);
 }
 

@@ -147,9 +147,9 @@ async fn an_open_connection_outlasts_no_right() {
 
 #[tokio::test]
 async fn the_metrics_stay_guarded_after_self_service() {
-    let teams = Teams::start(false).await;
+    let teams = Teams::start_with(false, |console| console.with_local_metrics_guard(true)).await;
     // No call has come under self-service, as after a restart of the container.
-    teams.set_policy("guardLocalMetrics: true");
+    teams.set_policy("{}");
     assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
     assert_eq!(teams.as_shop("GET /metrics", "").await.0, "token_refused");
     assert_eq!(teams.ask(KEY, "GET /metrics", "").await.0, "200");
@@ -157,7 +157,5 @@ async fn the_metrics_stay_guarded_after_self_service() {
     // The operator asks this before it writes the Role.
     assert_eq!(teams.ask(KEY, "GET access", "").await.1["selfService"], true);
     assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "key_wrong");
-    teams.set_policy("{}");
-    assert_eq!(teams.ask("none", "GET /metrics", "").await.0, "200");
     teams.end().await;
 }
