@@ -130,6 +130,6 @@ class BrokerProcess:
             return response.status, response.read()
 
     def admin(self, method: str, path: str, body: object = None, status: int = 200) -> Any:
-        found, response = self.request("admin", method, f"/api/v1{path}", json.dumps(body) if body else None)
+        found, response = self.request("admin", method, f"/api/v1{path}", None if body is None else json.dumps(body))
         assert found == status, f"{method} {path}: {found} {response!r}"
         return json.loads(response)

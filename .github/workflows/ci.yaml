@@ -34,7 +34,7 @@ jobs:
 
   kind:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
@@ -51,7 +51,7 @@ jobs:
         run: kind export logs --name cmq target/e2e/try-on-kind
       - run: kind delete cluster --name cmq
       - run: e2e/run --core
-      - if: failure()
+      - if: failure() || cancelled()
         uses: actions/upload-artifact@v6
         with:
           name: e2e

@@ -72,7 +72,8 @@ pub(crate) struct Flags {
     /// Any storage class but the fixed one, for a cluster without a growing class.
     #[arg(long, value_name = "NAME")]
     pub(crate) other_class: Option<String>,
-    /// Makes brokers keep to the size of their claims, for storage classes that do not enforce it.
+    /// Makes brokers keep to the size of their claims, for storage classes that do not enforce it. A new size then restarts pods, which
+    /// fails the areas that grow a volume.
     #[arg(long)]
     pub(crate) cap_volumes: bool,
     /// Where events, logs and objects go when an area fails.

@@ -48,8 +48,13 @@ impl<'a> Scene<'a> {
 
     /// Notes that this cluster cannot do what the area tests.
     pub(crate) fn skip(&self, why: &str) -> Result<()> {
-        *self.skipped.borrow_mut() = Some(why.into());
-        Ok(())
+        self.leave_out(why);
+        check::that(self.flags.areas.is_empty(), format!("was asked for by name, but {why}"))
+    }
+
+    /// Reports a part of the area as not run.
+    pub(crate) fn leave_out(&self, what: &str) {
+        *self.skipped.borrow_mut() = Some(what.into());
     }
 
     /// Applies the queue of the scene with a Broker of its own, and waits until both are settled.

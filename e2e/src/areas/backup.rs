@@ -36,7 +36,7 @@ pub(super) fn restored(scene: &Scene<'_>) -> Result<()> {
     let encrypted = encrypted_to_volume(scene)?;
     match &scene.flags.s3_image {
         Some(image) => restores.push(("from-s3", 1, to_s3(scene, image)?)),
-        None => scene.skip("its part with S3, which needs --s3-image")?,
+        None => scene.leave_out("its part with S3, which needs --s3-image"),
     }
     load.wait_until_sending()?;
     load.finish("backup")?.expect_no_failed_call()?;

@@ -6,7 +6,7 @@ use crate::check;
 use crate::command;
 use crate::failure::Result;
 use crate::kubectl::{self, Kubectl};
-use crate::scene::{QUEUE, Scene, Status};
+use crate::scene::{QUEUE, READY_MAX_SECONDS, Scene, Status};
 use crate::wait;
 use crate::wire;
 
@@ -16,7 +16,7 @@ const GONE_WITHIN_SECONDS: u64 = 60;
 pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     apply_broker(kubectl, "Delete")?;
-    scene.settle("broker", "shared", 60)?;
+    scene.settle("broker", "shared", READY_MAX_SECONDS)?;
     for (name, policy) in [("kept", "Retain"), ("deleted", "Delete"), ("emptied", "DeleteIfEmpty")] {
         apply_queue(kubectl, name, policy)?;
         scene.settle("queue", name, 30)?;
@@ -86,7 +86,7 @@ pub(super) fn spared(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     let own = json!({ "broker": { "storage": { "size": "1Gi", "deletionPolicy": "Delete" } } });
     kubectl.declare("Queue", "shared", own.clone())?;
-    scene.settle("queue", "shared", 60)?;
+    scene.settle("queue", "shared", READY_MAX_SECONDS)?;
     served(kubectl, "shared")?;
     check::same("code of a send", &json!(0), &wire::send(kubectl, "shared", "shared")?["code"])?;
 

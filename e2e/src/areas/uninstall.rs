@@ -8,7 +8,7 @@ use crate::failure::Result;
 use crate::inventory::Inventory;
 use crate::kubectl::{self, Kubectl};
 use crate::release::Release;
-use crate::scene::AREAS;
+use crate::scene::{AREAS, READY_MAX_SECONDS};
 use crate::wait;
 
 /// What stays on purpose, and what the API server makes of it.
@@ -31,7 +31,7 @@ pub(crate) fn run(release: &Release<'_>, before: &Inventory) -> Result<()> {
     command::output("kubectl", &["create", "namespace", namespace])?;
     let last = Kubectl::new(namespace);
     last.declare("Broker", "last", json!({ "storage": { "size": "1Gi" } }))?;
-    wait::until("the Broker is Ready", 60, || last.get("broker", "last"), kubectl::settled)?;
+    wait::until("the Broker is Ready", READY_MAX_SECONDS, || last.get("broker", "last"), kubectl::settled)?;
 
     let areas = || command::output("kubectl", &["get", "namespaces", "--selector", AREAS, "--output=name"]);
     wait::until("the namespaces of the areas are gone", 120, areas, String::is_empty)?;

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::check;
 use crate::failure::Result;
 use crate::kubectl;
-use crate::scene::{QUEUE, Scene};
+use crate::scene::{QUEUE, READY_MAX_SECONDS, Scene};
 use crate::wait;
 
 const NEEDS_A_CLASS: &str = "needs a storage class whose volumes grow (--growing-class)";
@@ -37,7 +37,7 @@ fn refused(scene: &Scene<'_>) -> Result<()> {
         scene.kubectl.declare("Broker", "fixed", json!({ "storage": storage }))
     };
     apply("1Gi")?;
-    scene.settle("broker", "fixed", 60)?;
+    scene.settle("broker", "fixed", READY_MAX_SECONDS)?;
     apply("2Gi")?;
     let seen = scene.wait_for_reason("broker", "fixed", "ResizeRefused", 30)?;
     check::that(kubectl::is_ready(&seen), "no longer Ready")?;
