@@ -410,3 +410,14 @@ fn the_state_memory_shows_before_it_refuses_and_a_broker_above_it_drains() {
     assert!(advances.any(|time| broker.order(&format!("/api/v1/clock?advance={time}")).0 == 200));
     assert_eq!(broker.call(&send)["code"], 0);
 }
+
+#[test]
+fn a_guarded_scrape_from_localhost_needs_the_console_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let key = dir.path().join("key");
+    fs::write(&key, "a-made-up-console-key-of-this-test").unwrap();
+    for (guard, status) in [(None, 200), (Some("--guard-local-metrics"), 401)] {
+        let flags = Vec::from_iter(["--console-key", key.to_str().unwrap()].into_iter().chain(guard));
+        assert_eq!(start(&dir, &flags).admin("/metrics").0, status, "{guard:?}");
+    }
+}
