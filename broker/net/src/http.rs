@@ -95,6 +95,8 @@ pub async fn serve<H: Handler>(
 ) {
     let callers = Callers::new(limits.amounts(), metrics.closed.clone());
     let protocols = Arc::new(Protocols::new(limits.write_timeout));
+    // The metrics are shared, because the future of each connection would hold several copies of their handles.
+    let metrics = Arc::new(metrics);
     let mut serving = JoinSet::new();
     let mut stopped = stop.clone();
     let mut is_failing = false;

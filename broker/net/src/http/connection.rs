@@ -81,7 +81,7 @@ impl Protocols {
 pub(super) struct Connection<H> {
     pub(super) protocols: Arc<Protocols>,
     pub(super) handler: H,
-    pub(super) metrics: PortMetrics,
+    pub(super) metrics: Arc<PortMetrics>,
     pub(super) stop: watch::Receiver<bool>,
 }
 
@@ -165,7 +165,7 @@ impl<H: Handler> Connection<H> {
         I: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Self { protocols, handler, metrics, stop } = self;
-        let (panics, caller) = (metrics.panics, caller.clone());
+        let (panics, caller) = (metrics.panics.clone(), caller.clone());
         let is_used = Arc::new(AtomicBool::new(false));
         let got_call = is_used.clone();
         let service = service_fn(move |mut request: Request<Incoming>| {

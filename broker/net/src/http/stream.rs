@@ -2,6 +2,7 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::metrics::PortMetrics;
 #[derive(Debug)]
 pub(super) struct Guarded<S> {
     stream: S,
-    metrics: PortMetrics,
+    metrics: Arc<PortMetrics>,
     /// Runs while a write waits for the peer.
     stalled: Option<Pin<Box<Sleep>>>,
     write_timeout: Duration,
@@ -43,7 +44,7 @@ pub(super) enum Heads {
 }
 
 impl<S> Guarded<S> {
-    pub(super) fn new(stream: S, metrics: PortMetrics, caller: Caller, heads: Heads) -> Self {
+    pub(super) fn new(stream: S, metrics: Arc<PortMetrics>, caller: Caller, heads: Heads) -> Self {
         Self {
             stream,
             metrics,
@@ -161,7 +162,7 @@ mod tests {
 
     fn guarded(stream: DuplexStream, metrics: &PortMetrics) -> Guarded<DuplexStream> {
         let entered = Callers::new([1; 5], metrics.closed.clone()).enter([127, 0, 0, 1].into()).unwrap();
-        Guarded::new(stream, metrics.clone(), entered.caller().clone(), Heads::Plain)
+        Guarded::new(stream, Arc::new(metrics.clone()), entered.caller().clone(), Heads::Plain)
     }
 
     #[tokio::test(start_paused = true)]
