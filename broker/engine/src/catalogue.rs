@@ -179,6 +179,8 @@ struct Removal {
     revision: u64,
     name: Box<str>,
     at_ms: u64,
+    /// See [`QueueEntry::tenant`]. Only engine version 4 keeps it.
+    tenant: Option<Box<str>>,
 }
 
 /// The state machine of group 0.
@@ -516,9 +518,10 @@ impl Catalogue {
         }
         self.revision += 1;
         self.unlist(&entry);
+        let tenant = entry.tenant().filter(|_| self.engine.has_ledgers()).map(Into::into);
         self.list_removal(
             entry.id,
-            Removal { revision: self.revision, name: entry.name.clone(), at_ms: self.stamp_ms },
+            Removal { revision: self.revision, name: entry.name.clone(), at_ms: self.stamp_ms, tenant },
         );
         self.dirty.mark(row_key(entry.id));
         self.forget_removals();

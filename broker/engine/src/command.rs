@@ -80,6 +80,9 @@ pub enum Command {
         attempt: Option<u128>,
     },
     /// Finishes messages that were handed out.
+    ///
+    /// From engine version 4 on, a single delivery of generation 0 needs no lease: it finishes a message that is ready. That is how the
+    /// broker ends the move of a chosen message, once it has stored it elsewhere.
     Delete {
         /// Which deliveries, up to [`ENTRY_BODIES_MAX`].
         deliveries: Vec<DeliveryId>,
@@ -110,6 +113,8 @@ pub enum Command {
     /// Does what is due: delays, leases and ages that end.
     Expire,
     /// Finishes a message whatever its state, as an operator asks. The generation does not matter, except that of [`DeliveryId::if_ready`].
+    ///
+    /// From engine version 4 on, it is counted as a removal, and a message of the rewind history goes with its whole segment.
     Remove {
         /// Which message.
         message: DeliveryId,

@@ -164,6 +164,7 @@ thread_local! {
     static OMITS_TIMEOUTS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     static CONFUSES_SYNCS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     static ACTIVE_FOR_TICKS: std::cell::Cell<Option<TickFault>> = const { std::cell::Cell::new(None) };
+    static ACTIVE_FOR_LOSSES: std::cell::Cell<Option<LossFault>> = const { std::cell::Cell::new(None) };
     static IS_SCALED_DOWN: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
@@ -244,6 +245,41 @@ impl TickFault {
 
 #[cfg(not(feature = "test-faults"))]
 impl TickFault {
+    pub(crate) const fn is_active(self) -> bool {
+        false
+    }
+}
+
+/// Bugs of ledgers and retention floors.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LossFault {
+    /// A message expires without being counted.
+    ExpiryUncounted,
+    /// A purge starts the ledger of its queue from nothing.
+    PurgeForgetsCounts,
+    /// A move to another queue is counted as a removal.
+    MoveCounted,
+    /// A dead letter has only the retention of its new queue.
+    FloorForgotten,
+    /// Messages keep their age although a restore was asked to start their retention anew.
+    RestoreKeepsAge,
+}
+
+#[cfg(feature = "test-faults")]
+impl LossFault {
+    /// Switches one on for this thread, or all off.
+    pub fn activate(fault: Option<Self>) {
+        ACTIVE_FOR_LOSSES.set(fault);
+    }
+
+    pub(crate) fn is_active(self) -> bool {
+        ACTIVE_FOR_LOSSES.get() == Some(self)
+    }
+}
+
+#[cfg(not(feature = "test-faults"))]
+impl LossFault {
     pub(crate) const fn is_active(self) -> bool {
         false
     }

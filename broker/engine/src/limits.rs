@@ -66,6 +66,8 @@ pub const LANES_TOUCHED_MAX: usize = 16;
 pub const CHANGES_MAX: usize = QUEUES_MAX + TOPICS_MAX + 2 * SUBSCRIPTIONS_MAX + REMOVALS_MAX;
 /// Removals of queues that the catalogue remembers for shards that are behind; a shard further behind gets everything.
 pub const REMOVALS_MAX: usize = 65_536;
+/// Deleted queues of which a shard remembers how many messages they held. Its totals count the earlier ones too.
+pub const DELETED_QUEUES_MAX: usize = 64;
 /// Rewinds of a queue that the catalogue remembers for shards that are behind. A shard further behind takes the older ones
 /// as one, to the earliest of their starts.
 pub const REWINDS_MAX: usize = 16;

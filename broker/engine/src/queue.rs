@@ -16,6 +16,7 @@ mod due;
 mod follow;
 mod kept;
 mod lanes;
+mod ledger;
 mod operate;
 mod pack;
 mod receive;
@@ -37,12 +38,14 @@ use crate::attributes::{DeadLetterPolicy, QueueAttributes, QueueId, QueueKind};
 use crate::catalogue::{Redrive, Rewind};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::deduplication::Deduplication;
-use crate::faults::{self, Fault, TickFault};
+use crate::faults::{self, Fault, LossFault, TickFault};
 use crate::lane::{Head, Lane, ReadyKey};
+use crate::ledger::{Ledger, Removals};
 use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
 use crate::memory::{DELAY_BYTES, RECORD_BYTES, RECORD_TABLES_BYTES, TIMER_BYTES};
 use crate::message::{BodyRef, DEFAULT_LANE, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Effects, Totals};
+use crate::retention::RetentionFloor;
 use crate::row::Dirty;
 use crate::shard::Sizes;
 use crate::trace::QueueTrace;
@@ -126,6 +129,8 @@ pub(crate) struct Context<'a> {
     pub(crate) effects: &'a mut Effects,
     pub(crate) dirty: &'a mut Dirty,
     pub(crate) moves: &'a mut Vec<Move>,
+    /// The removals of all queues of the shard.
+    pub(crate) removals: &'a mut Removals,
     pub(crate) trace: QueueTrace<'a>,
     /// Drops, moves and timers that this operation may still do.
     pub(crate) steps: usize,
@@ -164,6 +169,8 @@ pub(crate) struct Queue {
     deduplication: Deduplication,
     pub(crate) watermarks: Watermarks,
     pub(crate) schedules: Schedules,
+    ledger: Ledger,
+    floor: RetentionFloor,
     /// Receives that can be repeated, about the oldest first.
     attempts: VecDeque<Attempt>,
     rewindable: u64,
@@ -207,6 +214,8 @@ impl Queue {
             deduplication: Deduplication::default(),
             watermarks: Watermarks::default(),
             schedules: Schedules::default(),
+            ledger: Ledger::default(),
+            floor: RetentionFloor::default(),
             attempts: VecDeque::new(),
             rewindable: 0,
             stored: 0,
@@ -228,6 +237,9 @@ impl Queue {
     pub(crate) fn inherit(&mut self, purged: &Self) {
         (self.totals, self.uncounted, self.redrive) = (purged.totals, purged.uncounted, purged.redrive);
         self.watermarks.clone_from(&purged.watermarks);
+        if !LossFault::PurgeForgetsCounts.is_active() {
+            self.ledger = purged.ledger;
+        }
         if !TickFault::PurgeForgetsWatermark.is_active() {
             self.schedules.clone_from(&purged.schedules);
         }
@@ -261,6 +273,10 @@ impl Queue {
     /// Messages that are stored, and of those the ones in flight and delayed.
     pub(crate) fn counts(&self) -> (u64, u64, u64) {
         (self.stored, self.in_flight, self.delayed)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.stored == 0
     }
 
     /// What it adds to the memory of its shard.

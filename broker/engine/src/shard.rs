@@ -9,7 +9,9 @@ mod budget;
 mod demand;
 mod follow;
 mod headroom;
+mod ledger;
 mod queues;
+mod retention;
 mod rows;
 mod salvage;
 mod stray;
@@ -23,7 +25,8 @@ use std::sync::Arc;
 use crate::attributes::QueueId;
 use crate::chunk::{Chunk, ChunkKey, NamedPages, Pages};
 use crate::command::{Command, NewMessage, StaleHandle};
-use crate::faults::{self, Fault};
+use crate::faults::{self, Fault, LossFault};
+use crate::ledger::{DeletedQueue, RemovalCause, Removals};
 use crate::limits::{
     DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
     RECORDS_CROWDED, STEPS_MAX,
@@ -57,6 +60,9 @@ pub struct Shard {
     counted_from: Option<BodyRef>,
     /// Each dead-letter queue with the queues whose messages it takes. Follows from the attributes.
     sources: BTreeSet<(QueueId, QueueId)>,
+    /// The removals of all queues, those that are gone included.
+    removals: Removals,
+    deleted_queues: Vec<DeletedQueue>,
     sizes: Sizes,
     dirty: Dirty,
     /// What happened on all queues, those that are gone included.
@@ -79,6 +85,8 @@ struct Prepared {
     /// The pages that would have been asked for, but were closed a moment before.
     closed: Pages,
     aged: Vec<(QueueId, LaneId)>,
+    /// Queues with a retention floor that were empty at some point of the command.
+    emptied: Vec<QueueId>,
 }
 
 impl Shard {
@@ -95,9 +103,9 @@ impl Shard {
                 })
                 .unwrap_or_default(),
             Command::Expire => self.prefetch_expire(),
-            Command::Remove { message } | Command::Redrive { message, .. } => {
-                let queue = self.queues.get(&message.queue.queue);
-                queue.map(|queue| queue.remove_pages(message)).unwrap_or_default()
+            Command::Remove { message } | Command::Redrive { message, .. } => self.remove_pages(message),
+            Command::Delete { deliveries, .. } if self.is_unleased(deliveries) => {
+                self.remove_pages(&deliveries[0])
             }
             Command::Catalogue { .. }
             | Command::Send { .. }
@@ -108,6 +116,15 @@ impl Shard {
             | Command::Raise(_) => Vec::new(),
         };
         self.ask_for(named)
+    }
+
+    fn remove_pages(&self, message: &DeliveryId) -> Vec<ChunkKey> {
+        self.queues.get(&message.queue.queue).map(|queue| queue.remove_pages(message)).unwrap_or_default()
+    }
+
+    /// Whether a [`Command::Delete`] is of one message without a lease.
+    fn is_unleased(&self, deliveries: &[DeliveryId]) -> bool {
+        matches!(deliveries, [DeliveryId { generation: 0, .. }]) && self.engine.has_ledgers()
     }
 
     /// Remembers which pages a command may touch; answers those that it has to be given.
@@ -160,7 +177,7 @@ impl Shard {
                 Outcome::Done
             }
             Command::Raise(version) => {
-                self.engine.raise(version);
+                self.raise(version);
                 Outcome::Done
             }
             Command::Send { queue, messages } => self.send(*queue, messages, first_body),
@@ -180,6 +197,13 @@ impl Shard {
                         })
                         .unwrap_or(Outcome::Refused(Refusal::QueueMissing)),
                 }
+            }
+            Command::Delete { deliveries, .. } if self.is_unleased(deliveries) => {
+                let (message, has_room) = (&deliveries[0], self.sizes.holes < HOLES_MAX);
+                self.on_queue(message.queue.queue, pages, |queue, context| {
+                    queue.delete_ready(message, has_room, context)
+                })
+                .unwrap_or_else(|| Outcome::Deleted(vec![Deleted::Unknown]))
             }
             Command::Delete { deliveries, stale } => {
                 Outcome::Deleted(self.delete_messages(deliveries, *stale, pages))
@@ -218,6 +242,7 @@ impl Shard {
             }
         };
         self.finish_moves();
+        self.end_floors();
         let effects = std::mem::take(&mut self.prepared.effects);
         let mut digest = Digest(self.hash);
         digest
@@ -226,9 +251,20 @@ impl Shard {
             .add(effects.dead_bodies.len() as u64)
             .add(effects.moved.len() as u64)
             .outcome(&outcome);
+        if self.engine.has_ledgers() {
+            digest.add(self.removals.all());
+        }
         self.hash = digest.0;
         self.dirty.mark(RowKey::Machine);
         (outcome, effects)
+    }
+
+    fn raise(&mut self, version: &EngineVersion) {
+        let had_ledgers = self.engine.has_ledgers();
+        self.engine.raise(version);
+        if !had_ledgers {
+            self.open_ledgers();
+        }
     }
 
     /// What records the events of traced queues.
@@ -353,6 +389,7 @@ impl Shard {
             effects: &mut self.prepared.effects,
             dirty: &mut self.dirty,
             moves: &mut self.prepared.moves,
+            removals: &mut self.removals,
             trace: self.trace.of(id, self.stamp_ms),
             steps: self.prepared.steps_left,
             is_crowded: self.sizes.records.saturating_sub(self.sizes.delayed) >= RECORDS_CROWDED,
@@ -366,6 +403,9 @@ impl Shard {
         } else {
             queue.uncounted += queue.totals.since(totals);
             queue.totals = totals;
+        }
+        if queue.floor().is_set() && queue.is_empty() {
+            self.prepared.emptied.push(id);
         }
         let due_ms = queue.next_due_ms();
         relist(&mut self.due, &mut queue.registered_due_ms, due_ms, |due_ms| (due_ms, id));
@@ -417,6 +457,15 @@ impl Shard {
                 if !is_taken || faults::is_active(Fault::RedriveLoses) {
                     continue;
                 }
+            }
+            self.on_queue(from, &Pages::default(), |queue, context| {
+                match LossFault::MoveCounted.is_active() {
+                    true => queue.count_removed(RemovalCause::Removed, 1, context),
+                    false => queue.count_moved(context),
+                }
+            });
+            if message.cause == Cause::DeadLetter {
+                self.pass_retention_on(from, to);
             }
             message.group = self.shared_lane_for(&message).or(message.group);
             let adopted =

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 use crate::codec::{DecodeError, Reader, Writer};
 
 /// The versions that this program knows.
-pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=3;
+pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=4;
 
 /// The first version that may be sent [`crate::attributes::AttributesPatch::deduplication_scope`].
 pub const SQS_RULES_SINCE: u32 = 2;
@@ -37,6 +37,9 @@ pub const TENANTS_SINCE: u32 = 3;
 
 /// The first version under which syncs of the WAL may overlap. Releases without it take a torn frame before a whole one for damage.
 pub const OVERLAP_SINCE: u32 = 3;
+
+/// The first version with [ledgers](crate::ledger) and [retention floors](crate::retention).
+pub const LEDGER_SINCE: u32 = 4;
 
 const DECLARED_TRACE_SINCE: u32 = 3;
 const DECLARED_ANNOTATIONS_SINCE: u32 = 3;
@@ -114,6 +117,11 @@ impl EngineVersion {
     /// Whether [`crate::message::DeliveryId::if_ready`] is honoured.
     pub(crate) fn has_conditional_remove(&self) -> bool {
         self.number >= CONDITIONAL_REMOVE_SINCE
+    }
+
+    /// Whether queues have ledgers and retention floors. With them come the delete without a lease, and the removal of rewind history.
+    pub(crate) fn has_ledgers(&self) -> bool {
+        self.number >= LEDGER_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

@@ -70,6 +70,9 @@ impl Catalogue {
                 None => {
                     let removal = self.removals.get(&epoch.queue)?;
                     out.u8(REMOVAL).int(removal.revision).blob(removal.name.as_bytes()).int(removal.at_ms);
+                    if let Some(tenant) = &removal.tenant {
+                        out.blob(tenant.as_bytes());
+                    }
                 }
             },
             _ => return None,
@@ -125,9 +128,9 @@ impl Catalogue {
             }
             RowKey::Queue(epoch) => {
                 from.u8()?;
-                let removal =
-                    Removal { revision: from.int()?, name: from.text()?.into(), at_ms: from.int()? };
-                self.list_removal(epoch.queue, removal);
+                let (revision, name, at_ms) = (from.int()?, from.text()?.into(), from.int()?);
+                let tenant = if from.is_empty() { None } else { Some(from.text()?.into()) };
+                self.list_removal(epoch.queue, Removal { revision, name, at_ms, tenant });
             }
             _ => return Err(from.error()),
         }

@@ -51,6 +51,11 @@ impl Catalogue {
         self.removals.insert(id, removal);
     }
 
+    /// The name and the [tenant](QueueEntry::tenant) of a deleted queue, as long as its removal is remembered.
+    pub fn removed_queue(&self, id: QueueId) -> Option<(&str, Option<&str>)> {
+        self.removals.get(&id).map(|removal| (&*removal.name, removal.tenant.as_deref()))
+    }
+
     /// Forgets the oldest removals beyond the bound.
     pub(super) fn forget_removals(&mut self) {
         while self.removed.len() > REMOVALS_MAX

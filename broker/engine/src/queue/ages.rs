@@ -2,10 +2,13 @@
 //!
 //! A lane takes the age of its oldest message from its head. That is exact as long as all its messages came by sends.
 
-use super::Queue;
+use super::{Context, Queue};
 use crate::attributes::DeadLetterRule;
 use crate::lane::{Lane, Role};
+use crate::ledger::Expiry;
 use crate::message::Slot;
+use crate::retention::RetentionFloor;
+use crate::row::{Dirty, RowKey};
 
 /// Milliseconds after its send at which something becomes of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,34 +16,65 @@ pub(super) struct Ages {
     /// It expires, or moves to the dead-letter queue.
     limit_ms: u64,
     /// It expires.
-    pub(super) retention_ms: u64,
+    retention_ms: u64,
     /// It is out of the reach of a rewind once it is deleted.
     pub(super) reach_ms: u64,
+    /// Limit and retention count from this stamp at the earliest.
+    start_ms: u64,
 }
 
 impl Queue {
     pub(super) fn ages(&self) -> Ages {
-        let attributes = &self.attributes;
-        let retention_seconds = attributes.retention_seconds;
-        let limit_seconds = match self.dead_letter_policy().map(|policy| policy.rule) {
-            Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => seconds.min(retention_seconds),
-            _ => retention_seconds,
+        let retention_ms = self.floor.retention_ms(self.attributes.retention_seconds);
+        let limit_ms = match self.dead_letter_policy().map(|policy| policy.rule) {
+            Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => {
+                retention_ms.min(u64::from(seconds) * 1_000)
+            }
+            _ => retention_ms,
         };
-        let [limit_ms, retention_ms] =
-            [limit_seconds, retention_seconds].map(|seconds| u64::from(seconds) * 1_000);
-        Ages { limit_ms, retention_ms, reach_ms: attributes.rewind_reach_ms() }
+        let (reach_ms, start_ms) = (self.attributes.rewind_reach_ms(), self.floor.restored_ms());
+        Ages { limit_ms, retention_ms, reach_ms, start_ms }
+    }
+
+    /// See [`crate::shard::Shard::expiry`].
+    pub(crate) fn expiry(&self) -> Option<Expiry> {
+        let ages = self.ages();
+        let sent_ms = self.oldest_ms().filter(|_| !self.is_empty() && ages.limit_ms == ages.retention_ms)?;
+        Some(Expiry { at_ms: ages.expires_ms(sent_ms), retention_ms: ages.retention_ms })
+    }
+
+    pub(crate) fn floor(&self) -> RetentionFloor {
+        self.floor
+    }
+
+    pub(crate) fn raise_floor(&mut self, floor: RetentionFloor, context: &mut Context<'_>) {
+        let before = self.ages();
+        self.floor = self.floor.max(floor);
+        context.dirty.mark(RowKey::Queue(self.epoch));
+        if self.ages() != before {
+            self.index_all();
+        }
+    }
+
+    /// An empty queue has no timer that depends on its floor, so its tables stay as they are.
+    pub(crate) fn end_floor_if_empty(&mut self, dirty: &mut Dirty) {
+        if self.is_empty() {
+            self.floor = RetentionFloor::default();
+            dirty.mark(RowKey::Queue(self.epoch));
+        }
     }
 }
 
 impl Ages {
+    pub(super) fn expires_ms(&self, sent_ms: u64) -> u64 {
+        sent_ms.max(self.start_ms).saturating_add(self.retention_ms)
+    }
+
     /// When a message that is not deleted is too old. For one that came back, the time to the dead-letter queue begins
     /// again, or a rewind beyond it would only fill that queue.
     pub(super) fn due_ms(&self, sent_ms: u64, role: Role) -> u64 {
-        let Role::Rewound { at_ms, .. } = role else {
-            return sent_ms.saturating_add(self.limit_ms);
-        };
-        let expires_ms = sent_ms.saturating_add(self.retention_ms);
-        expires_ms.min(at_ms.max(sent_ms).saturating_add(self.limit_ms))
+        let since_ms = if let Role::Rewound { at_ms, .. } = role { at_ms.max(sent_ms) } else { sent_ms };
+        self.expires_ms(sent_ms).min(since_ms.max(self.start_ms).saturating_add(self.limit_ms))
     }
 
     pub(super) fn is_too_old(&self, slot: &Slot, role: Role, stamp_ms: u64) -> bool {

@@ -32,6 +32,7 @@ impl Queue {
         self.finish(id.lane, id.sequence, context);
         self.let_go(record.slot, context);
         self.totals.deleted += 1;
+        self.count_deleted(context);
         context.trace.add(record.slot.body, Step::Deleted(*id));
         self.settle(id.lane, context);
         if self.locks_groups() || was_full {

@@ -9,8 +9,9 @@
 
 use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
-use crate::faults::{self, Fault};
+use crate::faults::{self, Fault, LossFault};
 use crate::lane::{Record, Role, State};
+use crate::ledger::RemovalCause;
 use crate::limits::{CHUNK_MESSAGES, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RETURNED_MAX};
 use crate::message::{DEFAULT_LANE, DeadLetter, DeadLetterReason, LaneId, Slot};
 use crate::row::RowKey;
@@ -265,6 +266,7 @@ impl Queue {
             }
             Role::Rewound { .. } if role.puts_back(slot) => {
                 self.stored -= 1;
+                self.count_deleted(context);
                 self.let_go(*slot, context);
             }
             Role::Live | Role::Rewound { .. } => {
@@ -276,12 +278,15 @@ impl Queue {
 
     /// What becomes of a message that reached its age limit and was taken out of the queue.
     pub(super) fn age_out(&mut self, id: LaneId, slot: Slot, context: &mut Context<'_>) {
-        let is_retained = slot.sent_ms.saturating_add(self.ages().retention_ms) > context.stamp_ms;
+        let is_retained = self.ages().expires_ms(slot.sent_ms) > context.stamp_ms;
         if is_retained && self.moves_by_age() {
             self.dead_letter(id, slot, DeadLetterReason::TimeToLive, context);
         } else {
             self.free_body(&slot, context);
             self.totals.expired += 1;
+            if !LossFault::ExpiryUncounted.is_active() {
+                self.count_removed(RemovalCause::Expired, 1, context);
+            }
             context.trace.add(slot.body, Step::Expired);
         }
     }

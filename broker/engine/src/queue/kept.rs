@@ -13,8 +13,9 @@ use crate::catalogue::Rewind;
 use crate::chunk::ChunkKey;
 use crate::faults::{self, Fault};
 use crate::lane::{Lane, Role};
+use crate::ledger::RemovalCause;
 use crate::limits::{CHUNK_MESSAGES, KEPT_SEGMENTS_MAX, KEPT_SPANS};
-use crate::message::{LaneId, Slot};
+use crate::message::{DeliveryId, LaneId, Slot};
 use crate::row::RowKey;
 use crate::trace::Step;
 
@@ -114,6 +115,7 @@ impl Queue {
             let count = lane.tail - lane.fresh;
             self.rewindable -= count;
             self.stored += count;
+            self.count_entered(count, context);
             self.segments.remove(&segment_ms);
             self.rewound.insert(id);
             self.settle(id, context);
@@ -124,16 +126,38 @@ impl Queue {
     /// Gives up segments whose messages were all sent before `floor_ms`. In the one that it cuts they go as they would with
     /// the time.
     pub(super) fn shorten_reach(&mut self, floor_ms: u64, context: &mut Context<'_>) {
-        for (start_ms, id) in Vec::from_iter(self.segments.range(..floor_ms).map(|(start, id)| (*start, *id)))
-        {
-            let Some(lane) = self.lanes.get_mut(&id) else { continue };
-            let Role::Kept { end_ms, .. } = lane.role else { continue };
-            if end_ms <= floor_ms {
-                lane.role = Role::Dropped;
-                self.rewindable -= lane.tail - lane.fresh;
-                self.segments.remove(&start_ms);
-                self.settle(id, context);
+        for id in Vec::from_iter(self.segments.range(..floor_ms).map(|(_, id)| *id)) {
+            if matches!(self.lanes[&id].role, Role::Kept { end_ms, .. } if end_ms <= floor_ms) {
+                self.drop_segment(id, context);
             }
         }
+    }
+
+    /// See [`crate::shard::Shard::oldest_history`].
+    pub(crate) fn oldest_history(&self) -> Option<(u64, DeliveryId)> {
+        let (start_ms, id) = self.segments.first_key_value()?;
+        // The last message of a segment is the last to leave it.
+        let sequence = self.lanes.get(id)?.tail.checked_sub(1)?;
+        Some((*start_ms, DeliveryId { queue: self.epoch, lane: *id, sequence, generation: 0 }))
+    }
+
+    /// Whether a message is deleted, and kept for a rewind.
+    pub(super) fn is_in_history(&self, message: &DeliveryId) -> bool {
+        let holds_it = |lane: &Lane| {
+            matches!(lane.role, Role::Kept { .. }) && (lane.fresh..lane.tail).contains(&message.sequence)
+        };
+        message.queue == self.epoch && self.lanes.get(&message.lane).is_some_and(holds_it)
+    }
+
+    /// Puts a segment out of the reach of rewinds. Its bodies are freed in bounded steps.
+    pub(super) fn drop_segment(&mut self, id: LaneId, context: &mut Context<'_>) {
+        let Some(lane) = self.lanes.get_mut(&id) else { return };
+        let Role::Kept { start_ms, .. } = lane.role else { return };
+        let messages = lane.tail - lane.fresh;
+        lane.role = Role::Dropped;
+        self.rewindable -= messages;
+        self.count_removed(RemovalCause::HistoryDropped, messages, context);
+        self.segments.remove(&start_ms);
+        self.settle(id, context);
     }
 }

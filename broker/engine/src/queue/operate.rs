@@ -6,9 +6,10 @@ use crate::attributes::QueueId;
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::faults::{self, Fault};
 use crate::lane::{Lane, State};
+use crate::ledger::RemovalCause;
 use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DeliveryId, Slot};
-use crate::outcome::{Handled, Outcome, Refusal};
+use crate::outcome::{Deleted, Handled, Outcome, Refusal};
 use crate::row::RowKey;
 use crate::trace::Step;
 
@@ -42,16 +43,53 @@ impl Queue {
         {
             return Outcome::Handled(Handled::Unsuited);
         }
-        match self.take_out(message, has_room, context) {
-            Ok(slot) => {
-                self.let_go(slot, context);
-                self.totals.deleted += 1;
-                context.trace.add(slot.body, Step::Removed);
-                self.settle_after(message, context);
+        if context.engine.has_ledgers() && self.is_in_history(message) {
+            self.drop_segment(message.lane, context);
+            return Outcome::Handled(Handled::Done);
+        }
+        match self.finish_unleased(message, has_room, context) {
+            Ok(()) => {
+                self.count_removed(RemovalCause::Removed, 1, context);
                 Outcome::Handled(Handled::Done)
             }
             Err(outcome) => outcome,
         }
+    }
+
+    /// The [`crate::command::Command::Delete`] of a ready message without a lease. `has_room` is that of [`Queue::remove`].
+    pub(crate) fn delete_ready(
+        &mut self,
+        message: &DeliveryId,
+        has_room: bool,
+        context: &mut Context<'_>,
+    ) -> Outcome {
+        let verdict = match self.ready_slot(message, &context.pages) {
+            Err(Handled::Unsuited) => Deleted::Stale,
+            Err(_) => Deleted::Gone,
+            Ok(_) => {
+                if let Err(refused) = self.finish_unleased(message, has_room, context) {
+                    return refused;
+                }
+                self.count_deleted(context);
+                Deleted::Done
+            }
+        };
+        Outcome::Deleted(vec![verdict])
+    }
+
+    /// Finishes a message without a receipt handle. The caller enters it in the ledger.
+    fn finish_unleased(
+        &mut self,
+        message: &DeliveryId,
+        has_room: bool,
+        context: &mut Context<'_>,
+    ) -> Result<(), Outcome> {
+        let slot = self.take_out(message, has_room, context)?;
+        self.let_go(slot, context);
+        self.totals.deleted += 1;
+        context.trace.add(slot.body, Step::Removed);
+        self.settle_after(message, context);
+        Ok(())
     }
 
     /// The slot of a message that a receive may find.

@@ -9,8 +9,10 @@ use crate::attributes::QueueAttributes;
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::lane::Lane;
+use crate::ledger::Ledger;
 use crate::limits::ATTEMPTS_MAX;
 use crate::message::{LaneId, QueueEpoch};
+use crate::retention::RetentionFloor;
 use crate::row::RowKey;
 
 const FORMAT: u8 = 2;
@@ -20,6 +22,8 @@ const EXTENDED_FORMAT: u8 = 3;
 const WATERMARKS_FORMAT: u8 = 4;
 /// Likewise for the watermarks of schedules.
 const SCHEDULES_FORMAT: u8 = 5;
+/// Likewise for the ledger and the retention floor, which only engine version 4 has.
+const LEDGER_FORMAT: u8 = 6;
 
 impl Queue {
     pub(crate) fn encode(&self, is_removed: bool) -> Vec<u8> {
@@ -29,6 +33,10 @@ impl Queue {
         }
         if !self.schedules.is_empty() {
             self.schedules.encode(out.u8(SCHEDULES_FORMAT));
+        }
+        if self.ledger != Ledger::default() || self.floor.is_set() {
+            self.ledger.encode(out.u8(LEDGER_FORMAT));
+            self.floor.encode(&mut out);
         }
         match (self.stored_bytes, self.redrive.unmarked) {
             (0, (0, 0)) => out.u8(FORMAT),
@@ -56,6 +64,10 @@ impl Queue {
             SCHEDULES_FORMAT => (Schedules::decode(&mut from)?, from.u8()?),
             format => (Schedules::default(), format),
         };
+        let (ledger, floor, format) = match format {
+            LEDGER_FORMAT => (Ledger::decode(&mut from)?, RetentionFloor::decode(&mut from)?, from.u8()?),
+            format => (Ledger::default(), RetentionFloor::default(), format),
+        };
         let (stored_bytes, unmarked) = match format {
             FORMAT => (0, (0, 0)),
             EXTENDED_FORMAT => (from.int()?, (from.int()?, from.int()?)),
@@ -67,6 +79,7 @@ impl Queue {
         let mut queue = Self::new(epoch, QueueAttributes::decode(&mut from)?);
         (queue.redrive, queue.watermarks, queue.schedules) = (redrive, watermarks, schedules);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
+        (queue.ledger, queue.floor) = (ledger, floor);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();
         }

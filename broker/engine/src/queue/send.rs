@@ -155,6 +155,7 @@ impl Queue {
         context: &mut Context<'_>,
     ) -> LaneId {
         self.count_in(&slot, context);
+        self.count_entered(1, context);
         let id = self.lane_of(group, priority, context);
         if delay_ms == 0 {
             self.append(id, slot, context);

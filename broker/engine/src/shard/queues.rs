@@ -10,6 +10,7 @@ use crate::attributes::{QueueAttributes, QueueId};
 use crate::catalogue::{Change, Redrive, Rewind};
 use crate::chunk::{ChunkKey, NamedPages, Pages};
 use crate::faults::{self, Fault};
+use crate::ledger::RemovalCause;
 use crate::limits::STEPS_MAX;
 use crate::message::{DEFAULT_LANE, QueueEpoch};
 use crate::outcome::Effects;
@@ -53,6 +54,9 @@ impl Shard {
         if known.is_none() {
             // A purge: the old epoch becomes remains, and the new one begins empty.
             let mut queue = Queue::new(epoch, attributes.clone());
+            self.on_queue(id, &Pages::default(), |purged, context| {
+                purged.count_all_removed(RemovalCause::Purged, context);
+            });
             if let Some(purged) = self.queues.get(&id) {
                 queue.inherit(purged);
                 self.trace.of(id, self.stamp_ms).add(None, Step::Purged(epoch.epoch));
@@ -80,6 +84,7 @@ impl Shard {
 
     fn delete(&mut self, id: QueueId) {
         let target = self.queues.get(&id).and_then(Queue::dead_letter_queue);
+        self.count_deleted_queue(id);
         self.remove(id);
         self.bind(id, target);
     }
@@ -142,6 +147,7 @@ impl Shard {
             effects: &mut effects,
             dirty: &mut self.dirty,
             moves: &mut Vec::new(),
+            removals: &mut self.removals,
             trace: self.trace.of(entry.key().queue, self.stamp_ms),
             steps: STEPS_MAX,
             is_crowded: false,

@@ -6,6 +6,8 @@ use crate::capture::Capture;
 use crate::chunk::{ChunkKey, Pages};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
+use crate::ledger::{DeletedQueue, Removals};
+use crate::limits::DELETED_QUEUES_MAX;
 use crate::message::{BodyRef, QueueEpoch};
 use crate::queue::{Queue, capture_contents};
 use crate::row::RowKey;
@@ -56,6 +58,10 @@ impl Shard {
                     false => &self.engine,
                 };
                 engine.encode(&mut out).int(self.revision).int(self.stamp_ms).int(self.hash);
+                if engine.has_ledgers() {
+                    self.removals.encode(&mut out);
+                    out.list(&self.deleted_queues, DeletedQueue::encode);
+                }
                 if let Some(body) = self.counted_from {
                     out.int(body.index).int(body.position.into());
                 }
@@ -89,6 +95,10 @@ impl Shard {
                 let mut from = Reader::with_format(row, FORMAT, "the row of a shard")?;
                 self.engine = EngineVersion::decode(&mut from)?;
                 (self.revision, self.stamp_ms, self.hash) = (from.int()?, from.int()?, from.int()?);
+                if self.engine.has_ledgers() {
+                    self.removals = Removals::decode(&mut from)?;
+                    self.deleted_queues = from.list(DELETED_QUEUES_MAX, DeletedQueue::decode)?;
+                }
                 if !from.is_empty() {
                     self.counted_from = Some(BodyRef { index: from.int()?, position: from.int16()? });
                 }

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::Shard;
 use crate::attributes::{QueueAttributes, QueueId};
-use crate::message::QueueEpoch;
+use crate::message::{DeliveryId, QueueEpoch};
 use crate::outcome::Totals;
 use crate::queue::{Next, Queue, RedriveProgress};
 use crate::version::EngineVersion;
@@ -190,6 +190,12 @@ impl Shard {
     /// Bodies that its messages need, also the deleted ones that a rewind can bring back. More may wait to be freed.
     pub fn bodies(&self) -> u64 {
         self.queues.values().map(|queue| queue.counts().0 + queue.rewindable()).sum()
+    }
+
+    /// The earliest send time in the oldest segment of a queue's rewind history, and a message of that segment. A
+    /// [`Command::Remove`](crate::command::Command::Remove) of that message drops the segment.
+    pub fn oldest_history(&self, queue: QueueId) -> Option<(u64, DeliveryId)> {
+        self.queues.get(&queue)?.oldest_history()
     }
 
     /// How far the latest redrive of a queue is on this shard.

@@ -1,0 +1,55 @@
+//! The [ledgers](crate::ledger) of a shard's queues, and the counts that outlive a queue.
+
+use super::Shard;
+use crate::attributes::QueueId;
+use crate::chunk::Pages;
+use crate::ledger::{DeletedQueue, Ledger, RemovalCause, Removals};
+use crate::limits::DELETED_QUEUES_MAX;
+use crate::queue::Queue;
+use crate::row::RowKey;
+
+impl Shard {
+    /// What became of the messages of a queue.
+    pub fn ledger(&self, queue: QueueId) -> Option<Ledger> {
+        self.queues.get(&queue).map(Queue::ledger)
+    }
+
+    /// The removals of all queues, also of those that are deleted.
+    pub fn removals(&self) -> Removals {
+        self.removals
+    }
+
+    /// The latest queues that held messages when they were deleted, oldest first; at most [`DELETED_QUEUES_MAX`].
+    pub fn deleted_queues(&self) -> impl Iterator<Item = DeletedQueue> {
+        self.deleted_queues.iter().copied()
+    }
+
+    /// Makes each ledger balance with what its queue holds: when ledgers begin, and after a repair has put rows of different times
+    /// together.
+    pub fn open_ledgers(&mut self) {
+        for queue in self.queues.values_mut().filter(|_| self.engine.has_ledgers()) {
+            queue.open_ledger();
+            self.dirty.mark(RowKey::Queue(queue.epoch));
+        }
+    }
+
+    /// Counts messages that a repair gives up because it cannot read them.
+    pub fn count_corrupted(&mut self, queue: QueueId, messages: u64) {
+        self.on_queue(queue, &Pages::default(), |queue, context| {
+            queue.count_removed(RemovalCause::Corrupted, messages, context);
+        });
+    }
+
+    /// Counts what a queue holds that is about to be deleted.
+    pub(super) fn count_deleted_queue(&mut self, id: QueueId) {
+        let held = self.on_queue(id, &Pages::default(), |queue, context| {
+            queue.count_all_removed(RemovalCause::QueueDeleted, context);
+            queue.ledger().removals.of(RemovalCause::QueueDeleted).messages
+        });
+        let Some(messages @ 1..) = held else { return };
+        if self.deleted_queues.len() == DELETED_QUEUES_MAX {
+            self.deleted_queues.remove(0);
+        }
+        self.deleted_queues.push(DeletedQueue { queue: id, messages, at_ms: self.stamp_ms });
+    }
+}

@@ -1,0 +1,58 @@
+//! When the messages of a shard's queues expire, and the [floors](RetentionFloor) that keep them longer.
+
+use super::Shard;
+use crate::attributes::QueueId;
+use crate::chunk::Pages;
+use crate::faults::LossFault;
+use crate::ledger::Expiry;
+use crate::queue::Queue;
+use crate::retention::RetentionFloor;
+use crate::version::{EngineVersion, LEDGER_SINCE};
+
+impl Shard {
+    /// When the oldest message of a queue expires. None: the queue is empty, or its messages move to a dead-letter queue before.
+    ///
+    /// It sees what [`Counts::oldest_ms`](super::Counts::oldest_ms) sees.
+    pub fn expiry(&self, queue: QueueId) -> Option<Expiry> {
+        self.queues.get(&queue)?.expiry()
+    }
+
+    /// What keeps the messages of a queue beyond its retention.
+    pub fn retention_floor(&self, queue: QueueId) -> RetentionFloor {
+        self.queues.get(&queue).map(Queue::floor).unwrap_or_default()
+    }
+
+    /// Gives each message of a restored shard one full retention from `restored_ms` on, and raises the shard to `version` for that.
+    ///
+    /// # Panics
+    /// When `version` is one without retention floors.
+    pub fn restart_retention(&mut self, version: &EngineVersion, restored_ms: u64) {
+        assert!(version.number >= LEDGER_SINCE, "engine version {} has no retention floors", version.number);
+        self.raise(version);
+        let floor = RetentionFloor::of_restore(restored_ms.max(self.stamp_ms));
+        let holding = self.queues.iter().filter(|(_, queue)| !queue.is_empty()).map(|(id, _)| *id);
+        for id in Vec::from_iter(holding.filter(|_| !LossFault::RestoreKeepsAge.is_active())) {
+            self.on_queue(id, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
+        }
+    }
+
+    /// Lets a dead-letter queue keep its messages for as long as `source` would.
+    pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId) {
+        if self.engine.has_ledgers()
+            && !LossFault::FloorForgotten.is_active()
+            && let Some(source) = self.queues.get(&source)
+        {
+            let floor = source.floor().including(source.attributes.retention_seconds);
+            self.on_queue(target, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
+        }
+    }
+
+    /// Ends the floors of the queues that a command has left empty. In its middle, a queue's messages may be on their way back to it.
+    pub(super) fn end_floors(&mut self) {
+        for id in std::mem::take(&mut self.prepared.emptied) {
+            if let Some(queue) = self.queues.get_mut(&id) {
+                queue.end_floor_if_empty(&mut self.dirty);
+            }
+        }
+    }
+}
