@@ -5,6 +5,7 @@ use crate::attributes::QueueAttributes;
 use crate::catalogue::{OrderNumbers, Redrive, Rewind};
 use crate::lane::Role;
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch};
+use crate::retention::RetentionFloor;
 use crate::shard::Stray;
 
 /// Where lanes and turns are counted on when the row that had the counters is lost.
@@ -13,8 +14,8 @@ const COUNTERS_RESTART: u64 = 1 << 32;
 impl Queue {
     /// A queue whose own row is lost: all that hangs on it is known from elsewhere, except for counters that must not be
     /// used twice.
-    pub(crate) fn without_row(epoch: QueueEpoch, attributes: QueueAttributes) -> Self {
-        let mut queue = Self::new(epoch, attributes);
+    pub(crate) fn without_row(epoch: QueueEpoch, attributes: QueueAttributes, floor: RetentionFloor) -> Self {
+        let mut queue = Self { floor, ..Self::new(epoch, attributes) };
         queue.lanes = Lanes::default();
         (queue.next_lane, queue.next_ticket) = (COUNTERS_RESTART, COUNTERS_RESTART);
         queue

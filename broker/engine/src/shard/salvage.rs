@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Prepared, Shard, Stray};
-use crate::attributes::{QueueAttributes, QueueId};
+use crate::attributes::{QueueAttributes, QueueId, RETENTION_SECONDS};
 use crate::browse::{BrowseBounds, MessageView, Place, Seen, Visited};
 use crate::catalogue::{Catalogue, Change, OrderNumbers};
 use crate::chunk::{Chunk, ChunkKey, Pages};
@@ -11,6 +11,7 @@ use crate::limits::{CHUNK_MESSAGES, STEPS_MAX};
 use crate::message::{BodyRef, LaneId, QueueEpoch};
 use crate::outcome::Effects;
 use crate::queue::Queue;
+use crate::retention::RetentionFloor;
 
 impl Shard {
     /// Visits every message, queue by queue, also deleted ones that a rewind could bring back. `chunk` reads a closed chunk;
@@ -111,7 +112,10 @@ impl Shard {
     /// Takes a queue whose own row is lost. Its lanes are restored after it.
     pub fn restore_without_row(&mut self, epoch: QueueEpoch, attributes: QueueAttributes) {
         self.counted_from = None;
-        self.queues.insert(epoch.queue, Queue::without_row(epoch, attributes));
+        // The row may have had a retention floor. The highest possible one lets no message expire early.
+        let highest = RetentionFloor::of_restore(self.stamp_ms).including(*RETENTION_SECONDS.end());
+        let floor = if self.engine.has_ledgers() { highest } else { RetentionFloor::default() };
+        self.queues.insert(epoch.queue, Queue::without_row(epoch, attributes, floor));
     }
 
     /// Gives every queue the lane that it must have; answers which ones had lost it.

@@ -2,11 +2,12 @@
 
 use cmq_engine::browse::{BrowseBounds, MessageState, MessageView, Place, Visited};
 use cmq_engine::chunk::Pages;
-use cmq_engine::command::Command;
+use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::limits::CHUNK_MESSAGES;
 use cmq_engine::message::{DeliveryId, LaneId};
 use cmq_engine::outcome::{Handled, Outcome};
 
+use crate::workload::SLOTS;
 use crate::world::World;
 
 const ALL: Visited = Visited::STORED;
@@ -82,6 +83,35 @@ impl World {
         // Once is enough.
         let (outcome, _) = self.apply(Command::Remove { message: view.id });
         assert_eq!(outcome, Outcome::Handled(Handled::Missing));
+    }
+
+    pub(crate) fn delete_unleased(&mut self, slot: usize, nth: usize) {
+        let seen = self.walk_at_rest(slot);
+        if !self.model.is_settled(self.queue(slot)) {
+            return;
+        }
+        let Some(view) = seen.get(nth % seen.len().max(1)) else { return };
+        let deliveries = vec![DeliveryId { generation: 0, ..view.id }];
+        for _ in 0..2 {
+            self.apply(Command::Delete { deliveries: deliveries.clone(), stale: StaleHandle::Refuse });
+        }
+    }
+
+    pub(crate) fn drop_history(&mut self, slot: usize) {
+        if let Some((_, message)) = self.replica.shard.oldest_history(self.queue(slot)) {
+            let (outcome, _) = self.apply(Command::Remove { message });
+            assert_eq!(outcome == Outcome::Handled(Handled::Done), self.model.is_version_4);
+        }
+    }
+
+    /// The deleted messages that a removal of `message` takes with it; none unless it is one of them.
+    pub(crate) fn segment_of(&mut self, message: &DeliveryId) -> Vec<MessageView> {
+        let slot = (0..SLOTS).find(|slot| self.queue(*slot) == message.queue.queue);
+        let Some(slot) = slot.filter(|_| self.model.is_version_4) else { return Vec::new() };
+        let deleted = Visited { ready: false, in_flight: false, delayed: false, deleted: true };
+        let bounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: Some(message.lane) };
+        let segment = self.walk(slot, deleted, bounds, |_| ());
+        if segment.iter().any(|view| view.id == *message) { segment } else { Vec::new() }
     }
 
     pub(crate) fn return_one(&mut self, slot: usize, nth: usize, off: u32) {

@@ -13,6 +13,7 @@ use crate::workload::{Op, dead_letter_slot, is_fifo, retry_backoff};
 use crate::world::World;
 
 mod attempts;
+mod ledgers;
 mod order;
 mod returns;
 mod version_2;

@@ -64,8 +64,7 @@ proptest! {
 #[cfg(feature = "test-faults")]
 #[test]
 fn each_fault_is_found() {
-    use cmq_engine::faults::{Fault, activate};
-    use proptest::test_runner::TestRunner;
+    use cmq_engine::faults::{Fault, LossFault, activate};
 
     for fault in [
         Fault::StaleLease,
@@ -86,13 +85,31 @@ fn each_fault_is_found() {
         Fault::BackoffIgnored,
     ] {
         activate(Some(fault));
-        let config = ProptestConfig { max_shrink_iters: 0, ..config(1_000) };
-        let run =
-            TestRunner::new(config).run(&(workload::ops(), any::<bool>()), |(ops, outlives_everything)| {
-                check(World::new(), &ops, outlives_everything);
-                Ok(())
-            });
+        let is_found = finds_a_fault();
         activate(None);
-        assert!(run.is_err(), "{fault:?} was not found");
+        assert!(is_found, "{fault:?} was not found");
     }
+    for fault in [
+        LossFault::ExpiryUncounted,
+        LossFault::PurgeForgetsCounts,
+        LossFault::MoveCounted,
+        LossFault::FloorForgotten,
+        LossFault::RestoreKeepsAge,
+    ] {
+        LossFault::activate(Some(fault));
+        let is_found = finds_a_fault();
+        LossFault::activate(None);
+        assert!(is_found, "{fault:?} was not found");
+    }
+}
+
+#[cfg(feature = "test-faults")]
+fn finds_a_fault() -> bool {
+    let config = ProptestConfig { max_shrink_iters: 0, ..config(1_000) };
+    let mut runner = proptest::test_runner::TestRunner::new(config);
+    let run = runner.run(&(workload::ops(), any::<bool>()), |(ops, outlives_everything)| {
+        check(World::new(), &ops, outlives_everything);
+        Ok(())
+    });
+    run.is_err()
 }

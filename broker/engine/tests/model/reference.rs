@@ -7,6 +7,7 @@ mod counts;
 mod due;
 mod follow;
 mod handles;
+mod ledger;
 mod operator;
 mod receive;
 mod send;
@@ -21,6 +22,7 @@ use cmq_engine::limits::{RECEIVES_IN_FRONT, RETURNED_MAX};
 use cmq_engine::message::{BodyRef, DeadLetter, DeliveryId, QueueEpoch};
 
 use attempts::Attempt;
+use ledger::{Floor, Removed};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -181,6 +183,8 @@ struct Queue {
     had_delays: bool,
     /// Whether it ever held more than fits in memory, so that stamps of its backlog may not be known.
     was_deep: bool,
+    floor: Floor,
+    removed: Removed,
 }
 
 /// All queues and what is known about them.
@@ -188,6 +192,9 @@ struct Queue {
 pub(crate) struct Model {
     pub(crate) is_version_2: bool,
     pub(crate) is_version_3: bool,
+    pub(crate) is_version_4: bool,
+    /// What all queues have counted, also those that are gone.
+    removed: Removed,
     pub(crate) raised_at: Option<BodyRef>,
     /// Whether a few groups are enough to share lanes.
     pub(crate) is_scaled_down: bool,
@@ -214,7 +221,7 @@ impl Queue {
     }
 
     fn is_expired(&self, message: &Message, now: u64) -> bool {
-        message.sent_ms + u64::from(self.attributes.retention_seconds) * 1_000 <= now
+        message.sent_ms.max(self.floor.restored_ms) + u64::from(self.retention_seconds()) * 1_000 <= now
     }
 
     /// Whether a message must go to the dead-letter queue when it is seen next.
@@ -222,7 +229,9 @@ impl Queue {
         match self.rule() {
             Some(DeadLetterRule::MaxReceiveCount(max)) => message.receives_here() >= max,
             Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => {
-                message.sent_ms.max(message.rewound_ms) + u64::from(seconds) * 1_000 <= now
+                message.sent_ms.max(message.rewound_ms).max(self.floor.restored_ms)
+                    + u64::from(seconds) * 1_000
+                    <= now
             }
             None => false,
         }

@@ -142,6 +142,21 @@ pub(crate) enum Op {
     Raise,
     /// Goes on with engine version 3, which packs returned FIFO messages. The model knows no difference.
     RaiseToPacking,
+    /// Goes on with engine version 4, which has ledgers and retention floors.
+    RaiseToLedgers,
+    /// Deletes a message without a lease, as the broker does at the end of a move.
+    DeleteUnleased {
+        slot: usize,
+        nth: usize,
+    },
+    /// Drops the oldest segment of the rewind history.
+    DropHistory {
+        slot: usize,
+    },
+    /// Restores a backup that is so old, with its expired messages.
+    Restore {
+        age_ms: u64,
+    },
     CleanUp,
     Checkpoint,
     Crash,
@@ -154,7 +169,10 @@ pub(crate) fn ops() -> impl Strategy<Value = Vec<Op>> {
     let small = prop::collection::vec(op(false), 1..150);
     let large = prop::collection::vec(op(true), 1..100);
     (
-        prop::option::of(prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking)]),
+        prop::option::weighted(
+            0.7,
+            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 2 => Just(Op::RaiseToLedgers)],
+        ),
         first.collect::<Vec<_>>(),
         prop_oneof![small, large],
     )
@@ -223,7 +241,12 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
         1 => dead_letters().prop_map(|slot| Op::StopRedrive { slot }),
         2 => (dead_letters(), nth()).prop_map(|(slot, nth)| Op::RedriveOne { slot, nth }),
         1 => (0..SLOTS).prop_map(|without| Op::Complete { without }),
-        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking)],
+        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers)],
+        2 => prop_oneof![
+            4 => (0..SLOTS, 0..2_000_usize).prop_map(|(slot, nth)| Op::DeleteUnleased { slot, nth }),
+            2 => (0..SLOTS).prop_map(|slot| Op::DropHistory { slot }),
+            1 => (0..200_000_u64).prop_map(|age_ms| Op::Restore { age_ms }),
+        ],
         4 => Just(Op::CleanUp),
         6 => Just(Op::Checkpoint),
         5 => Just(Op::Crash),

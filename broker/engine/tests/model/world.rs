@@ -1,14 +1,17 @@
 //! Two replicas and the model, run in lock-step.
 
+use std::collections::BTreeMap;
+
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::{BrowseBounds, Visited};
 use cmq_engine::catalogue::{Change, Redrive, Rewind};
 use cmq_engine::command::{Command, StaleHandle};
+use cmq_engine::ledger::RemovalCause;
 use cmq_engine::limits::{PRIORITY_MAX, REWINDS_MAX};
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
-use cmq_engine::outcome::{Delivery, Effects, Outcome};
+use cmq_engine::outcome::{Delivery, Effects, Handled, Outcome};
 use cmq_engine::row::RowKey;
-use cmq_engine::shard::Counts;
+use cmq_engine::shard::{Counts, Shard};
 use cmq_engine::version::EngineVersion;
 
 use crate::reference::Model;
@@ -43,6 +46,15 @@ fn note(rewinds: &mut Vec<Rewind>, start_ms: u64) {
     }
 }
 
+/// How many messages a shard has in a queue.
+pub(crate) fn held(shard: &Shard, queue: QueueId) -> u64 {
+    shard.counts(queue).map_or(0, |counts| counts.active + counts.in_flight + counts.delayed)
+}
+
+fn raise(number: u32) -> Command {
+    Command::Raise(EngineVersion { number, program: "test".into() })
+}
+
 impl World {
     pub(crate) fn new() -> Self {
         Self {
@@ -71,6 +83,10 @@ impl World {
         self.index += 1;
         let first_body = BodyRef { index: self.index, position: (self.index % 5) as u16 };
         let step = Step::Apply { command: command.clone(), stamp_ms: self.now_ms, first_body };
+        let shard = &self.replica.shard;
+        let held_before = BTreeMap::from_iter(shard.queues().map(|queue| (queue, held(shard, queue))));
+        let segment =
+            if let Command::Remove { message } = &command { self.segment_of(message) } else { Vec::new() };
         let (outcome, effects) = self.step(&step);
         let now = self.now_ms;
         match &command {
@@ -80,6 +96,12 @@ impl World {
             Command::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
                 let (room, how) = ((*max, *max_bytes), (*visibility_ms, *attempt));
                 self.model.receive(*queue, room, how, now, &outcome, &effects);
+            }
+            Command::Delete { deliveries, .. }
+                if self.model.is_version_4
+                    && matches!(deliveries[..], [DeliveryId { generation: 0, .. }]) =>
+            {
+                self.model.delete_unleased(&deliveries[0], now, &outcome, &effects);
             }
             Command::Delete { deliveries, stale } => {
                 let deliveries = Vec::from_iter(deliveries.iter().map(|id| self.model.acts_on(id, *stale)));
@@ -96,6 +118,10 @@ impl World {
                 self.model.change_visibility(&changes, *stale, now, &outcome);
             }
             Command::Expire => self.model.expire(now, &effects),
+            Command::Remove { message } if !segment.is_empty() => {
+                assert_eq!(outcome, Outcome::Handled(Handled::Done));
+                self.model.drop_history(message.queue.queue, &segment);
+            }
             Command::Remove { message } => self.model.remove_one(message, now, &outcome, &effects),
             Command::Redrive { message, .. } => self.model.redrive_one(message, now, &outcome, &effects),
             Command::Return { message } => {
@@ -107,32 +133,37 @@ impl World {
                 self.model.raised_at.get_or_insert(first_body);
                 self.model.is_version_2 |= version.number >= 2;
                 self.model.is_version_3 |= version.number >= 3;
+                self.model.is_version_4 |= version.number >= 4;
             }
             Command::Catalogue { changes, is_complete, .. } => {
                 assert!(effects.dead_bodies.is_empty());
-                self.take_catalogue(changes, *is_complete);
+                self.take_catalogue(changes, *is_complete, &held_before);
             }
         }
         for queue in self.model.queues() {
             self.model.check_counts(queue, self.replica.shard.counts(queue), now);
         }
         self.model.check_bodies(self.replica.shard.bodies());
+        self.model.check_ledgers(&self.replica.shard);
         (outcome, effects)
     }
 
-    fn take_catalogue(&mut self, changes: &[Change], is_complete: bool) {
+    fn take_catalogue(&mut self, changes: &[Change], is_complete: bool, held: &BTreeMap<QueueId, u64>) {
+        let (held, now) = (|queue: &QueueId| held.get(queue).copied().unwrap_or(0), self.now_ms);
         for queue in self.model.queues() {
             if is_complete && !changes.iter().any(|change| change.queue() == queue) {
-                self.model.remove(queue);
+                self.model.remove(queue, RemovalCause::QueueDeleted, held(&queue), now);
             }
         }
         for change in changes {
             match change {
                 Change::Put { queue, epoch, rewinds, redrive, attributes } => {
-                    self.model.put(*queue, *epoch, rewinds, attributes, self.now_ms);
+                    self.model.put(*queue, *epoch, rewinds, attributes, (held(queue), now));
                     self.model.redrive(*queue, redrive.as_ref());
                 }
-                Change::Remove { queue } => self.model.remove(*queue),
+                Change::Remove { queue } => {
+                    _ = self.model.remove(*queue, RemovalCause::QueueDeleted, held(queue), now)
+                }
             }
         }
         let in_flight = Visited { ready: false, in_flight: true, delayed: false, deleted: false };
@@ -235,7 +266,9 @@ impl World {
             Op::DeleteForged { back, sequence, generation } => {
                 let mut deliveries = self.handles(*back, 1, 1);
                 for id in &mut deliveries {
-                    (id.sequence, id.generation) = (*sequence, *generation);
+                    // Generation 0 is no forgery where it needs no lease.
+                    (id.sequence, id.generation) =
+                        (*sequence, (*generation).max(self.model.is_version_4.into()));
                 }
                 self.apply(Command::Delete { deliveries, stale: StaleHandle::Accept });
             }
@@ -329,10 +362,12 @@ impl World {
                 let changes = self.changes.iter().flatten().cloned().collect();
                 self.catalogue(true, changes);
             }
-            Op::RaiseToPacking => {
-                _ = self.apply(Command::Raise(EngineVersion { number: 3, program: "test".into() }))
-            }
-            Op::Raise => _ = self.apply(Command::Raise(EngineVersion { number: 2, program: "test".into() })),
+            Op::Raise => _ = self.apply(raise(2)),
+            Op::RaiseToPacking => _ = self.apply(raise(3)),
+            Op::RaiseToLedgers => _ = self.apply(raise(4)),
+            Op::DeleteUnleased { slot, nth } => self.delete_unleased(*slot, *nth),
+            Op::DropHistory { slot } => self.drop_history(*slot),
+            Op::Restore { age_ms } => self.restore(*age_ms),
             Op::CleanUp => self.clean_up(),
             Op::Checkpoint => self.replica.checkpoint(),
             Op::Crash => {
@@ -340,6 +375,19 @@ impl World {
                 assert_same(&self.replica.shard, &self.witness.shard);
             }
         }
+    }
+
+    fn restore(&mut self, age_ms: u64) {
+        self.apply(raise(4));
+        self.now_ms += age_ms;
+        for replica in [&mut self.replica, &mut self.witness] {
+            let version = replica.shard.engine().clone();
+            replica.shard.restart_retention(&version, self.now_ms);
+            // A restore is not in the log.
+            replica.checkpoint();
+        }
+        self.model.restart_retention(self.now_ms);
+        self.model.check_ledgers(&self.replica.shard);
     }
 
     fn order_redrive(&mut self, slot: usize, order: impl Fn(Option<Redrive>) -> Option<Redrive>) {

@@ -5,24 +5,26 @@ use std::collections::BTreeMap;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
 use cmq_engine::browse::{MessageState, MessageView};
 use cmq_engine::catalogue::Rewind;
+use cmq_engine::ledger::RemovalCause;
 
-use super::{Message, Model, Queue, State};
+use super::{Message, Model, Queue, Removed, State};
 
 impl Model {
-    /// A queue is as given; a higher epoch than before purges it.
+    /// A queue is as given; a higher epoch than before purges it. The shard had `held` messages in it.
     pub(crate) fn put(
         &mut self,
         id: QueueId,
         epoch: u32,
         rewinds: &[Rewind],
         attributes: &QueueAttributes,
-        now: u64,
+        (held, now): (u64, u64),
     ) {
-        if self.queues.get(&id).is_some_and(|queue| queue.epoch < epoch) {
-            self.remove(id);
-        }
+        let is_purge = self.queues.get(&id).is_some_and(|queue| queue.epoch < epoch);
+        let removed =
+            if is_purge { self.remove(id, RemovalCause::Purged, held, now) } else { Removed::new() };
         let queue = self.queues.entry(id).or_insert_with(|| Queue {
             epoch,
+            removed,
             attributes: attributes.clone(),
             rewinds: rewinds.last().map_or(0, |rewind| rewind.number),
             ..Queue::default()
@@ -77,10 +79,13 @@ impl Model {
         }
     }
 
-    pub(crate) fn remove(&mut self, id: QueueId) {
-        let Some(queue) = self.queues.remove(&id) else { return };
+    /// Returns what the queue has counted. `held` is more than the model has while a rewind has yet to put messages back.
+    pub(crate) fn remove(&mut self, id: QueueId, cause: RemovalCause, held: u64, now: u64) -> Removed {
+        self.count_removed(id, cause, held, now);
+        let Some(queue) = self.queues.remove(&id) else { return Removed::new() };
         self.remains.extend(queue.messages.iter().map(|message| message.body));
         self.remains.extend(queue.kept.iter().map(|kept| kept.body));
         self.bind();
+        queue.removed
     }
 }

@@ -1,6 +1,7 @@
 //! What happens by itself: messages expire or move to another queue, and what a removed queue held is freed.
 
 use cmq_engine::attributes::{DeadLetterRule, QueueId};
+use cmq_engine::ledger::RemovalCause;
 use cmq_engine::message::{BodyRef, DeadLetter, DeadLetterReason};
 use cmq_engine::outcome::Effects;
 
@@ -48,14 +49,15 @@ impl Model {
                 assert!(self.live.remove(body), "{body:?} died twice");
                 continue;
             }
-            let (queue, message) = self.take(body);
+            let (id, queue, message) = self.take(body);
             assert!(queue.is_expired(&message, now), "{message:?} was dropped at {now}");
             assert!(!queue.is_sheltered(&message, now), "{message:?} was dropped while it was hidden");
             assert!(self.live.remove(body), "{body:?} died twice");
+            self.count_removed(id, RemovalCause::Expired, 1, now);
         }
         let mut moved = Vec::new();
         for entry in &effects.moved {
-            let (queue, message) = self.take(&entry.body);
+            let (_, queue, message) = self.take(&entry.body);
             if queue.attributes.dead_letter.map(|policy| policy.queue) != Some(entry.to) {
                 moved.push((entry.to, message.redriven(entry.to, queue.redrive, now)));
                 continue;
@@ -94,11 +96,11 @@ impl Model {
         false
     }
 
-    fn take(&mut self, body: &BodyRef) -> (&Queue, Message) {
-        for queue in self.queues.values_mut() {
+    fn take(&mut self, body: &BodyRef) -> (QueueId, &Queue, Message) {
+        for (id, queue) in &mut self.queues {
             if let Some(at) = queue.messages.iter().position(|message| message.body == *body) {
                 let message = queue.messages.remove(at);
-                return (queue, message);
+                return (*id, queue, message);
             }
         }
         panic!("{body:?} is no body of a message that is there");
@@ -106,6 +108,9 @@ impl Model {
 
     pub(super) fn adopt(&mut self, moved: Vec<(QueueId, Message)>) {
         for (id, message) in moved {
+            if let Some(dead_letter) = message.dead_letter {
+                self.pass_retention_on(dead_letter.source, id);
+            }
             let queue = self.queues.get_mut(&id).expect("a message moved to a queue that is not there");
             queue.messages.push(message);
             queue.has_disorder = true;

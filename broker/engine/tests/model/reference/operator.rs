@@ -3,8 +3,9 @@
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::{MessageState, MessageView, Place};
 use cmq_engine::catalogue::Redrive;
+use cmq_engine::ledger::RemovalCause;
 use cmq_engine::message::{BodyRef, DeliveryId};
-use cmq_engine::outcome::{Effects, Handled, Outcome};
+use cmq_engine::outcome::{Deleted, Effects, Handled, Outcome};
 
 use super::{Line, Message, Model, State};
 
@@ -43,6 +44,41 @@ impl Model {
         let removed = self.at_place(id).cloned();
         let expected = if removed.is_some() { Handled::Done } else { Handled::Missing };
         assert_eq!(*outcome, Outcome::Handled(expected), "{id:?}");
+        self.count_removed(id.queue.queue, RemovalCause::Removed, removed.iter().count() as u64, now);
+        self.finish_unleased(id, removed, now, effects);
+    }
+
+    /// A delete without a lease takes only what the shard knows to be ready.
+    pub(crate) fn delete_unleased(
+        &mut self,
+        id: &DeliveryId,
+        now: u64,
+        outcome: &Outcome,
+        effects: &Effects,
+    ) {
+        let message = self.at_place(id).cloned();
+        let is_done = *outcome == Outcome::Deleted(vec![Deleted::Done]);
+        match &message {
+            Some(message) if is_done => assert!(!message.is_hidden(now), "{message:?}"),
+            Some(message) => {
+                assert_eq!(*outcome, Outcome::Deleted(vec![Deleted::Stale]));
+                assert_ne!(message.state, State::Ready);
+            }
+            None => assert_eq!(*outcome, Outcome::Deleted(vec![Deleted::Gone])),
+        }
+        self.finish_unleased(id, message.filter(|_| is_done), now, effects);
+    }
+
+    /// The messages of a segment are out of the reach of rewinds.
+    pub(crate) fn drop_history(&mut self, id: QueueId, segment: &[MessageView]) {
+        let queue = self.queues.get_mut(&id).expect("a queue with history is there");
+        for view in segment {
+            queue.kept.iter_mut().find(|kept| kept.body == view.slot.body).expect("it was kept").is_lost =
+                true;
+        }
+    }
+
+    fn finish_unleased(&mut self, id: &DeliveryId, removed: Option<Message>, now: u64, effects: &Effects) {
         let mut dead = Vec::new();
         if let Some(queue) = self.queues.get_mut(&id.queue.queue)
             && let Some(removed) = removed

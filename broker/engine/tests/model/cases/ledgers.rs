@@ -1,0 +1,139 @@
+//! Each way in which a message can go is counted, and retention floors keep what would go too early.
+
+use cmq_engine::ledger::RemovalCause;
+use cmq_engine::limits::DELETED_QUEUES_MAX;
+
+use super::*;
+
+const DAY_MS: u64 = 86_400_000;
+
+impl World {
+    fn with_ledgers() -> Self {
+        let mut world = Self::new();
+        world.run(&Op::RaiseToLedgers);
+        world
+    }
+
+    /// The count of a cause and its latest stamp, after a restart.
+    fn removed(&mut self, slot: usize, cause: RemovalCause) -> (u64, u64) {
+        self.checkpoint_and_crash();
+        let tally = self.replica.shard.ledger(self.queue(slot)).unwrap().removals.of(cause);
+        (tally.messages, tally.latest_ms)
+    }
+
+    /// Lets time pass, and everything happen that is due.
+    fn wait(&mut self, ms: u64) {
+        self.now_ms += ms;
+        self.quiesce();
+    }
+
+    /// A source that keeps 14 days, and gives up after one receive. Returns its dead-letter queue, which keeps a minute.
+    fn put_long_lived_source(&mut self) -> usize {
+        let dead = dead_letter_slot(SOURCE).unwrap();
+        self.put_plain(dead);
+        self.put(SOURCE, |attributes| {
+            attributes.retention_seconds = 14 * 86_400;
+            attributes.visibility_timeout_seconds = 0;
+            attributes.dead_letter =
+                Some(DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxReceiveCount(1) });
+        });
+        dead
+    }
+}
+
+#[test]
+fn expiry_purge_and_discard_are_counted_by_cause() {
+    let mut world = World::with_ledgers();
+    world.put_plain(PLAIN);
+    world.send_plain(PLAIN, 3);
+    assert_eq!(world.replica.shard.expiry(world.queue(PLAIN)).unwrap().at_ms, world.now_ms + 60_000);
+    world.wait(60_000);
+    let expired_ms = world.now_ms;
+    world.wait(1);
+    world.send_plain(PLAIN, 8);
+    world.take_and_delete(PLAIN, 1);
+    world.run(&Op::DeleteUnleased { slot: PLAIN, nth: 3 });
+    world.run(&Op::RemoveOne { slot: PLAIN, nth: 2 });
+    world.run(&Op::Purge { slot: PLAIN });
+    assert_eq!(world.removed(PLAIN, RemovalCause::Expired), (3, expired_ms));
+    assert_eq!(world.removed(PLAIN, RemovalCause::Removed), (1, world.now_ms));
+    assert_eq!(world.removed(PLAIN, RemovalCause::Purged), (5, world.now_ms));
+    let ledger = world.replica.shard.ledger(world.queue(PLAIN)).unwrap();
+    assert_eq!((ledger.entered, ledger.deleted), (11, 2));
+}
+
+#[test]
+fn a_ledger_opens_with_what_an_older_version_stored() {
+    let mut world = World::new();
+    world.run(&Op::RaiseToPacking);
+    world.put_plain(PLAIN);
+    world.send_plain(PLAIN, 5);
+    world.take_and_delete(PLAIN, 2);
+    world.run(&Op::RaiseToLedgers);
+    world.wait(60_000);
+    assert_eq!(world.removed(PLAIN, RemovalCause::Expired).0, 3);
+}
+
+#[test]
+fn the_latest_deleted_queues_that_held_messages_are_remembered() {
+    let mut world = World::with_ledgers();
+    for messages in (1..=70).chain([0]) {
+        world.put_plain(PLAIN);
+        (0..messages).for_each(|_| world.send_plain(PLAIN, 1));
+        world.run(&Op::Remove { slot: PLAIN });
+    }
+    world.checkpoint_and_crash();
+    let shard = &world.replica.shard;
+    assert!(shard.deleted_queues().map(|queue| queue.messages).eq(71 - DELETED_QUEUES_MAX as u64..=70));
+    assert_eq!(shard.removals().of(RemovalCause::QueueDeleted).messages, (1..=70).sum());
+}
+
+#[test]
+fn history_goes_oldest_segment_first_and_spares_undeleted_messages() {
+    let mut world = World::with_ledgers();
+    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    for _ in 0..2 {
+        world.send_plain(PLAIN, CHUNK_MESSAGES);
+        while !world.take_and_delete(PLAIN, 16).is_empty() {}
+        world.wait(10_000);
+    }
+    world.send_plain(PLAIN, 1);
+    world.run(&Op::DropHistory { slot: PLAIN });
+    assert_eq!(world.removed(PLAIN, RemovalCause::HistoryDropped), (CHUNK_MESSAGES, world.now_ms));
+    world.run(&Op::Rewind { slot: PLAIN, back_ms: 15_000 });
+    world.quiesce();
+    assert_eq!((world.counts(PLAIN).active, world.counts(PLAIN).rewindable), (CHUNK_MESSAGES + 1, 0));
+}
+
+#[test]
+fn a_dead_letter_lives_as_long_as_it_would_have_in_its_source() {
+    let mut world = World::with_ledgers();
+    let dead = world.put_long_lived_source();
+    world.send_plain(SOURCE, 2);
+    world.wait(5 * DAY_MS);
+    world.drain(SOURCE, 16);
+    world.checkpoint_and_crash();
+    world.wait(9 * DAY_MS - 1);
+    assert_eq!(world.counts(dead).active, 2);
+    world.wait(1);
+    assert_eq!(world.removed(dead, RemovalCause::Expired), (2, world.now_ms));
+
+    // The floor has ended with the last message.
+    world.send_plain(dead, 1);
+    world.wait(60_000);
+    assert_eq!(world.counts(dead).active, 0);
+}
+
+#[test]
+fn a_restore_gives_each_message_one_retention_also_as_a_later_dead_letter() {
+    let mut world = World::with_ledgers();
+    let dead = world.put_long_lived_source();
+    world.send_plain(SOURCE, 2);
+    world.run(&Op::Restore { age_ms: 30 * DAY_MS });
+    world.wait(DAY_MS);
+    assert_eq!(world.drain(SOURCE, 16).len(), 2);
+    world.wait(13 * DAY_MS - 1);
+    assert_eq!(world.counts(dead).active, 2);
+    world.wait(1);
+    assert_eq!(world.counts(dead).active, 0);
+}
