@@ -259,7 +259,8 @@ impl Shard {
         (outcome, effects)
     }
 
-    fn raise(&mut self, version: &EngineVersion) {
+    /// What [`Command::Raise`] does. A restore calls it on a shard that nobody serves.
+    pub fn raise(&mut self, version: &EngineVersion) {
         let had_ledgers = self.engine.has_ledgers();
         self.engine.raise(version);
         if !had_ledgers {

@@ -1,5 +1,6 @@
 //! `cmq-broker restore`: a data directory from a backup. Nobody can serve it before it is complete.
 
+mod expired;
 mod webhooks;
 
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ use cmq_base::text::escape;
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_peers as peers;
 use cmq_replication::copy::format::{Beginning, BlockReader};
-use cmq_replication::copy::restore::{Successor, restore};
+use cmq_replication::copy::restore::{Ageing, Report, Successor, restore_with};
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::{FreshVolume, Guard, database, format1, restoring, sync_names};
 use cmq_storage::{StoreError, Write};
@@ -61,11 +62,15 @@ pub struct RestoreOptions {
     /// or a managed identity of Azure.
     #[arg(long)]
     pub instance_metadata: bool,
+    /// Keep the messages of an old backup: each gets one full retention from now on. Without this flag, a broker deletes the messages
+    /// that are past their retention when it starts. It raises the data to the engine version of this release.
+    #[arg(long)]
+    pub keep_expired: bool,
 }
 
 /// What a backup was of, and what it held.
 struct Restored {
-    beginning: Beginning,
+    report: Report,
     bytes: u64,
     contents: String,
     /// HTTP subscriptions by `TOPIC/NAME`.
@@ -106,8 +111,12 @@ pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    match restore_into(&args.data_dir, backup, args.shards) {
-        Ok(Restored { beginning, bytes, contents, webhooks }) => {
+    let ageing = if options.keep_expired { Ageing::FromRestore } else { Ageing::FromSend };
+    match restore_into(&args.data_dir, backup, args.shards, ageing) {
+        Ok(Restored { report, bytes, contents, webhooks }) => {
+            if let Some(warning) = expired::warning(&report.expired) {
+                eprintln!("{warning}");
+            }
             for (name, _) in webhooks.iter().filter(|(_, target)| target.lacks_credentials()) {
                 eprintln!(
                     "warning: the backup omits the credentials of {}; its messages wait until you declare or subscribe it again",
@@ -120,7 +129,7 @@ pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
                     webhooks.len()
                 );
             }
-            let Beginning { written_by, made_ms, cluster_id, shards, .. } = beginning;
+            let Beginning { written_by, made_ms, cluster_id, shards, .. } = report.beginning;
             let written_by = escape(written_by);
             let made = OffsetDateTime::from_unix_timestamp((made_ms / 1_000) as i64).ok();
             let made = made.and_then(|made| made.format(&Rfc3339).ok()).unwrap_or_default();
@@ -156,7 +165,12 @@ fn has_data(dir: &Path) -> bool {
 }
 
 /// Writes the volume beside its place, and puts it there when it is complete.
-fn restore_into(dir: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored, StoreError> {
+fn restore_into(
+    dir: &Path,
+    from: impl Read,
+    shards: Option<u16>,
+    ageing: Ageing,
+) -> Result<Restored, StoreError> {
     let _guard = Guard::create(dir)?;
     // It may have taken minutes to open the backup.
     if has_data(dir) {
@@ -169,7 +183,7 @@ fn restore_into(dir: &Path, from: impl Read, shards: Option<u16>) -> Result<Rest
     let fresh = restoring(dir);
     std::fs::create_dir_all(&fresh).map_err(|error| failure("make a directory", &fresh, &error))?;
     sync_names(dir)?;
-    let restored = write(&fresh, from, shards).and_then(|restored| {
+    let restored = write(&fresh, from, shards, ageing).and_then(|restored| {
         for name in [database(Path::new("")), PathBuf::from("durable")] {
             let path = dir.join(&name);
             std::fs::rename(fresh.join(&name), &path)
@@ -192,7 +206,7 @@ fn restore_into(dir: &Path, from: impl Read, shards: Option<u16>) -> Result<Rest
     }
 }
 
-fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored, StoreError> {
+fn write(fresh: &Path, from: impl Read, shards: Option<u16>, ageing: Ageing) -> Result<Restored, StoreError> {
     let mut entropy = [0; 48];
     getrandom::fill(&mut entropy).map_err(|error| StoreError::Io("get random bytes", error.to_string()))?;
     let (id, key) = entropy.split_first_chunk().expect("it is longer");
@@ -203,7 +217,7 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored,
     let successor = Successor { identity: (u128::from_be_bytes(*id), key), shards, now_ms };
     let progress = Progress::start("restoring");
     let mut webhooks = BTreeMap::new();
-    let beginning = restore(&mut blocks, successor, &mut |write| {
+    let report = restore_with(&mut blocks, successor, ageing, &mut |write| {
         if let Write::Put(_, _, value) = &write {
             progress.add(value.len());
         }
@@ -211,7 +225,7 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>) -> Result<Restored,
         volume.put(write)
     })?;
     volume.finish()?;
-    Ok(Restored { beginning, bytes: blocks.bytes(), contents: blocks.contents(), webhooks })
+    Ok(Restored { report, bytes: blocks.bytes(), contents: blocks.contents(), webhooks })
 }
 
 /// Removes everything that a restore makes; what keeps brokers away goes last.

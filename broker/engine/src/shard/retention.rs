@@ -7,7 +7,6 @@ use crate::faults::LossFault;
 use crate::ledger::Expiry;
 use crate::queue::Queue;
 use crate::retention::RetentionFloor;
-use crate::version::{EngineVersion, LEDGER_SINCE};
 
 impl Shard {
     /// When the oldest message of a queue expires. None: the queue is empty, or its messages move to a dead-letter queue before.
@@ -22,13 +21,12 @@ impl Shard {
         self.queues.get(&queue).map(Queue::floor).unwrap_or_default()
     }
 
-    /// Gives each message of a restored shard one full retention from `restored_ms` on, and raises the shard to `version` for that.
+    /// Gives each message of a restored shard one full retention from `restored_ms` on.
     ///
     /// # Panics
-    /// When `version` is one without retention floors.
-    pub fn restart_retention(&mut self, version: &EngineVersion, restored_ms: u64) {
-        assert!(version.number >= LEDGER_SINCE, "engine version {} has no retention floors", version.number);
-        self.raise(version);
+    /// When its engine version has no retention floors.
+    pub fn restart_retention(&mut self, restored_ms: u64) {
+        assert!(self.engine.has_ledgers(), "engine version {} has no retention floors", self.engine.number);
         let floor = RetentionFloor::of_restore(restored_ms.max(self.stamp_ms));
         let holding = self.queues.iter().filter(|(_, queue)| !queue.is_empty()).map(|(id, _)| *id);
         for id in Vec::from_iter(holding.filter(|_| !LossFault::RestoreKeepsAge.is_active())) {

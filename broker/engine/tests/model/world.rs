@@ -381,8 +381,7 @@ impl World {
         self.apply(raise(4));
         self.now_ms += age_ms;
         for replica in [&mut self.replica, &mut self.witness] {
-            let version = replica.shard.engine().clone();
-            replica.shard.restart_retention(&version, self.now_ms);
+            replica.shard.restart_retention(self.now_ms);
             // A restore is not in the log.
             replica.checkpoint();
         }

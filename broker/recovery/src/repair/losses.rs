@@ -178,9 +178,10 @@ impl Search<'_> {
     }
 
     /// Whether a queue is there, and would not let a message expire at once.
-    fn keeps(&self, queue: QueueId, sent_ms: u64, now_ms: u64) -> bool {
+    fn keeps(&self, group: &GroupImage, queue: QueueId, sent_ms: u64, now_ms: u64) -> bool {
+        let floor = group.shard().map(|shard| shard.retention_floor(queue)).unwrap_or_default();
         let attributes = self.catalogue.attributes_of(queue);
-        attributes.is_some_and(|of| now_ms < sent_ms + 1_000 * u64::from(of.retention_seconds))
+        attributes.is_some_and(|of| now_ms < floor.expires_ms(of.retention_seconds, sent_ms))
     }
 
     /// Takes readable messages from places where they would expire at once. A lost row may have said that they moved, or are kept longer.
@@ -189,7 +190,7 @@ impl Search<'_> {
         group.survey(self.image, |seen| {
             if let Seen::Message(MessageView { id, slot, state, .. }) = seen
                 && state != MessageState::Deleted
-                && !self.keeps(id.queue.queue, slot.sent_ms, now_ms)
+                && !self.keeps(group, id.queue.queue, slot.sent_ms, now_ms)
                 && group.body(self.image, slot.body).is_ok()
             {
                 overdue.entry((id.queue.queue, id.lane)).or_default().insert(id.sequence);
@@ -202,6 +203,7 @@ impl Search<'_> {
     fn take_out_lost(&mut self, at: usize, group: &mut GroupImage, known: Option<&Known>) {
         let image = self.image;
         let mut gone: BTreeMap<(QueueId, LaneId), BTreeSet<u64>> = BTreeMap::new();
+        let mut unreadable: BTreeMap<QueueId, u64> = BTreeMap::new();
         let (mut repeated, mut met) = (BTreeSet::new(), BTreeMap::<BodyRef, usize>::new());
         // Two messages with one body would stop the broker when the first is deleted.
         let mut is_outdated = |known: &Known, body, is_deleted| {
@@ -229,6 +231,7 @@ impl Search<'_> {
                     }
                     self.losses.messages += u64::from(!is_deleted);
                     self.losses.deleted += u64::from(is_deleted);
+                    *unreadable.entry(id.queue.queue).or_default() += u64::from(!is_deleted);
                     let what =
                         if is_deleted { "what a rewind could bring back with message" } else { "message" };
                     self.lose(|search| {
@@ -246,6 +249,7 @@ impl Search<'_> {
         });
         if !gone.is_empty() {
             group.give_up(&gone);
+            group.count_corrupted(&unreadable);
         }
     }
 
@@ -274,7 +278,7 @@ impl Search<'_> {
                 self.keep_queue(QueueEpoch { queue, epoch: stray.epoch }, &roomy);
             }
             // If that queue is deleted, or would let it expire at once, the message may have left it before.
-            let keeps = |queue: &QueueId| self.keeps(*queue, stray.slot.sent_ms, now_ms);
+            let keeps = |queue: &QueueId| self.keeps(group, *queue, stray.slot.sent_ms, now_ms);
             let queue = stray.queue.filter(keeps).unwrap_or_else(|| {
                 stray.slot.sent_ms = now_ms;
                 self.shelter(&roomy)

@@ -1,12 +1,19 @@
 //! The rows of a fresh volume from a backup. It is of a new cluster with one broker, whatever the backup was of.
+//!
+//! It keeps the engine version of the backup, so that an upgrade can still be rolled back. But data with messages that are about to expire
+//! is raised to [`LEDGER_SINCE`], which keeps dead letters and counts what expires.
 
+use std::collections::BTreeSet;
 use std::io::Read;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use cmq_engine::catalogue::{CatalogueCommand, Growth};
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{CatalogueCommand, Growth, QueueEntry};
 use cmq_engine::limits::{LOG_INDEX_MAX, SHARDS_MAX};
 use cmq_engine::row::RowKey;
-use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
+use cmq_engine::shard::Shard;
+use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion, LEDGER_SINCE};
 use cmq_storage::options::VALUE_BYTES_MAX;
 use cmq_storage::{StoreError, Tree, Write};
 use raft::eraftpb::{ConfState, HardState};
@@ -38,7 +45,27 @@ pub struct Successor {
     pub now_ms: u64,
 }
 
-/// Hands out every row that a volume needs to go on from a backup. They are of use only if all of it succeeds.
+/// From when the messages of a backup age.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Ageing {
+    /// From their send. Those that are past their retention expire as soon as a broker starts.
+    FromSend,
+    /// From the restore, so that each gets one full retention.
+    FromRestore,
+}
+
+/// What a restore has found in its backup.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Report {
+    /// What the backup says of itself.
+    pub beginning: Beginning,
+    /// The queues, hidden ones included, whose oldest message is past its retention.
+    pub expired: Vec<Arc<QueueEntry>>,
+}
+
+/// As [`restore_with`], for messages that age from their send.
 ///
 /// # Errors
 /// When the backup is damaged, cut off or too new, or `put` fails.
@@ -47,6 +74,19 @@ pub fn restore(
     successor: Successor,
     put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
 ) -> Result<Beginning, StoreError> {
+    Ok(restore_with(blocks, successor, Ageing::FromSend, put)?.beginning)
+}
+
+/// Hands out every row that a volume needs to go on from a backup. They are of use only if all of it succeeds.
+///
+/// # Errors
+/// When the backup is damaged, cut off or too new, or `put` fails.
+pub fn restore_with(
+    blocks: &mut BlockReader<impl Read>,
+    successor: Successor,
+    ageing: Ageing,
+    put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
+) -> Result<Report, StoreError> {
     let Block::Beginning(beginning) = blocks.next_block()? else {
         return Err(damaged("its beginning is missing"));
     };
@@ -60,6 +100,8 @@ pub fn restore(
     let mut expected = (1..=beginning.shards).chain([GroupId::CATALOGUE.0]);
     let mut group: Option<Restored> = None;
     let skipped = INDEXES_SKIPPED + successor.now_ms.saturating_sub(beginning.made_ms).min(LOG_INDEX_MAX);
+    let now_ms = beginning.clock_ms.unwrap_or(successor.now_ms);
+    let (mut expired, mut newest) = (BTreeSet::new(), EngineVersion::default());
     loop {
         match blocks.next_block()? {
             Block::Rows(rows) => {
@@ -70,7 +112,14 @@ pub fn restore(
                 return Err(damaged("a log index is impossible"));
             }
             Block::Group { id, applied } if expected.next() == Some(id.0) => {
-                if let Some(before) = group.replace(Restored { id, applied, machine: Machine::new(id) }) {
+                if let Some(mut before) = group.replace(Restored::new(id, applied)) {
+                    before.complete_shard(ageing, now_ms, put)?;
+                    expired.extend(
+                        before.machine.shard().into_iter().flat_map(|shard| expired_in(shard, now_ms)),
+                    );
+                    if before.machine.engine().number > newest.number {
+                        newest = before.machine.engine().clone();
+                    }
                     before.finish(skipped, put)?;
                 }
             }
@@ -78,12 +127,13 @@ pub fn restore(
                 let mut catalogue = group.expect("the catalogue was expected last");
                 // The old broker may have got these after the backup, so they must not begin their logs from the start.
                 for id in (beginning.shards + 1..=shards).map(GroupId) {
-                    Restored { id, applied: catalogue.applied, machine: Machine::new(id) }
-                        .finish(skipped, put)?;
+                    Restored::new(id, catalogue.applied).finish(skipped, put)?;
                 }
-                catalogue.put_catalogue(shards, successor.identity, put)?;
+                catalogue.put_catalogue(shards, newest, successor.identity, put)?;
+                let entries = catalogue.machine.catalogue().into_iter().flat_map(|known| known.queues());
+                let expired = entries.filter(|entry| expired.contains(&entry.id)).cloned().collect();
                 catalogue.finish(skipped, put)?;
-                return Ok(beginning);
+                return Ok(Report { beginning, expired });
             }
             Block::Beginning(_) | Block::Group { .. } | Block::End { .. } => {
                 return Err(damaged("its parts are not in order"));
@@ -96,6 +146,37 @@ fn damaged(detail: &str) -> StoreError {
     StoreError::Damaged { place: "the backup".to_owned(), detail: detail.to_owned() }
 }
 
+/// Whether the oldest message of the queue `id` is past the retention of the queue `judge`.
+fn is_past_retention(shard: &Shard, id: QueueId, judge: QueueId, now_ms: u64) -> bool {
+    let oldest_ms = shard.counts(id).and_then(|counts| counts.oldest_ms);
+    oldest_ms.zip(shard.attributes(judge)).is_some_and(|(oldest_ms, attributes)| {
+        shard.retention_floor(id).expires_ms(attributes.retention_seconds, oldest_ms) <= now_ms
+    })
+}
+
+/// The queues of a shard whose oldest message is past its retention.
+fn expired_in(shard: &Shard, now_ms: u64) -> impl Iterator<Item = QueueId> {
+    shard.queues().filter(move |id| is_past_retention(shard, *id, *id, now_ms))
+}
+
+/// Whether an engine version without ledgers could drop a message at once: in its queue, or as it becomes a dead letter.
+fn may_lose_uncounted(shard: &Shard, now_ms: u64) -> bool {
+    let expires_on_arrival = |id| {
+        let policy = shard.attributes(id).and_then(|attributes| attributes.dead_letter);
+        policy.is_some_and(|policy| is_past_retention(shard, id, policy.queue, now_ms))
+    };
+    expired_in(shard, now_ms).next().is_some() || shard.queues().any(expires_on_arrival)
+}
+
+fn version_with_ledgers() -> EngineVersion {
+    EngineVersion { number: LEDGER_SINCE, program: env!("CARGO_PKG_VERSION").into() }
+}
+
+/// Whether a row of a shard may change when its ledgers begin, or its retention starts anew.
+fn has_ledger(key: &RowKey) -> bool {
+    matches!(key, RowKey::Machine | RowKey::Queue(_))
+}
+
 struct Restored {
     id: GroupId,
     applied: Tail,
@@ -103,6 +184,10 @@ struct Restored {
 }
 
 impl Restored {
+    fn new(id: GroupId, applied: Tail) -> Self {
+        Self { id, applied, machine: Machine::new(id) }
+    }
+
     fn prefix(&self) -> KeyPrefix {
         KeyPrefix { group: self.id, incarnation: 0 }
     }
@@ -133,7 +218,7 @@ impl Restored {
                 place: format!("the backup, group {}, {}", self.id.0, row_name(&key)),
                 detail: error.to_string(),
             })?;
-            if self.id == GroupId::CATALOGUE {
+            if self.id == GroupId::CATALOGUE || has_ledger(&key) {
                 // It changes before it is written.
                 return Ok(());
             }
@@ -141,15 +226,39 @@ impl Restored {
         put(Write::Put(tree, whole_key, value))
     }
 
+    /// Indexes a shard whose rows have all been taken, and writes those that were held back.
+    fn complete_shard(
+        &mut self,
+        ageing: Ageing,
+        now_ms: u64,
+        put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let prefix = self.prefix();
+        let shard = self.machine.shard_mut().expect("only the last group is the catalogue");
+        shard.finish_restore();
+        if ageing == Ageing::FromRestore || may_lose_uncounted(shard, now_ms) {
+            shard.raise(&version_with_ledgers());
+        }
+        if ageing == Ageing::FromRestore {
+            shard.restart_retention(now_ms);
+        }
+        let mut rows = shard.capture().take_while(|(key, _)| has_ledger(key));
+        rows.try_for_each(|(key, row)| put(Write::Put(Tree::State, prefix.row(&key), row.into())))
+    }
+
     fn put_catalogue(
         &mut self,
         shards: u16,
+        newest: EngineVersion,
         (cluster_id, handle_key): (u128, [u8; 32]),
         put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let prefix = self.prefix();
         let catalogue = self.machine.catalogue_mut().expect("the last group is the catalogue");
         _ = catalogue.apply(&CatalogueCommand::Grow(Growth::to(shards)), catalogue.stamp_ms());
+        if newest.number > catalogue.engine().number {
+            _ = catalogue.apply(&CatalogueCommand::Raise(newest), catalogue.stamp_ms());
+        }
         catalogue.begin_elsewhere(cluster_id, handle_key);
         let mut rows = catalogue.export().into_iter();
         rows.try_for_each(|(key, row)| put(Write::Put(Tree::State, prefix.row(&key), row.into())))

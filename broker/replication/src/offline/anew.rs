@@ -65,6 +65,12 @@ impl GroupImage {
         **shard = whole;
     }
 
+    /// Enters in the ledgers of a shard how many messages of each queue could not be read.
+    pub fn count_corrupted(&mut self, unreadable: &BTreeMap<QueueId, u64>) {
+        let Machine::Shard(shard) = &mut self.machine else { return };
+        unreadable.iter().for_each(|(queue, messages)| shard.count_corrupted(*queue, *messages));
+    }
+
     /// Moves the catalogue on past everything that may have been used before a loss.
     pub fn go_on_after_loss(&mut self, newest_queue: QueueId, handle_key: [u8; 32]) {
         if let Machine::Catalogue(catalogue) = &mut self.machine {
@@ -89,6 +95,7 @@ impl GroupImage {
         if is_lossy && let Machine::Shard(shard) = &mut self.machine {
             shard.forget_catalogue();
             shard.forget_watermarks();
+            shard.open_ledgers();
         }
         for (key, row) in self.machine.capture() {
             put(Write::Put(Tree::State, prefix.row(&key), row.into()));

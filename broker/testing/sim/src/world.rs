@@ -10,6 +10,7 @@ mod fairness;
 mod faults;
 mod forwards;
 mod freshness;
+mod ledgers;
 mod members;
 mod node;
 mod operator;
@@ -27,6 +28,7 @@ mod upgrade;
 use std::collections::BTreeMap;
 
 use cmq_engine::faults::Fault;
+use cmq_engine::version::LEDGER_SINCE;
 use cmq_replication::driver::Driver;
 use cmq_replication::{GroupId, Input, NodeId, PeerMessage, Received};
 use fastrand::Rng;
@@ -151,6 +153,7 @@ pub(crate) struct World {
     /// State hashes at applied indexes, and who had them first.
     hashes: BTreeMap<(GroupId, u64), (u64, NodeId)>,
     replicas: replicas::Replicas,
+    ledgers: ledgers::Ledgers,
     forwards: forwards::Forwards,
     traces: traces::Traces,
     /// What was true when a call came that is not answered yet.
@@ -181,7 +184,9 @@ impl World {
         let mut rng = Rng::with_seed(plan.seed ^ 0x5eed_0f5e_ed0f);
         let network = Network::new(plan.link, rng.fork());
         let clients = Clients::new(rng.fork(), &plan);
-        let history = History { queues: population(&mut rng), ..History::default() };
+        let has_floors = (1..=plan.machines).all(|id| upgrade::first_engine(id, &plan) >= LEDGER_SINCE)
+            && !plan.has_upgrade;
+        let history = History { queues: population(&mut rng, has_floors), ..History::default() };
         let nodes = (1..=plan.machines).map(|id| Node::new(id, &plan, &mut rng)).collect();
         let silence_at = plan.silence_ms.map(|_| rng.u64(plan.operations / 3..plan.operations * 2 / 3));
         Self {
@@ -212,6 +217,7 @@ impl World {
             arrivals: BTreeMap::new(),
             absent: None,
             rolled_back: None,
+            ledgers: ledgers::Ledgers::default(),
             forwards: forwards::Forwards::default(),
             traces: traces::Traces::default(),
         }

@@ -1,5 +1,6 @@
 //! Hundreds of runs of a whole broker, each from its own seed.
 
+use cmq_engine::faults::LossFault;
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
 use cmq_sim::{Report, run};
@@ -50,6 +51,21 @@ fn a_trace_that_omits_timeouts_is_found() {
     let finding = run(3, None, false).finding;
     cmq_engine::faults::omit_timeouts(false);
     assert_eq!(finding.map(|finding| finding.rule), Some("a trace skips a step"));
+}
+
+#[test]
+fn bugs_that_hide_or_cause_a_loss_are_found() {
+    for (fault, rule) in [
+        (LossFault::ExpiryUncounted, "every message is accounted for"),
+        (LossFault::PurgeForgetsCounts, "counts never go back"),
+        (LossFault::MoveCounted, "only removals are counted"),
+        (LossFault::FloorForgotten, "nothing acknowledged is lost"),
+    ] {
+        LossFault::activate(Some(fault));
+        let found = (1..SEEDS).find_map(|seed| run(seed, None, false).finding);
+        LossFault::activate(None);
+        assert_eq!(found.map(|finding| finding.rule), Some(rule), "{fault:?}");
+    }
 }
 
 #[test]

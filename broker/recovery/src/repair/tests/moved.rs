@@ -1,6 +1,7 @@
 //! A damaged log whose oldest rows were moved to the tables, or were being moved.
 
 use cmq_engine::chunk::ChunkKey;
+use cmq_engine::ledger::RemovalCause;
 use cmq_storage::offline::Image;
 use cmq_storage::options::{LOG_BYTES_MAX, SEGMENT_BYTES};
 use xxhash_rust::xxh3::xxh3_128;
@@ -93,6 +94,11 @@ fn a_flipped_bit_in_a_body_costs_that_message() {
         "{lost:?}"
     );
     assert!(repair(&arguments(dir, May::Lose)).unwrap());
+    let volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
+    let ledger = volume.shards()[0].shard().unwrap().ledger(EPOCH.queue).unwrap();
+    assert_eq!(ledger.removals.of(RemovalCause::Corrupted).messages, 1);
+    assert!(ledger.balances(MESSAGES as u64 - 1), "{ledger:?}");
+    drop(volume);
     let others = BTreeSet::from_iter((usize::from(IN_FLIGHT)..MESSAGES).filter(|number| *number != 333));
     run(dir, |node| assert_eq!(drain(&node.handle()), others));
 }

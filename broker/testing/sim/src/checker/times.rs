@@ -20,9 +20,14 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
 
 fn check_age(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
     let attributes = &index.queue(handed.queue).attributes;
+    // Dead letters raise the retention of their new queue to that of their source.
+    let sources = index.history.queues.iter().filter(|queue| queue.dead_letter == Some(handed.queue));
+    let retention_seconds = sources
+        .map(|source| source.attributes.retention_seconds)
+        .fold(attributes.retention_seconds, u32::max);
     let seconds = match attributes.dead_letter.map(|policy| policy.rule) {
-        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => seconds.min(attributes.retention_seconds),
-        _ => attributes.retention_seconds,
+        Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => seconds.min(retention_seconds),
+        _ => retention_seconds,
     };
     if handed.earliest_stamp_ms() >= handed.delivery.sent_ms + u64::from(seconds) * 1_000 {
         return Err(Finding::new("nothing comes out after its time", format!("{seconds} s: {handed:?}")));

@@ -57,7 +57,9 @@ fn source(name: &str, kind: QueueKind, to: QueueNumber, rule: DeadLetterRule, rn
 }
 
 /// The queues that live as long as the broker. Dead-letter queues come before their sources.
-pub(crate) fn population(rng: &mut Rng) -> Vec<KnownQueue> {
+///
+/// Where the engine `has_floors` from the start, a dead-letter queue keeps messages for much less time than its sources.
+pub(crate) fn population(rng: &mut Rng, has_floors: bool) -> Vec<KnownQueue> {
     let by_count = |rng: &mut Rng| DeadLetterRule::MaxReceiveCount(rng.u32(1..=3));
     let (first, second) = (by_count(rng), by_count(rng));
     let by_age = DeadLetterRule::MaxTimeToLiveSeconds(rng.u32(5..=15));
@@ -70,6 +72,9 @@ pub(crate) fn population(rng: &mut Rng) -> Vec<KnownQueue> {
         source("source", QueueKind::Standard, 0, first, rng),
         source("source.fifo", *pick(rng, &[BY_QUEUE, BY_GROUP]), 1, second, rng),
     ];
+    if has_floors {
+        queues[0].attributes.retention_seconds = 10;
+    }
     if rng.bool() {
         let retention_seconds = rng.u32(3..=15);
         queues

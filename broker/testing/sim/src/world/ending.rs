@@ -69,6 +69,7 @@ impl World {
         self.come_to_rest()?;
         self.check_replicas()?;
         self.check_redrives()?;
+        self.check_discards()?;
         self.check_engines()?;
         self.check_disks()
     }

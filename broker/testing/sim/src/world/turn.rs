@@ -4,6 +4,7 @@ use cmq_replication::driver::TICK_MS;
 use cmq_replication::{GroupId, Input, NodeId, PeerMessage, World as Surroundings};
 use cmq_storage::committer::SyncSpeed;
 
+use super::ledgers::CHECK_EVERY;
 use super::{Event, Phase, World};
 use crate::guard::guarded;
 use crate::history::OperationId;
@@ -159,8 +160,12 @@ impl World {
         for group in (0..=self.shards).map(GroupId) {
             let Some(process) = self.node(id).process() else { return };
             let Some((index, hash)) = process.driver.hash(group) else { continue };
-            if process.compared[usize::from(group.0)].replace((index, hash)) == Some((index, hash)) {
+            let before = process.compared[usize::from(group.0)].replace((index, hash));
+            if before == Some((index, hash)) {
                 continue;
+            }
+            if before.is_none_or(|(before, _)| before / CHECK_EVERY != index / CHECK_EVERY) {
+                self.check_ledgers(id, group, index);
             }
             self.compare_members(id, group);
             if group == GroupId::CATALOGUE {
