@@ -284,6 +284,44 @@ def test_a_message_that_sqs_never_takes_does_not_hold_back_its_batch(connect, na
     assert (sorted(pair.destination.bodies(name)), pair.source.backlog(name)) == (["one", "two"], 2)
 
 
+@both_directions
+@pytest.mark.parametrize(
+    ("name", "groups"),
+    [("orders", None), ("orders.fifo", "0123456789"), ("orders.fifo", "0000000000")],
+    ids=["standard", "ten groups", "one group"],
+)
+def test_a_supervised_move_dead_letters_only_the_message_that_cannot_go(connect, direction, name, groups):
+    pair, dead = connect(direction, name), name.replace("orders", "dead")
+    create_queue(pair.producer, dead)
+    policy = {"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:000000000000:{dead}", "maxReceiveCount": 3}
+    pair.producer.set_queue_attributes(QueueUrl=name, Attributes={"RedrivePolicy": json.dumps(policy)})
+    pair.consumer.set_queue_attributes(QueueUrl=name, Attributes={"MaximumMessageSize": "1024"})
+    large, good = "x" * 2000, list("abcdefghi")
+    for number, body in enumerate([*good[:4], large, *good[4:]]):
+        group = {"MessageGroupId": groups[number]} if groups else {}
+        pair.producer.send_message(QueueUrl=name, MessageBody=body, **group)
+    assert [pair.move().wait(120) for _ in range(4)] == [1, 1, 1, 0], log()
+    arrived = pair.destination.bodies(name)
+    assert (arrived if groups == "0000000000" else sorted(arrived), pair.source.bodies(dead)) == (good, [large])
+
+
+@both_directions
+@both_kinds
+def test_a_call_that_is_refused_as_a_whole_is_repeated_for_each_message(connect, direction, name):
+    pair, is_fifo = connect(direction, name), name.endswith(".fifo")
+    refusal = {"__type": "InvalidParameterValue", "error": {"code": "invalid_body", "message": "refused"}}
+    pair.intercept = lambda step, body, forward: (
+        (400, refusal) if step == "send" and b"poison" in body else forward(body)
+    )
+    ids = {}
+    for body, group in [("before", "a"), ("other", "b"), ("poison", "a"), ("behind", "a"), ("last", "b")]:
+        [ids[body]] = pair.source.json("send", name, body, *([f"--group={group}"] if is_fifo else []))
+    assert pair.move("--concurrency=1").wait(120) == 1
+    assert f"message {ids['poison']['id' if direction == '--to' else 'sqsId']}:" in log()
+    left = {"poison", "behind"} if is_fifo else {"poison"}
+    assert (sorted(pair.destination.bodies(name)), set(pair.source.bodies(name))) == (sorted(set(ids) - left), left)
+
+
 def test_large_messages_are_split_into_batches_and_not_delayed_again(connect):
     pair, bodies = connect("--to"), [letter * 400_000 for letter in "abc"]
     pair.consumer.set_queue_attributes(QueueUrl="orders", Attributes={"DelaySeconds": "900"})

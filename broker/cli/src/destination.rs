@@ -35,6 +35,10 @@ impl<'a> Destination<'a> {
         self.queue
     }
 
+    pub(crate) fn retry(&self) -> &Retry {
+        &self.retry
+    }
+
     /// URLs cannot tell whether both ends are one queue, but the id of a received message can.
     pub(crate) async fn refuse_loop(&self, message: &sqs::Message) -> Result<()> {
         let path = Path::new(["queues", self.queue, "messages"])
@@ -47,32 +51,38 @@ impl<'a> Destination<'a> {
         Ok(())
     }
 
-    /// Stores the messages in order, and takes them out of `pending`. After a refusal, it goes on only while `may_wait` holds.
-    pub(crate) async fn store(
-        &self,
-        pending: &mut Vec<&impl Storable>,
-        may_wait: impl Fn() -> bool,
-    ) -> Result<()> {
-        self.retry.run_in_turn(may_wait, async || self.send(pending).await).await
+    /// Stores the messages in order, and takes them out of `pending`.
+    pub(crate) async fn store(&self, pending: &mut Vec<&impl Storable>) -> Result<()> {
+        self.retry.run(async || self.send(pending).await).await
     }
 
-    /// The broker stores no message of a FIFO group behind one that it refuses, so sending the rest again keeps the order.
     async fn send(&self, pending: &mut Vec<&impl Storable>) -> Result<(), Failure> {
-        let path = Path::new(["queues", self.queue, "messages"]);
-        while let Some(largest) = pending.iter().map(|message| message.size()).max() {
-            let part = pending.iter().take((SEND_BYTES_MAX / largest.max(1)).max(1));
-            let request = SendBatch::from_iter(part.map(|message| message.to_message(self.is_fifo)));
-            let SendResponse { results } =
-                self.client.post_once(&path, &request).await.map_err(classify_repeatable)?;
-            let mut outcomes = results.iter();
-            pending.retain(|_| !matches!(outcomes.next(), Some(SendResult::Sent(_))));
-            for result in results {
-                if let SendResult::Error(error) = result {
-                    return Err(classify_repeatable(ApiError(error).into()));
-                }
-            }
+        while !pending.is_empty() {
+            let outcomes = self.send_once(pending).await?;
+            let mut stored = outcomes.iter().map(Result::is_ok);
+            pending.retain(|_| stored.next() != Some(true));
+            outcomes.into_iter().collect::<Result<(), _>>()?;
         }
         Ok(())
+    }
+
+    /// Sends the first messages in one call, and returns their outcomes. The broker stores no message of a FIFO group behind one that
+    /// it refuses, so sending the rest again keeps the order.
+    pub(crate) async fn send_once(
+        &self,
+        messages: &[&impl Storable],
+    ) -> Result<Vec<Result<(), Failure>>, Failure> {
+        let path = Path::new(["queues", self.queue, "messages"]);
+        let largest = messages.iter().map(|message| message.size()).fold(1, usize::max);
+        let part = messages.iter().take((SEND_BYTES_MAX / largest).max(1));
+        let request = SendBatch::from_iter(part.map(|message| message.to_message(self.is_fifo)));
+        let SendResponse { results } =
+            self.client.post_once(&path, &request).await.map_err(classify_repeatable)?;
+        let outcomes = results.into_iter().map(|result| match result {
+            SendResult::Sent(_) => Ok(()),
+            SendResult::Error(error) => Err(classify_repeatable(ApiError(error).into())),
+        });
+        Ok(outcomes.collect())
     }
 }
 

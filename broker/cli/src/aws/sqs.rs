@@ -79,12 +79,13 @@ impl Sqs {
     pub(crate) async fn receive(
         &self,
         url: &str,
+        max: u16,
         wait_seconds: u32,
         visibility_timeout: u32,
     ) -> Result<Vec<Message>> {
         let request = json!({
             "QueueUrl": url,
-            "MaxNumberOfMessages": BATCH_MAX,
+            "MaxNumberOfMessages": max,
             "VisibilityTimeout": visibility_timeout,
             "WaitTimeSeconds": wait_seconds,
             "AttributeNames": ["All"],

@@ -78,10 +78,10 @@ async fn send(destination: &Destination<'_>, mut records: Records) -> Result<u64
 
 /// The broker refuses a whole batch for one invalid message. Sending them singly finds its line.
 async fn store(destination: &Destination<'_>, pending: &mut Vec<&Record>) -> Result<()> {
-    match destination.store(pending, || true).await {
+    match destination.store(pending).await {
         Err(error) if ApiError::code_of(&error) == Some("invalid_body") => {
             while let Some(&first) = pending.first() {
-                destination.store(&mut vec![first], || true).await.map_err(explain_old_broker)?;
+                destination.store(&mut vec![first]).await.map_err(explain_old_broker)?;
                 pending.remove(0);
             }
             Ok(())

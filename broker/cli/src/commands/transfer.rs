@@ -1,8 +1,9 @@
 //! `cmq move`: receive at the source, store at the destination, and only then delete at the source.
 //!
 //! The source keeps all state. After a kill, it redelivers the batches that were in flight, so a second run loses nothing.
-//! [`workers`] has the loop; [`inbound`] and [`outbound`] give it its two ends.
+//! [`workers`] has the loop, and [`batch`] its sends; [`inbound`] and [`outbound`] give it its two ends.
 
+mod batch;
 mod inbound;
 mod outbound;
 mod workers;
@@ -24,7 +25,7 @@ use crate::terminal::{Terminal, note};
 use crate::transport::parse_url;
 use inbound::Inbound;
 use outbound::Outbound;
-use workers::{Direction, End, Workers};
+use workers::{Direction, End, Source, Workers};
 
 const STANDARD_CONCURRENCY: u8 = 8;
 /// Long, because each restart receives the held batches again. Finite, because an expired certificate looks like an outage.
@@ -73,21 +74,23 @@ impl Move {
         let here = format!("{} on {broker}", self.queue);
 
         if self.from.is_some() {
-            let total = inbound::backlog(&attributes)?;
-            self.warn(attributes.get("RedrivePolicy").is_some());
-            terminal.confirm(self.consequence(total, &url, &here))?;
+            let dead_letters = attributes.get("RedrivePolicy").is_some();
+            let source = Source { backlog: inbound::backlog(&attributes)?, is_fifo, dead_letters };
+            self.warn(dead_letters);
+            terminal.confirm(self.consequence(source.backlog, &url, &here))?;
             let destination = Destination::new(client, &self.queue, is_fifo, self.aws.retry());
-            self.transfer(&Inbound::new(sqs, url, destination), total, is_fifo, terminal).await
+            self.transfer(&Inbound::new(sqs, url, destination), source, terminal).await
         } else {
             ensure!(
                 !queue.attributes.settings.paused,
                 "{here} is paused, and delivers no messages; stop its consumers, and resume it"
             );
-            let total = outbound::backlog(&queue);
-            self.warn(queue.dead_letter.is_some());
-            terminal.confirm(self.consequence(total, &here, &url))?;
+            let dead_letters = queue.dead_letter.is_some();
+            let source = Source { backlog: outbound::backlog(&queue), is_fifo, dead_letters };
+            self.warn(dead_letters);
+            terminal.confirm(self.consequence(source.backlog, &here, &url))?;
             let direction = Outbound::new(&self, client, &queue, sqs, url, &attributes);
-            self.transfer(&direction, total, is_fifo, terminal).await
+            self.transfer(&direction, source, terminal).await
         }
     }
 
@@ -111,13 +114,12 @@ impl Move {
     async fn transfer(
         &self,
         direction: &impl Direction,
-        total: u64,
-        is_fifo: bool,
+        source: Source,
         terminal: &Terminal,
     ) -> Result<Outcome> {
         // With one batch in flight, FIFO order does not depend on how strictly the source locks message groups.
-        let concurrency = self.concurrency.unwrap_or(if is_fifo { 1 } else { STANDARD_CONCURRENCY });
-        let workers = Workers::new(direction, self.visibility_timeout, self.follow, total);
+        let concurrency = self.concurrency.unwrap_or(if source.is_fifo { 1 } else { STANDARD_CONCURRENCY });
+        let workers = Workers::new(direction, self.visibility_timeout, self.follow, source);
         let end = workers.run(concurrency).await;
         let (moved, complete) = (workers.finish(), matches!(end, Ok(End::Drained)));
         let rest = if complete { "The source is empty." } else { "Run the command again to continue." };

@@ -4,11 +4,12 @@ use std::cell::Cell;
 
 use anyhow::Result;
 
+use super::batch::Outcomes;
 use super::workers::Direction;
 use crate::aws::Attributes;
 use crate::aws::sqs::{Message, Sqs};
 use crate::destination::Destination;
-use crate::retry::Retry;
+use crate::retry::{Failure, Retry};
 
 pub(super) struct Inbound<'a> {
     source: Sqs,
@@ -29,8 +30,20 @@ impl Direction for Inbound<'_> {
 
     const VISIBILITY_REMEDY: &'static str = "allow sqs:ChangeMessageVisibility";
 
+    fn id(message: &Message) -> &str {
+        &message.message_id
+    }
+
+    fn group(message: &Message) -> Option<&str> {
+        message.attributes.get("MessageGroupId")
+    }
+
     fn source_retry(&self) -> &Retry {
         self.source.retry()
+    }
+
+    fn destination_retry(&self) -> &Retry {
+        self.destination.retry()
     }
 
     fn destination(&self) -> &str {
@@ -41,21 +54,27 @@ impl Direction for Inbound<'_> {
         backlog(&self.source.attributes(&self.url).await?)
     }
 
-    async fn receive(&self, wait_seconds: u32, visibility_timeout: u32) -> Result<Vec<Message>> {
-        self.source.receive(&self.url, wait_seconds, visibility_timeout).await
+    async fn receive(&self, max: u16, wait_seconds: u32, visibility_timeout: u32) -> Result<Vec<Message>> {
+        self.source.receive(&self.url, max, wait_seconds, visibility_timeout).await
     }
 
     async fn change_visibility(&self, messages: &[&Message], seconds: u32) -> Result<()> {
         self.source.change_visibility(&self.url, messages, seconds).await
     }
 
-    async fn store(&self, pending: &mut Vec<&Message>, may_wait: impl Fn() -> bool) -> Result<()> {
+    async fn refuse_loop(&self, message: &Message) -> Result<(), Failure> {
         if self.may_loop.get() {
-            self.destination.refuse_loop(pending[0]).await?;
+            self.destination.refuse_loop(message).await?;
         }
-        self.destination.store(pending, may_wait).await?;
-        self.may_loop.set(false);
         Ok(())
+    }
+
+    async fn send_once<'a>(&self, messages: &[&'a Message]) -> Result<Outcomes<'a, Message>, Failure> {
+        let outcomes = self.destination.send_once(messages).await?;
+        if outcomes.iter().any(Result::is_ok) {
+            self.may_loop.set(false);
+        }
+        Ok(messages.iter().copied().zip(outcomes).collect())
     }
 
     async fn delete(&self, messages: &[&Message]) -> Result<()> {

@@ -12,17 +12,15 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::Move;
+use super::batch::Outcomes;
 use super::workers::Direction;
 use crate::aws::Attributes;
-use crate::aws::sqs::{BATCH_MAX, Sqs, StaleHandle};
+use crate::aws::sqs::{Sqs, StaleHandle};
 use crate::client::{ApiError, Client, Path, classify_repeatable};
 use crate::retry::{Failure, Retry};
 
 /// Bytes of a batch with several messages. SQS takes 1 MiB, but compatible servers may have its former limit.
 const BATCH_BYTES_MAX: usize = 256 << 10;
-
-/// Messages, and the outcome that they share.
-type Attempt<'a> = (Vec<&'a ReceivedMessage>, Result<(), Failure>);
 
 pub(super) struct Outbound {
     source: Client,
@@ -58,67 +56,6 @@ impl Outbound {
         }
     }
 
-    /// A restored queue has the name and age of its original, but refuses its receipt handles.
-    async fn refuse_loop(&self, message: &ReceivedMessage) -> Result<(), Failure> {
-        if !self.may_loop.get() {
-            return Ok(());
-        }
-        let probe =
-            self.destination.accepts_handle(&self.url, &message.receipt_handle, self.visibility_timeout);
-        let is_source = probe.await.map_err(|failure| match failure {
-            Failure::Permanent(error) => {
-                Failure::Permanent(error.context("cannot check whether the destination is the source"))
-            }
-            transient @ Failure::Transient(_) => transient,
-        })?;
-        if is_source {
-            return Err(anyhow!("source and destination are the same queue").into());
-        }
-        self.may_loop.set(false);
-        Ok(())
-    }
-
-    /// Sends all of `pending` that can be sent, and only then fails for a refused message. Otherwise each run would bring the
-    /// messages behind that one closer to the source's dead-letter queue.
-    async fn send(&self, pending: &mut Vec<&ReceivedMessage>) -> Result<(), Failure> {
-        let (mut untried, mut refusal) = (pending.clone(), None);
-        while let Some(&first) = untried.first() {
-            self.refuse_loop(first).await?;
-            let outcomes = self.send_next_batch(&untried).await;
-            let mut transient = None;
-            for (messages, outcome) in outcomes {
-                let is_other = |left: &&ReceivedMessage| messages.iter().all(|tried| tried.id != left.id);
-                untried.retain(is_other);
-                match outcome {
-                    Ok(()) => pending.retain(is_other),
-                    Err(Failure::Transient(error)) => transient = Some(error),
-                    Err(Failure::Permanent(error)) => {
-                        if self.is_fifo {
-                            untried.retain(|left| messages.iter().all(|tried| tried.group != left.group));
-                        }
-                        refusal.get_or_insert_with(|| naming(&messages, error));
-                    }
-                }
-            }
-            if let Some(error) = transient {
-                return Err(Failure::Transient(error));
-            }
-        }
-        refusal.map_or(Ok(()), |error| Err(Failure::Permanent(error)))
-    }
-
-    /// Tries at least the first of `untried`.
-    async fn send_next_batch<'a>(&self, untried: &[&'a ReceivedMessage]) -> Vec<Attempt<'a>> {
-        let (batch, entries) = match next_batch(untried, self.is_fifo) {
-            Ok(next) => next,
-            Err(error) => return vec![(vec![untried[0]], Err(Failure::Permanent(error)))],
-        };
-        match self.destination.send_once(&self.url, entries).await {
-            Ok(outcomes) => batch.into_iter().map(|message| vec![message]).zip(outcomes).collect(),
-            Err(failure) => vec![(batch, Err(failure))],
-        }
-    }
-
     /// Calls the source with receipt handles. Such calls are idempotent, so a retry repeats all handles.
     async fn call_with_handles(&self, action: &str, request: &impl Serialize) -> Result<()> {
         let path = Path::new(["queues", self.queue.as_str(), action]);
@@ -142,8 +79,20 @@ impl Direction for Outbound {
 
     const VISIBILITY_REMEDY: &'static str = "check that the broker is up and runs 0.3 or later";
 
+    fn id(message: &ReceivedMessage) -> &str {
+        &message.id
+    }
+
+    fn group(message: &ReceivedMessage) -> Option<&str> {
+        message.group.as_deref()
+    }
+
     fn source_retry(&self) -> &Retry {
         &self.source_retry
+    }
+
+    fn destination_retry(&self) -> &Retry {
+        self.destination.retry()
     }
 
     fn destination(&self) -> &str {
@@ -157,10 +106,15 @@ impl Direction for Outbound {
         Ok(backlog(&queue))
     }
 
-    async fn receive(&self, wait_seconds: u32, visibility_timeout: u32) -> Result<Vec<ReceivedMessage>> {
+    async fn receive(
+        &self,
+        max: u16,
+        wait_seconds: u32,
+        visibility_timeout: u32,
+    ) -> Result<Vec<ReceivedMessage>> {
         let path = Path::new(["queues", self.queue.as_str(), "receive"]);
         let request = ReceiveRequest {
-            max: Some(BATCH_MAX),
+            max: Some(max),
             wait_seconds: Some(wait_seconds),
             visibility_seconds: Some(visibility_timeout),
         };
@@ -175,8 +129,33 @@ impl Direction for Outbound {
         self.call_with_handles("visibility", &VisibilityRequest::new(handles(messages), seconds)).await
     }
 
-    async fn store(&self, pending: &mut Vec<&ReceivedMessage>, may_wait: impl Fn() -> bool) -> Result<()> {
-        self.destination.retry().run_in_turn(may_wait, async || self.send(pending).await).await
+    /// A restored queue has the name and age of its original, but refuses its receipt handles.
+    async fn refuse_loop(&self, message: &ReceivedMessage) -> Result<(), Failure> {
+        if !self.may_loop.get() {
+            return Ok(());
+        }
+        let probe =
+            self.destination.accepts_handle(&self.url, &message.receipt_handle, self.visibility_timeout);
+        let is_source = probe.await.map_err(|failure| match failure {
+            Failure::Permanent(error) => {
+                Failure::Permanent(error.context("cannot check whether the destination is the source"))
+            }
+            transient @ Failure::Transient(_) => transient,
+        })?;
+        if is_source {
+            return Err(anyhow!("source and destination are the same queue").into());
+        }
+        self.may_loop.set(false);
+        Ok(())
+    }
+
+    async fn send_once<'a>(
+        &self,
+        messages: &[&'a ReceivedMessage],
+    ) -> Result<Outcomes<'a, ReceivedMessage>, Failure> {
+        let (batch, entries) = next_batch(messages, self.is_fifo)?;
+        let outcomes = self.destination.send_once(&self.url, entries).await?;
+        Ok(batch.into_iter().zip(outcomes).collect())
     }
 
     async fn delete(&self, messages: &[&ReceivedMessage]) -> Result<()> {
@@ -192,12 +171,6 @@ pub(super) fn backlog(queue: &QueueDetails) -> u64 {
 
 fn handles(messages: &[&ReceivedMessage]) -> Vec<String> {
     messages.iter().map(|message| message.receipt_handle.clone()).collect()
-}
-
-/// Adds the ids to a permanent failure, so that the user can edit or delete what the destination never takes.
-fn naming(messages: &[&ReceivedMessage], error: Error) -> Error {
-    let ids = Vec::from_iter(messages.iter().map(|message| message.id.as_str()));
-    error.context(format!("message {}", ids.join(", ")))
 }
 
 /// The messages of the next `SendMessageBatch`, and their entries. Fails if SQS can never take the first of `pending`.

@@ -13,8 +13,9 @@ use tokio::signal::ctrl_c;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
+use super::batch::{self, Outcomes};
 use crate::aws::sqs::{BATCH_MAX, StaleHandle};
-use crate::retry::Retry;
+use crate::retry::{Failure, Retry};
 use crate::terminal::format::count;
 use crate::terminal::{note, progress};
 
@@ -29,7 +30,14 @@ pub(super) trait Direction {
     /// What the source needs for [`Self::change_visibility`].
     const VISIBILITY_REMEDY: &'static str;
 
+    /// The id of a message at the source.
+    fn id(message: &Self::Message) -> &str;
+
+    fn group(message: &Self::Message) -> Option<&str>;
+
     fn source_retry(&self) -> &Retry;
+
+    fn destination_retry(&self) -> &Retry;
 
     /// The name of the destination, for people.
     fn destination(&self) -> &str;
@@ -37,16 +45,34 @@ pub(super) trait Direction {
     /// Messages at the source, in all states.
     async fn backlog(&self) -> Result<u64>;
 
-    async fn receive(&self, wait_seconds: u32, visibility_timeout: u32) -> Result<Vec<Self::Message>>;
+    async fn receive(
+        &self,
+        max: u16,
+        wait_seconds: u32,
+        visibility_timeout: u32,
+    ) -> Result<Vec<Self::Message>>;
 
     /// Hides messages for so many seconds from now; 0 releases them.
     async fn change_visibility(&self, messages: &[&Self::Message], seconds: u32) -> Result<()>;
 
-    /// Stores messages in FIFO order, and takes those out of `pending` that the destination confirms. Retries only while `may_wait`
-    /// holds. Fails if the destination is the source.
-    async fn store(&self, pending: &mut Vec<&Self::Message>, may_wait: impl Fn() -> bool) -> Result<()>;
+    /// Fails if the destination is the queue that has delivered this message.
+    async fn refuse_loop(&self, message: &Self::Message) -> Result<(), Failure>;
+
+    /// Sends the first message in one call, with others that fit. The destination stores none ahead of an earlier one of its FIFO group.
+    async fn send_once<'a>(
+        &self,
+        messages: &[&'a Self::Message],
+    ) -> Result<Outcomes<'a, Self::Message>, Failure>;
 
     async fn delete(&self, messages: &[&Self::Message]) -> Result<()>;
+}
+
+/// The source queue, as it is at the start of a move.
+#[derive(Clone, Copy)]
+pub(super) struct Source {
+    pub(super) backlog: u64,
+    pub(super) is_fifo: bool,
+    pub(super) dead_letters: bool,
 }
 
 /// How a move ended that met no error.
@@ -62,6 +88,7 @@ pub(super) enum End {
 /// What the workers of a move share.
 pub(super) struct Workers<'a, D: Direction> {
     direction: &'a D,
+    source: Source,
     visibility_timeout: u32,
     follows: bool,
     /// What each worker had in hand when it stopped.
@@ -76,15 +103,16 @@ pub(super) struct Workers<'a, D: Direction> {
 }
 
 impl<'a, D: Direction> Workers<'a, D> {
-    pub(super) fn new(direction: &'a D, visibility_timeout: u32, follows: bool, total: u64) -> Self {
+    pub(super) fn new(direction: &'a D, visibility_timeout: u32, follows: bool, source: Source) -> Self {
         let progress = progress(if follows {
             "{human_pos} messages"
         } else {
             "{bar:30} {human_pos} of about {human_len} messages"
         });
-        progress.set_length(total);
+        progress.set_length(source.backlog);
         Self {
             direction,
+            source,
             visibility_timeout,
             follows,
             unstored: RefCell::default(),
@@ -152,9 +180,16 @@ impl<'a, D: Direction> Workers<'a, D> {
             drop(turn);
             WAIT_SECONDS_MIN
         };
-        let batch = self.direction.receive(wait_seconds, self.visibility_timeout).await?;
+        let batch = self.direction.receive(self.batch_size(), wait_seconds, self.visibility_timeout).await?;
         self.last_batch_was_full.set(batch.len() >= usize::from(BATCH_MAX));
         Ok(Some(batch))
+    }
+
+    /// A refused message holds back the rest of its FIFO group, and ends the run. The next run finds it among the oldest messages, and
+    /// receives these singly, so that the source does not dead-letter the group with it.
+    fn batch_size(&self) -> u16 {
+        let is_starting = self.progress.position() < u64::from(BATCH_MAX);
+        if self.source.is_fifo && self.source.dead_letters && is_starting { 1 } else { BATCH_MAX }
     }
 
     /// An empty receive is not enough: messages may be delayed, or still in flight from a run that was killed.
@@ -217,7 +252,7 @@ impl<'a, D: Direction> Workers<'a, D> {
         may_wait: impl Fn() -> bool,
     ) -> Result<()> {
         let mut stored = pending.clone();
-        let result = self.direction.store(pending, may_wait).await;
+        let result = batch::store(self.direction, self.source.is_fifo, pending, may_wait).await;
         stored.retain(|&message| !pending.iter().any(|&left| std::ptr::eq(left, message)));
         if !stored.is_empty() {
             let deleted = self.direction.delete(&stored).await;
