@@ -91,6 +91,9 @@ def test_a_backup_is_restored_and_never_overwritten(broker, start):
     broker.cmq("send", "work", "one")
     [backup] = broker.json("backup")
     assert "the file exists" in broker.error("backup", "--to", backup["file"])
+    Path("backup.key").write_text("a private key")
+    assert "the file exists" in broker.error("backup", "--to", "backup.key")
+    assert Path("backup.key").read_text() == "a private key"
     subprocess.check_call([BROKER, "restore", "--from", "./", "--data-dir", "restored"])
     assert start("--data-dir", "restored").ready().bodies("work") == ["one"]
 

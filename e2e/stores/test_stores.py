@@ -41,6 +41,16 @@ def test_a_folder_is_pruned_and_its_newest_backup_of_two_parts_is_restored(store
     assert receive_all(start_broker("new")[1]) == bodies
 
 
+def test_a_fixed_name_keeps_what_is_no_backup_of_the_cluster(store, tool, start_broker):
+    first, second = (["backup", "--from", start_broker(name)[0], "--to", f"{store.root}/fixed/it"] for name in "ab")
+    store.write("fixed/it", b"notes")
+    assert "is kept as" in tool(*first)
+    assert "warning" not in tool(*first)
+    of_first = store.read("fixed/it")
+    assert "another cluster" in tool(*second)
+    assert [store.read(key) for key in store.keys("fixed/it.kept-")] == [b"notes", of_first]
+
+
 def test_a_wrong_access_key_costs_no_backup(store, tool, start_broker):
     backup = ["backup", "--from", start_broker("old")[0], "--to", f"{store.root}/", "--keep=1"]
     tool(*backup)

@@ -28,6 +28,7 @@ pub(crate) mod encryption;
 mod http;
 mod name;
 pub(crate) mod place;
+mod replace;
 pub mod s3;
 
 pub use http::{ANSWER_WITHIN, CONNECT_WITHIN};
@@ -43,7 +44,7 @@ pub struct BackupArgs {
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9326")]
     pub from: Uri,
     /// Where the backup is written. In DIR/ or s3://BUCKET/FOLDER/ it gets a name with its time. FILE or s3://BUCKET/KEY is replaced
-    /// when the new one is complete. gs:// and az:// work like s3://. `-` is standard output.
+    /// when the new one is complete; unless it is a backup of this cluster, it is kept as NAME.kept-TIME. gs:// and az:// work like s3://. `-` is standard output.
     #[arg(long, value_name = "PLACE")]
     pub to: String,
     /// Keep the newest N backups of this cluster in the folder, and delete its older ones. Nothing else is deleted. Default: keep all.
@@ -137,7 +138,7 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
         return Err(Error::Ask(args.from.clone(), io::Error::other("its answer has no beginning")));
     };
     let mut copy = |to: &mut dyn Write| -> Result<u64, Error> {
-        let mut to = recipients.writer(to).map_err(unwritten)?;
+        let mut to = recipients.writer(to, beginning.cluster_id).map_err(unwritten)?;
         loop {
             let block = blocks.next_block()?;
             progress.add(seen.borrow().len());
@@ -159,11 +160,18 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
         eprintln!("{bytes} bytes written to standard output{}", recipients.log_suffix());
         return Ok(());
     };
+    // A dated name has the id of the cluster, so no foreign file has it.
+    let is_fixed = name.is_some();
     // Without --keep the right to list is not needed.
     let name = name.unwrap_or_else(|| name::of(&beginning, older.iter().flatten().flatten()));
     let stored = folder.create(&name, beginning.cluster_id).map_err(unwritten).and_then(|mut draft| {
         let bytes = copy(&mut draft)?;
-        draft.finish().map(|()| bytes).map_err(unwritten)
+        draft.sync().map_err(unwritten)?;
+        // The check comes last, so that a failed backup keeps nothing aside, and the broker does not wait for a copy.
+        if is_fixed {
+            replace::keep_foreign(&*folder, &name, beginning.cluster_id).map_err(unwritten)?;
+        }
+        draft.publish().map(|()| bytes).map_err(unwritten)
     });
     drop(progress);
     if let (Err(Error::Write(..)), Some(keep), Some(Ok(older))) = (&stored, args.keep, &older) {

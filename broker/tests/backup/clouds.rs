@@ -3,7 +3,7 @@
 use super::mock_store::{Failure, MockStore, backup};
 use super::{start, text};
 
-const PLACES: [&str; 3] = ["s3://bucket/latest", "gs://bucket/latest", "az://bucket/latest"];
+pub(super) const PLACES: [&str; 3] = ["s3://bucket/latest", "gs://bucket/latest", "az://bucket/latest"];
 const NO_KEYS: &[(&str, &str)] = &[
     ("AWS_ACCESS_KEY_ID", ""),
     ("AWS_SECRET_ACCESS_KEY", ""),
@@ -31,7 +31,35 @@ async fn a_backup_in_each_store_outlasts_a_failed_upload_and_restores() {
         store
             .run(&["restore", "--from", place, "--data-dir", text(&new)], &[("get", Failure::Cut(10))])
             .unwrap();
-        assert!(store.requests("get")[1].contains("if-match: whole"), "{place}");
+        assert!(store.requests("get").last().unwrap().contains("if-match: whole"), "{place}");
+    }
+}
+
+#[test]
+fn an_upload_is_retried_by_the_code_of_its_error() {
+    let [s3, google, azure] = PLACES;
+    for (place, failure) in [
+        (s3, Failure::Code(400, "BadDigest")),
+        (s3, Failure::Code(400, "RequestTimeout")),
+        (s3, Failure::Code(400, "Throttling")),
+        (s3, Failure::Code(400, "KMS.ThrottlingException")),
+        (s3, Failure::Code(403, "RequestTimeTooSkewed")),
+        (s3, Failure::Code(409, "OperationAborted")),
+        (s3, Failure::CutError),
+        (google, Failure::Code(400, "IncompleteBody")),
+        (google, Failure::Status(408)),
+        (azure, Failure::Code(400, "OperationTimedOut")),
+        (azure, Failure::Code(503, "ServerBusy")),
+    ] {
+        let store = MockStore::start();
+        store.back_up_with(&["--to", place], &backup(1, 0), &[(upload_kind(place), failure)]).unwrap();
+        assert!(store.state().objects.values().eq([&backup(1, 0)]), "{failure:?}");
+    }
+    for place in PLACES {
+        let (store, kind) = (MockStore::start(), upload_kind(place));
+        let invalid = [(kind, Failure::Code(400, "InvalidArgument"))];
+        store.back_up_with(&["--to", place], &backup(1, 0), &invalid).unwrap_err();
+        assert_eq!(store.requests(kind).len(), 1);
     }
 }
 
@@ -92,6 +120,8 @@ fn the_token_of_a_pod_is_exchanged() {
         .with(NO_KEYS)
         .with(&[("AWS_ROLE_ARN", "role"), ("AWS_WEB_IDENTITY_TOKEN_FILE", file)]);
     assert!(back_up_with_role(&irsa, PLACES[0], &[]).contains("WebIdentityToken=pod-token"));
+    let unreachable = [("credentials", Failure::Code(400, "IDPCommunicationError"))];
+    irsa.back_up_with(&["--to", PLACES[0]], &backup(2, 0), &unreachable).unwrap();
     let said = irsa
         .back_up_with(&["--to", PLACES[0]], &backup(2, 0), &[("credentials", Failure::Status(403))])
         .unwrap_err();

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use tokio::net::{TcpListener, TcpStream};
 
+use super::mock_store::{MockStore, backup_of};
 use super::{refused, start, text, tool};
 
 fn names(dir: &Path) -> BTreeSet<String> {
@@ -63,6 +64,33 @@ async fn the_newest_are_kept_and_nothing_else_is_deleted() {
     assert_eq!(names(&dir), with_foreign(&later));
     let last = [back_up("1")];
     assert_eq!(names(&dir), with_foreign(&last));
+}
+
+#[tokio::test]
+async fn a_broker_that_starts_empty_prunes_and_hides_no_backup_of_its_predecessors() {
+    let (store, place) = (MockStore::start(), tempfile::tempdir().unwrap());
+    let dir = place.path().join("all/");
+    let empty = start(&place.path().join("empty"), &[]).await;
+    let from = format!("--from=http://{}", empty.admin.unwrap());
+    let name = |cluster: u128, made_ms: u64| format!("19700101T000000.00{made_ms}Z-{cluster:032x}.backup");
+    let earlier = [(8, 1), (8, 2), (7, 3)];
+    for folder in [text(&dir), "s3://bucket/"] {
+        for (cluster, made_ms) in earlier {
+            store.back_up_with(&["--to", folder], &backup_of(cluster, made_ms, 0), &[]).unwrap();
+        }
+        for keep in ["--keep=1", "--keep=1", "--keep=2"] {
+            store.run(&["backup", &from, "--to", folder, keep], &[]).unwrap();
+        }
+        let new = tempfile::tempdir().unwrap();
+        let said = store.run(&["restore", "--from", folder, "--data-dir", text(new.path())], &[]).unwrap();
+        let named = said.lines().filter(|line| line.contains("another cluster"));
+        let named = named.map(|line| line.rsplit('/').next().unwrap());
+        assert!(named.eq([name(8, 2), name(7, 3)]), "{said}");
+    }
+    for left in [names(&dir), store.state().objects.keys().cloned().collect()] {
+        assert_eq!(left.len(), earlier.len() + 2);
+        assert!(earlier.iter().all(|&(cluster, made_ms)| left.contains(&name(cluster, made_ms))));
+    }
 }
 
 #[tokio::test]

@@ -20,6 +20,7 @@ use tokio::task::{LocalSet, spawn_local};
 
 mod clouds;
 mod encryption;
+mod fixed_names;
 mod folders;
 mod mock_store;
 mod paused_pushes;

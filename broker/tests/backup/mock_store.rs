@@ -30,6 +30,10 @@ const TOKEN_RESPONSE: &str = r#"{"AccessKeyId": "issued", "SecretAccessKey": "b"
 pub(super) enum Failure {
     /// An error with this status.
     Status(u16),
+    /// An error with this status and code.
+    Code(u16, &'static str),
+    /// An error with status 400, whose connection ends before its code.
+    CutError,
     /// A temporary redirect that names another region.
     OtherRegion,
     /// The call is done, and the connection ends so many bytes before its answer does.
@@ -38,11 +42,12 @@ pub(super) enum Failure {
     Body(&'static str),
 }
 
-/// A bucket with one upload at a time, and one name on each page of its list.
+/// A bucket with one upload at a time for each key, and one name on each page of its list.
 #[derive(Default)]
 pub(super) struct State {
     pub(super) objects: BTreeMap<String, Vec<u8>>,
-    pub(super) upload: Option<BTreeMap<String, Vec<u8>>>,
+    /// The parts of unfinished uploads, by key and number.
+    pub(super) uploads: BTreeMap<String, BTreeMap<String, Vec<u8>>>,
     /// An object that may not be deleted.
     pub(super) pinned: String,
     /// What it sends when it is asked as a broker.
@@ -51,8 +56,8 @@ pub(super) struct State {
     pub(super) requests: Vec<(&'static str, String)>,
     /// Each is for the next call of its kind.
     faults: VecDeque<(&'static str, Failure)>,
-    /// Azure's uncommitted blocks.
-    blocks: Vec<u8>,
+    /// Azure's uncommitted blocks, by key.
+    blocks: BTreeMap<String, Vec<u8>>,
 }
 
 fn read_head(reader: impl BufRead) -> Vec<String> {
@@ -95,10 +100,15 @@ impl State {
         let mut range = String::new();
         let (status, answer): (u16, Vec<u8>) = match (fault, number("range: bytes=")) {
             (Some(Failure::Status(status)), _) => (status, "<Error><Code>Planted</Code></Error>".into()),
+            (Some(Failure::Code(status, code)), _) => {
+                (status, format!("<Error><Code>{code}</Code></Error>").into())
+            }
+            (Some(Failure::CutError), _) => (400, "<".into()),
             (Some(Failure::OtherRegion), _) => (307, Vec::new()),
             (Some(Failure::Body(body)), _) => (200, body.into()),
             _ if kind == "delete" && key == self.pinned => (403, Vec::new()),
-            _ if kind == "complete" && self.upload.is_none() => (404, Vec::new()),
+            _ if kind == "complete" && !self.uploads.contains_key(key) => (404, Vec::new()),
+            _ if kind == "get" && !self.objects.contains_key(key) => (404, Vec::new()),
             (_, Some(from)) => {
                 let size = self.objects[key].len();
                 range = format!("content-range: bytes {from}-{}/{size}\r\n", size - 1);
@@ -114,8 +124,10 @@ impl State {
             answer.len()
         );
         let mut response = [head.into_bytes(), answer].concat();
-        if let Some(Failure::Cut(bytes)) = fault {
-            response.truncate(response.len() - bytes);
+        match fault {
+            Some(Failure::Cut(bytes)) => response.truncate(response.len() - bytes),
+            Some(Failure::CutError) => _ = response.pop(),
+            _ => {}
         }
         response
     }
@@ -128,11 +140,11 @@ impl State {
             "credentials" => return TOKEN_RESPONSE.into(),
             "get" => return self.objects[key].clone(),
             "begin" => {
-                self.upload = Some(BTreeMap::new());
+                self.uploads.insert(key.into(), BTreeMap::new());
                 return xml("InitiateMultipartUpload", "<UploadId>1</UploadId>");
             }
             "complete" => {
-                let (parts, asked) = (self.upload.take().unwrap(), String::from_utf8(body).unwrap());
+                let (parts, asked) = (self.uploads.remove(key).unwrap(), String::from_utf8(body).unwrap());
                 let tags = asked.split("<ETag>").skip(1).map(|rest| rest.split_once('<').unwrap().0);
                 self.objects.insert(key.into(), tags.map(|tag| &parts[tag][..]).collect::<Vec<_>>().concat());
                 return xml("CompleteMultipartUpload", "<ETag>whole</ETag>");
@@ -150,10 +162,10 @@ impl State {
                 });
                 return xml("ListBucket", &page.unwrap_or_default());
             }
-            "part" => _ = self.upload.as_mut().unwrap().insert(query["partNumber"].clone(), body),
-            "block" => self.blocks.extend(body),
-            "commit" => _ = self.objects.insert(key.into(), std::mem::take(&mut self.blocks)),
-            "abort" => self.upload = None,
+            "part" => _ = self.uploads.get_mut(key).unwrap().insert(query["partNumber"].clone(), body),
+            "block" => self.blocks.entry(key.into()).or_default().extend(body),
+            "commit" => _ = self.objects.insert(key.into(), self.blocks.remove(key).unwrap()),
+            "abort" => _ = self.uploads.remove(key),
             _ => _ = self.objects.remove(key),
         }
         Vec::new()
@@ -286,8 +298,12 @@ impl MockStore {
 
 /// A backup of a little more than so many MiB.
 pub(super) fn backup(made_ms: u64, mib: usize) -> Vec<u8> {
+    backup_of(7, made_ms, mib)
+}
+
+pub(super) fn backup_of(cluster_id: u128, made_ms: u64, mib: usize) -> Vec<u8> {
     let mut writer = BlockWriter::default();
-    let beginning = Beginning { written_by: "1".into(), made_ms, cluster_id: 7, shards: 1, clock_ms: None };
+    let beginning = Beginning { written_by: "1".into(), made_ms, cluster_id, shards: 1, clock_ms: None };
     let mut blocks = vec![writer.write(&Block::Beginning(beginning))];
     let rows = Block::Rows(vec![(Tree::Log, "key".into(), vec![1; 1 << 20].into())]);
     blocks.extend((0..mib).map(|_| writer.write(&rows)));

@@ -71,7 +71,7 @@ fn a_backup_that_fails_leaves_nothing_and_deletes_nothing() {
         let said = s3.back_up(sent, faults).unwrap_err();
         assert!(said.contains(why), "{said}");
         let state = s3.state();
-        assert!(state.upload.is_none() && state.objects == before, "{why}");
+        assert!(state.uploads.is_empty() && state.objects == before, "{why}");
     }
 }
 

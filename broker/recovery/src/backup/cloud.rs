@@ -83,6 +83,19 @@ impl Folder for Prefix {
         Ok(Box::new(Download::begin(&self.bucket, &self.key(name))?))
     }
 
+    fn may_be_write_only(&self) -> bool {
+        true
+    }
+
+    /// The copy passes through this process: S3 copies at most 5 GB in one call, and Azure may respond before its copy is complete.
+    fn keep_as(&self, name: &str, kept: &str) -> io::Result<()> {
+        let mut original = self.open(name)?;
+        let mut copy = Box::new(Upload::begin(&self.bucket, self.key(kept))?);
+        io::copy(&mut original, &mut copy)?;
+        copy.sync()?;
+        copy.publish()
+    }
+
     fn delete(&self, name: &str) -> io::Result<()> {
         let (bucket, key) = self.bucket.locate(&self.key(name))?;
         bucket.with_retries(|| bucket.run(bucket.store().delete(&key)).or_else(Failure::unless_not_found))

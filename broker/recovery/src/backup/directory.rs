@@ -63,6 +63,20 @@ impl Folder for Directory {
         Ok(Box::new(File::open(self.0.join(name))?))
     }
 
+    fn may_be_write_only(&self) -> bool {
+        false
+    }
+
+    fn keep_as(&self, name: &str, kept: &str) -> io::Result<()> {
+        let (path, kept) = (self.0.join(name), self.0.join(kept));
+        // With a link the old name stays, also after a crash. Some file systems have none, or allow none to another user's file.
+        match fs::hard_link(&path, &kept) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => fs::rename(&path, &kept)?,
+            linked => linked?,
+        }
+        sync_name(&kept)
+    }
+
     fn delete(&self, name: &str) -> io::Result<()> {
         match fs::remove_file(self.0.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -87,8 +101,11 @@ impl Write for Unfinished {
 }
 
 impl Draft for Unfinished {
-    fn finish(self: Box<Self>) -> io::Result<()> {
-        self.file.as_file().sync_all()?;
+    fn sync(&mut self) -> io::Result<()> {
+        self.file.as_file().sync_all()
+    }
+
+    fn publish(self: Box<Self>) -> io::Result<()> {
         self.file.persist(&self.path)?;
         sync_name(&self.path)
     }
@@ -128,7 +145,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let folder = Directory(dir.path().to_owned());
         for draft in ["first", "second"].map(|name| folder.create(name, 7).unwrap()) {
-            draft.finish().unwrap();
+            draft.publish().unwrap();
         }
     }
 }

@@ -1,14 +1,19 @@
 //! Encrypted backups: an ordinary age file around the plain backup, for X25519 keys.
 //!
+//! The header has one more stanza, `-> cmq-cluster ID`, because a backup must recognize its predecessor without a private key. Readers
+//! of age skip stanzas that they do not know.
+//!
 //! No error repeats the value of a flag or a line of a key file, because either may be a private key.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Cursor, ErrorKind, Read, Write};
 use std::path::Path;
 
 use age::stream::StreamWriter;
 use age::x25519::{Identity, Recipient};
-use age::{DecryptError, Decryptor, Encryptor};
+use age::{DecryptError, Decryptor, EncryptError, Encryptor};
+use age_core::format::{FileKey, Stanza};
 use cmq_base::text;
 
 /// Public keys of one backup at most.
@@ -16,11 +21,13 @@ const RECIPIENTS_MAX: usize = 8;
 /// Bytes of a file of private keys at most.
 const KEY_FILE_BYTES_MAX: u64 = 1 << 20;
 /// Bytes of an age header at most. The parser has no limit of its own.
-const HEADER_BYTES_MAX: u64 = 16 << 10;
+pub(super) const HEADER_BYTES_MAX: u64 = 16 << 10;
 /// What every age file begins with.
 const MAGIC: &[u8] = b"age-encryption.org/";
 /// What the last line of an age header begins with.
 const HEADER_END: &[u8] = b"\n--- ";
+/// The type of the stanza that names the cluster.
+const CLUSTER_TAG: &str = "cmq-cluster";
 
 /// Why a key is unusable, or a backup cannot be decrypted.
 #[derive(Debug, thiserror::Error)]
@@ -66,11 +73,13 @@ impl Recipients {
         Ok(Self(keys.collect::<Result<_, _>>()?))
     }
 
-    pub(super) fn writer<W: Write>(&self, to: W) -> io::Result<Writer<W>> {
+    pub(super) fn writer<W: Write>(&self, to: W, cluster: u128) -> io::Result<Writer<W>> {
         if self.0.is_empty() {
             return Ok(Writer::Plain(to));
         }
-        let encryptor = Encryptor::with_recipients(self.0.iter().map(|key| key as &dyn age::Recipient));
+        let label = ClusterLabel(cluster);
+        let keys = self.0.iter().map(|key| key as &dyn age::Recipient);
+        let encryptor = Encryptor::with_recipients(keys.chain([&label as &dyn age::Recipient]));
         Ok(Writer::Encrypted(Box::new(encryptor.map_err(io::Error::other)?.wrap_output(to)?)))
     }
 
@@ -82,6 +91,26 @@ impl Recipients {
             format!(", encrypted to {}", list(self.0.iter().cloned()))
         }
     }
+}
+
+/// Adds the stanza that names the cluster. It carries no key.
+struct ClusterLabel(u128);
+
+impl age::Recipient for ClusterLabel {
+    fn wrap_file_key(&self, _: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
+        let stanza =
+            Stanza { tag: CLUSTER_TAG.into(), args: vec![format!("{:032x}", self.0)], body: Vec::new() };
+        Ok((vec![stanza], HashSet::new()))
+    }
+}
+
+/// The cluster that the header of an age file names. Backups of 0.3 name none.
+pub(super) fn cluster_of(head: &[u8]) -> Option<u128> {
+    let text = String::from_utf8_lossy(head.strip_prefix(MAGIC)?);
+    let mut header = text.lines().take_while(|line| !line.starts_with("--- "));
+    let id =
+        header.find_map(|line| line.strip_prefix("-> ")?.strip_prefix(CLUSTER_TAG)?.strip_prefix(' '))?;
+    u128::from_str_radix(id, 16).ok()
 }
 
 fn list(keys: impl Iterator<Item = Recipient>) -> String {
@@ -190,7 +219,7 @@ mod tests {
     #[test]
     fn a_file_that_is_cut_anywhere_is_called_so() {
         let (key, mut file) = (Identity::generate(), Vec::new());
-        let mut writer = Recipients(vec![key.to_public()]).writer(&mut file).unwrap();
+        let mut writer = Recipients(vec![key.to_public()]).writer(&mut file, 7).unwrap();
         writer.write_all(b"backup").unwrap();
         writer.finish().unwrap();
         assert_eq!(decrypt(&key, &file).unwrap(), b"backup");

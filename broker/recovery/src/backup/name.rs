@@ -27,6 +27,11 @@ pub(super) fn of<'a>(beginning: &Beginning, older: impl Iterator<Item = &'a Stri
     format!("{}-{cluster_id:032x}{ENDING}", date.format(TIME).expect("a time has all these parts"))
 }
 
+/// The name under which a foreign file is kept. It is not that of a backup, so nothing prunes the file or restores it unasked.
+pub(super) fn kept(name: &str) -> String {
+    format!("{name}.kept-{}", OffsetDateTime::now_utc().format(TIME).expect("a time has all these parts"))
+}
+
 /// Whether a backup is dated in the future, so that its name does not tell its age.
 pub(super) fn is_ahead(name: &str) -> bool {
     made(name).is_some_and(|made| made > OffsetDateTime::now_utc() + AHEAD_MAX)

@@ -1,8 +1,10 @@
 //! Where backups are kept: in a directory, or in an object store.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
 use std::path::Path;
+
+use cmq_base::text::escape;
 
 use super::cloud::Prefix;
 use super::directory::Directory;
@@ -17,14 +19,20 @@ pub(super) trait Folder {
     /// Begins a backup of a cluster.
     fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>>;
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>>;
+    /// Whether the right to write here may come without the right to read.
+    fn may_be_write_only(&self) -> bool;
+    /// Makes a file durable under the new name `kept`. It may lose its old name.
+    fn keep_as(&self, name: &str, kept: &str) -> io::Result<()>;
     /// A file that is gone already is as good.
     fn delete(&self, name: &str) -> io::Result<()>;
 }
 
 /// A file that nobody sees under its name yet. Dropped, it is removed.
 pub(super) trait Draft: Write {
-    /// Makes it durable, and gives it its name.
-    fn finish(self: Box<Self>) -> io::Result<()>;
+    /// Stores all that was written. Nothing may be written afterwards.
+    fn sync(&mut self) -> io::Result<()>;
+    /// Gives it its name, after [`Draft::sync`].
+    fn publish(self: Box<Self>) -> io::Result<()>;
 }
 
 /// A folder, or one file of it.
@@ -70,11 +78,21 @@ pub(crate) fn open(text: &str, instance_metadata: bool) -> io::Result<(Box<dyn R
 }
 
 fn newest(folder: &dyn Folder) -> io::Result<String> {
-    let last = folder.backups()?.pop_last().ok_or_else(|| io::Error::other("this folder has no backup"))?;
+    let mut backups = folder.backups()?;
+    let last = backups.pop_last().ok_or_else(|| io::Error::other("this folder has no backup"))?;
     if name::is_ahead(&last) {
         let problem =
             format!("{last} is dated in the future, so others may be newer; name the backup to restore");
         return Err(io::Error::other(problem));
+    }
+    // The newest may be of a broker that lost its data and started empty. Later names replace earlier ones in the map.
+    let mut others: BTreeMap<_, _> = backups.iter().map(|name| (name::cluster(name), name)).collect();
+    others.remove(&name::cluster(&last));
+    for other in BTreeSet::from_iter(others.into_values()) {
+        eprintln!(
+            "warning: the folder also has backups of another cluster; to restore its newest instead, name {}",
+            escape(folder.address(other))
+        );
     }
     Ok(last)
 }

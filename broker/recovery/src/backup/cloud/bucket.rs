@@ -101,7 +101,7 @@ impl Bucket {
                     }
                     std::thread::sleep(pause);
                 }
-                (Err(failure), _) => return Err(io::Error::other(failure)),
+                (Err(failure), _) => return Err(io::Error::new(failure.kind(), failure)),
             }
         }
     }

@@ -10,6 +10,41 @@ use object_store::client::{HttpError, HttpErrorKind};
 use roxmltree::{Document, Node};
 use serde_json::Value;
 
+/// Error codes that are retried with any status; many come with 400. They include those that the SDKs of the stores retry.
+const TRANSIENT_CODES: &[&str] = &[
+    // Timeouts and faults of the server
+    "IDPCommunicationError",
+    "InternalError",
+    "OperationTimedOut",
+    "RequestTimeout",
+    "RequestTimeoutException",
+    "ServiceUnavailable",
+    // A request that was damaged or delayed on its way; each attempt is signed anew
+    "BadDigest",
+    "IncompleteBody",
+    "RequestExpired",
+    "RequestTimeTooSkewed",
+    "XAmzContentSHA256Mismatch",
+    // A conflict with another request
+    "OperationAborted",
+    "PriorRequestNotComplete",
+    "TransactionInProgressException",
+    // Throttling
+    "BandwidthLimitExceeded",
+    "EC2ThrottledException",
+    "LimitExceededException",
+    "ProvisionedThroughputExceededException",
+    "RequestLimitExceeded",
+    "RequestThrottled",
+    "RequestThrottledException",
+    "ServerBusy",
+    "SlowDown",
+    "ThrottledException",
+    "Throttling",
+    "ThrottlingException",
+    "TooManyRequestsException",
+];
+
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum Failure {
     /// The next attempt may succeed.
@@ -18,11 +53,22 @@ pub(super) enum Failure {
     /// There is no such bucket, object or upload.
     #[error("{0}")]
     NotFound(String),
+    /// The credentials lack the right.
+    #[error("{0}")]
+    Denied(String),
     #[error("{0}")]
     Permanent(String),
 }
 
 impl Failure {
+    pub(super) fn kind(&self) -> io::ErrorKind {
+        match self {
+            Self::NotFound(_) => io::ErrorKind::NotFound,
+            Self::Denied(_) => io::ErrorKind::PermissionDenied,
+            Self::Transient(_) | Self::Permanent(_) => io::ErrorKind::Other,
+        }
+    }
+
     /// Success for a delete of what is gone already.
     pub(super) fn unless_not_found(self) -> Result<(), Self> {
         if matches!(self, Self::NotFound(_)) { Ok(()) } else { Err(self) }
@@ -30,7 +76,8 @@ impl Failure {
 
     /// Names the server, and wraps the failure for its way through `object_store`.
     pub(super) fn into_http_error(mut self, host: &str) -> HttpError {
-        let (Self::Transient(why) | Self::NotFound(why) | Self::Permanent(why)) = &mut self;
+        let (Self::Transient(why) | Self::NotFound(why) | Self::Denied(why) | Self::Permanent(why)) =
+            &mut self;
         *why = format!("{host}: {}", escape(why.as_str()));
         HttpError::new(HttpErrorKind::Unknown, self)
     }
@@ -68,8 +115,9 @@ pub(super) fn check_response(head: &Parts, body: &[u8], s3_region: Option<&str>)
         return Ok(());
     }
     let json: Value = serde_json::from_str(&body).unwrap_or_default();
+    let code = text("Code").or_else(|| head.headers.get("x-ms-error-code")?.to_str().ok());
     let mut why = status.to_string();
-    for detail in [text("Code"), text("Message"), json["error_description"].as_str()].into_iter().flatten() {
+    for detail in [code, text("Message"), json["error_description"].as_str()].into_iter().flatten() {
         why.extend([": ", detail.lines().next().unwrap_or_default().trim_end_matches('.')]);
     }
     if let Some(failure) = s3_region.and_then(|region| wrong_region(head, region, &why)) {
@@ -78,10 +126,13 @@ pub(super) fn check_response(head: &Parts, body: &[u8], s3_region: Option<&str>)
     let is_transient = status.is_success()
         || status.is_server_error()
         || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
-        || text("Code") == Some("RequestTimeout");
+        // S3 passes the codes of its key service on with a prefix.
+        || code.is_some_and(|code| TRANSIENT_CODES.contains(&code.trim_start_matches("KMS.")));
     Err(match status {
         _ if is_transient => Failure::Transient(why),
         StatusCode::NOT_FOUND => Failure::NotFound(why),
+        // S3 has this status for an archived object too.
+        StatusCode::FORBIDDEN if code != Some("InvalidObjectState") => Failure::Denied(why),
         _ => Failure::Permanent(why),
     })
 }

@@ -69,10 +69,9 @@ impl Transport {
             let body = body.map_err(move |error| Failure::from(with_cause(error)).into_http_error(&host));
             return Ok(Response::from_parts(head, HttpResponseBody::new(body)));
         }
-        let mut body = match read(body).await {
-            Err(error) if head.status.is_success() => return Err(error.into()),
-            body => body.unwrap_or_default(),
-        };
+        // The lost rest of an error may have had a code that is retried.
+        let mut body =
+            read(body).await.map_err(|error| Failure::Transient(format!("{}: {error}", head.status)))?;
         check_response(&head, &body, self.s3_region.as_deref())?;
         if is_list {
             head.extensions.insert(Page::parse(&body)?);

@@ -83,14 +83,19 @@ impl Write for Upload {
 }
 
 impl Draft for Upload {
-    fn finish(mut self: Box<Self>) -> io::Result<()> {
-        self.send_part()?;
+    fn sync(&mut self) -> io::Result<()> {
+        self.send_part()
+    }
+
+    fn publish(mut self: Box<Self>) -> io::Result<()> {
         let (bucket, mut attempts) = (&self.bucket, 0);
         bucket.with_retries(|| {
             attempts += 1;
             match bucket.run(bucket.store().complete_multipart(&self.path, &self.id, self.parts.clone())) {
                 // An earlier attempt has completed the upload, and its response was lost.
-                Err(Failure::NotFound(_) | Failure::Permanent(_)) if attempts > 1 && self.is_stored() => {
+                Err(failure)
+                    if !matches!(failure, Failure::Transient(_)) && attempts > 1 && self.is_stored() =>
+                {
                     Ok(())
                 }
                 result => result.map(drop),
