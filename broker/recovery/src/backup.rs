@@ -44,7 +44,8 @@ pub struct BackupArgs {
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9326")]
     pub from: Uri,
     /// Where the backup is written. In DIR/ or s3://BUCKET/FOLDER/ it gets a name with its time. FILE or s3://BUCKET/KEY is replaced
-    /// when the new one is complete; unless it is a backup of this cluster, it is kept as NAME.kept-TIME. gs:// and az:// work like s3://. `-` is standard output.
+    /// when the new one is complete. An old file that is no backup of this cluster is kept as NAME.kept-TIME. gs:// and az:// work
+    /// like s3://. `-` is standard output.
     #[arg(long, value_name = "PLACE")]
     pub to: String,
     /// Keep the newest N backups of this cluster in the folder, and delete its older ones. Nothing else is deleted. Default: keep all.
