@@ -21,6 +21,7 @@ use tokio::task::{LocalSet, spawn_local};
 mod clouds;
 mod encryption;
 mod expired;
+mod fixed_names;
 mod folders;
 mod mock_store;
 mod paused_pushes;
