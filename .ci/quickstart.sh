@@ -6,43 +6,25 @@ CLIENT=http://127.0.0.1:9324
 READY_WITHIN_S=60
 
 step_quickstart() {
-    local port code=0 keys="$SCRATCH/keys.yaml"
+    local port keys="$SCRATCH/keys.yaml"
     for port in 9324 9326; do
         ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
     done
+    # Only the build of the tests includes `cmq`.
+    build_tests
     need_broker
-    local -x AWS_ENDPOINT_URL=$CLIENT CMQ_PUSH_LOOPBACK_ONLY=true
+    local -x AWS_ENDPOINT_URL=$CLIENT AWS_EC2_METADATA_DISABLED=true CMQ_PUSH_LOOPBACK_ONLY=true PATH="$PWD/target/debug:$PATH"
     export CMQ_DATA_DIR="$SCRATCH/data"
 
     start_broker readme_serve
     readme_block 'first message' | bash -euxo pipefail | grep '<Body>hello</Body>'
-    tutorial_block purge | bash -euxo pipefail
-    call GetQueueAttributes -d queueName=orders | grep '"activeMsgNum":0,' | grep '"inactiveMsgNum":0,'
-    # A new release of the SDK must not fail a commit that has passed.
-    tutorial_block sqs | PIP_CONSTRAINT=e2e/clients/sqs/requirements.txt bash -euxo pipefail | tee "$SCRATCH/sqs"
-    grep -q '^received one espresso$' "$SCRATCH/sqs"
-    tutorial_block curl | bash -euxo pipefail | tee "$SCRATCH/curl"
-    [[ $(grep -c '"code":0' "$SCRATCH/curl") == 4 ]] || fail "a call by curl was refused"
-    tutorial_block admin | bash -euxo pipefail | tee "$SCRATCH/admin"
-    grep -q '"body":{"text":"tea"}' "$SCRATCH/admin"
-    grep -q 'action="SendMessage",api="cmq",code="0"} 2$' "$SCRATCH/admin"
-    # Only the debug build includes `cmq`.
-    if [[ $BROKER_PROGRAM == "$DEBUG_BROKER" ]]; then
-        tutorial_block cli | PATH="$PWD/target/debug:$PATH" bash -euxo pipefail | grep '| tea$'
-    fi
-    # It works until it is stopped. Who follows the tutorial still has the variables of the first example.
-    { tutorial_block sqs | grep '^export'; tutorial_block worker; } | timeout 10 bash -euxo pipefail | tee "$SCRATCH/worker" || code=$?
-    rm worker.py
-    ((code == 124)) || fail "the worker ended by itself, with $code"
-    [[ $(<"$SCRATCH/worker") == "making tea" ]] || fail "the worker did not do just its work"
-    tutorial_block 'dead letters' | bash -euxo pipefail | tee "$SCRATCH/dead"
-    grep -q '"messages":\[\]' "$SCRATCH/dead"
-    { tutorial_block sqs | grep '^export'; tutorial_block topics; } | bash -euxo pipefail | tee "$SCRATCH/topics"
-    [[ $(grep -c ' received order 42 is paid$' "$SCRATCH/topics") == 2 ]] || fail "the publish did not reach both queues"
+    curl -fsS -X POST -H 'X-Requested-By: ci' "$ADMIN/api/v1/queues/orders/purge"
+    follow_tutorial
 
     echo "--- the SDK of CMQ, without signatures"
     doc_block docs/cmq.md sdk | bash -euxo pipefail | tee "$SCRATCH/cmq"
     grep -q '^received .* one espresso$' "$SCRATCH/cmq"
+    doc_block docs/cmq.md curl | bash -euxo pipefail | grep '^{"code":0,'
     .venv/bin/pip install --quiet --requirement e2e/clients/python/requirements.txt
     .venv/bin/python e2e/clients/python/smoke.py "$CLIENT"
 
@@ -61,7 +43,65 @@ step_quickstart() {
     .venv/bin/python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
     call ListQueue | grep '"code":4'
     stop_broker
+
+    echo "--- a dead-letter queue, declared by cmq apply"
+    export CMQ_DATA_DIR="$SCRATCH/dead-letters"
+    start_broker echo "$BROKER_PROGRAM"
+    doc_block docs/dead-letters.md queues >"$SCRATCH/jobs.yaml"
+    # One receive is meant to find nothing, so only the last command decides.
+    doc_block docs/dead-letters.md fail | (cd "$SCRATCH" && bash -x) | grep 'dead letter: from jobs'
+    stop_broker
     unset CMQ_DATA_DIR
+
+    echo "--- the fixture for pytest"
+    .venv/bin/pip install --quiet --constraint e2e/cli/requirements.txt pytest
+    doc_block docs/test-your-app.md pytest >"$SCRATCH/test_app.py"
+    .venv/bin/python -B -m pytest --quiet -p no:cacheprovider "$SCRATCH/test_app.py"
+}
+
+follow_tutorial() {
+    # A new release of the SDK must not fail a commit that has passed.
+    tutorial_block sdk | PIP_CONSTRAINT=e2e/clients/sqs/requirements.txt bash -euxo pipefail
+    run_tutorial create
+    run_tutorial send | grep '| mocha$'
+
+    run_worker worker cmq peek drinks-dead
+    [[ $(sort "$SCRATCH/worker" | uniq -c | xargs) == "3 cannot make mocha 1 made espresso" ]] || fail "the worker did other work"
+    run_tutorial 'dead letter' | tee "$SCRATCH/dead"
+    grep -q 'dead letter: from drinks' "$SCRATCH/dead"
+    grep -qi 'dead.lettered' "$SCRATCH/dead"
+    run_worker redrive grep -x 'made mocha' "$SCRATCH/worker"
+    rm worker.py
+
+    run_tutorial topics | tee "$SCRATCH/topics"
+    [[ $(grep -c ' received order 42 is paid$' "$SCRATCH/topics") == 2 ]] || fail "the publish did not reach both queues"
+}
+
+# tutorial_script NAME: a block of the tutorial, with the variables that its reader still has from the first one.
+tutorial_script() {
+    tutorial_block sdk | grep '^export'
+    tutorial_block "$1"
+}
+
+run_tutorial() {
+    tutorial_script "$1" | bash -euxo pipefail
+}
+
+# run_worker NAME CONDITION...: runs a block that ends with the worker, and stops the worker when the condition holds.
+run_worker() {
+    local until=$((SECONDS + READY_WITHIN_S)) script worker
+    script="$(tutorial_script "$1" | sed 's|^\.venv/bin/python worker|exec &|')"
+    bash -euxo pipefail -c "$script" >"$SCRATCH/worker" &
+    worker=$!
+    LEFT_RUNNING=("$BROKER" "$worker")
+    until "${@:2}" &>/dev/null; do
+        kill -0 "$worker" || fail "the worker ended by itself"
+        ((SECONDS < until)) || fail "this still fails after $READY_WITHIN_S s: ${*:2}"
+        sleep 0.2
+    done
+    kill "$worker"
+    wait "$worker" || true
+    LEFT_RUNNING=("$BROKER")
 }
 
 # The README's command. Its own debug build would compile the dependencies again, without the features of the tests. So `full` adds the
