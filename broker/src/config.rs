@@ -44,7 +44,7 @@ const RATE_MAX: u32 = 1_000_000;
 
 /// A message queue that speaks the SQS and CMQ protocols and keeps every acknowledged message.
 ///
-/// With no flags it runs alone: data in ./cmq-data, on loopback, no signature checks.
+/// Without flags, the broker runs alone, keeps its data in ./cmq-data, listens on loopback, and checks no signatures.
 #[derive(Debug, Parser)]
 #[command(version = crate::build_info::VERSION, args_conflicts_with_subcommands = true)]
 pub struct Cli {
@@ -59,177 +59,181 @@ pub struct Cli {
 /// What the program does beside serving.
 #[derive(Debug, Subcommand)]
 pub enum Action {
-    /// Checks manifests without a broker.
+    /// Check manifests without a broker.
     ///
-    /// Reports what is wrong, with file, line, field and what is allowed. Exits with 0
-    /// when all is right, 1 when something is wrong, 2 when a file cannot be read.
+    /// The report names the file, line and field of each problem, and the allowed values. The exit code is 0 if all manifests are valid, 1
+    /// if one is invalid, and 2 if a file cannot be read.
     Check {
-        /// Files, or directories of *.yaml, *.yml and *.json files, checked as one set. `-` is standard input.
+        /// Check these files, or directories of `*.yaml`, `*.yml` and `*.json` files, as one set. `-` is standard input.
         #[arg(required = true, value_name = "FILE")]
         paths: Vec<PathBuf>,
-        /// Form of the report.
+        /// Print the report in this format.
         #[arg(long, value_enum, default_value = "text")]
         output: CheckOutput,
     },
-    /// Shows what a data directory holds, without a broker and without changing it; fails when something is wrong.
+    /// Show what the data directory of a stopped broker holds. This changes nothing, and fails if it finds damage.
     Inspect(InspectArgs),
-    /// Says what can be saved of a damaged data directory, and saves it with --apply.
+    /// Repair a damaged data directory. Without --apply, only report what can be saved.
     Repair(RepairArgs),
-    /// Makes a surviving broker the only member of a new cluster, after most volumes were lost. Says what may be missing, and does it
-    /// with --apply.
+    /// Start a new cluster from one surviving broker, after most volumes were lost. Without --apply, only report what may be missing.
     ForceNewCluster(ForceArgs),
-    /// Has a broker that serves make a backup of everything: queues and messages.
+    /// Back up a running broker, with all queues and messages of its cluster.
     Backup(BackupArgs),
-    /// Makes a data directory from a backup: the broker that is started on it has all messages of it, in a new cluster.
+    /// Restore a backup into an empty data directory. A broker that starts on it begins a new cluster.
     Restore(RestoreArgs),
-    /// Converts a data directory of format 1, and keeps the old data.
+    /// Convert a data directory of format 1, and keep the old data.
     Migrate(MigrateArgs),
-    /// Exits with 0 if the broker on this machine is ready, otherwise with 1.
+    /// Check whether the broker on this machine is ready. The exit code is 0 if it is, and 1 if not.
     Health(HealthArgs),
 }
 
 /// Form of the report of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum CheckOutput {
-    /// A line for each problem, on standard error; for each path without one, a line on standard output.
+    /// Print each problem on standard error, and each valid path on standard output.
     Text,
-    /// One JSON object on standard output.
+    /// Print one JSON object on standard output.
     Json,
 }
 
 /// How the broker serves.
 #[derive(Clone, Debug, Args)]
 pub struct Config {
-    /// Directory of the data, created if it is missing. Only one process can use it at a time.
+    /// Keep the data in this directory. The broker creates it if it is missing. Only one process can use it at a time.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
-    /// Where clients connect. Port 0 takes any free port, and the log names it.
+    /// Listen for clients on this address. With port 0, the broker picks a free port and logs it.
     #[arg(long, env = "CMQ_CLIENT_ADDR", value_name = "IP:PORT", default_value = "127.0.0.1:9324",
           value_parser = address)]
     pub client_addr: SocketAddr,
-    /// The peer addresses of all brokers of a cluster, this one's among them, in the same order everywhere: host names or IP
-    /// addresses, each with a port. All must be there when the cluster begins. Default: this broker runs alone.
+    /// Form a cluster of the brokers at these peer addresses. List this broker too, and use the same order on every broker. All of them
+    /// must run when the cluster first starts. Default: this broker runs alone.
     #[arg(long, env = "CMQ_PEERS", value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub peers: Vec<PeerAddress>,
-    /// Run in a cluster whose members are set with PUT /api/v1/members. With an empty data directory, the broker waits until you
-    /// begin a cluster on it or add it to one. With data from running alone, it is the first member at once.
+    /// Run in a cluster whose members you set with PUT /api/v1/members. With an empty data directory, the broker waits until you create a
+    /// cluster on it or add it to one. A broker that ran alone before becomes the first member at once.
     #[arg(long, env = "CMQ_JOIN", conflicts_with = "peers")]
     pub join: bool,
-    /// Run `force-new-cluster --apply` first, if the volume has this id. The id changes by that, so it happens once. Append
+    /// Run `force-new-cluster --apply` before the start if the volume has this id. That changes the id, so it happens only once. Append
     /// `,accept-loss` for a volume that is known to be incomplete.
     #[arg(long, env = "CMQ_FORCE_NEW_CLUSTER", value_name = "VOLUME", requires = "join")]
     pub force_new_cluster: Option<ForceNewCluster>,
-    /// Where other brokers connect. A broker that runs alone does not listen there.
+    /// Listen for other brokers on this address. A broker that runs alone does not open it.
     #[arg(long, env = "CMQ_PEER_ADDR", value_name = "IP:PORT", default_value = "127.0.0.1:9325",
           value_parser = address)]
     pub peer_addr: SocketAddr,
-    /// Where operators and monitoring connect: /livez, /readyz, /metrics and the admin API.
+    /// Serve the admin API, /metrics, /livez and /readyz on this address.
     #[arg(long, env = "CMQ_ADMIN_ADDR", value_name = "IP:PORT", default_value = "127.0.0.1:9326",
           value_parser = address)]
     pub admin_addr: SocketAddr,
-    /// Directory with tls.crt and tls.key: the client port speaks TLS. New files are used without a restart.
+    /// Use TLS on the client port, with tls.crt and tls.key from this directory. The broker reloads them when they change.
     #[arg(long, env = "CMQ_CLIENT_TLS", value_name = "DIR")]
     pub client_tls: Option<PathBuf>,
-    /// Directory with tls.crt, tls.key and ca.crt: the admin port speaks TLS, and the admin API needs a client certificate
-    /// for the name operator.cmq.dev. New files are used without a restart. Default: no TLS and no authentication.
+    /// Use TLS on the admin port, with tls.crt, tls.key and ca.crt from this directory. The admin API then needs a client certificate for
+    /// the name operator.cmq.dev. The broker reloads the files when they change. Default: no TLS and no authentication.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     pub admin_tls: Option<PathBuf>,
-    /// Directory with tls.crt, tls.key and ca.crt: brokers speak TLS with each other, and each must show a certificate of this
-    /// authority. New files are used without a restart.
+    /// Use TLS between brokers, with tls.crt, tls.key and ca.crt from this directory. Each broker must present a certificate from this CA.
+    /// The broker reloads the files when they change.
     #[arg(long, env = "CMQ_PEER_TLS", value_name = "DIR")]
     pub peer_tls: Option<PathBuf>,
-    /// Start only on data of this cluster: 32 hexadecimal digits. An empty volume is refused too. Default: any data is
-    /// accepted, and an empty volume begins a new cluster.
+    /// Start only on data of the cluster with this id of 32 hexadecimal digits, and refuse an empty volume. Default: the broker accepts any
+    /// data, and begins a new cluster on an empty volume.
     #[arg(long, env = "CMQ_CLUSTER_ID", value_name = "HEX", value_parser = cluster_id)]
     pub cluster_id: Option<u128>,
-    /// The AWS account in queue URLs and ARNs: 12 digits. Calls may name any account. Give all brokers the same.
+    /// Put this AWS account id of 12 digits into queue URLs and ARNs. Calls may name any account. Use the same value on all brokers.
     #[arg(long, env = "CMQ_ACCOUNT_ID", value_name = "ID", default_value_t)]
     pub account_id: AccountId,
-    /// Whether clients may create queues.
+    /// Allow or deny that clients create queues.
     #[arg(long, env = "CMQ_API_QUEUES", value_enum, value_name = "allow|deny", default_value = "allow")]
     pub api_queues: ApiQueues,
-    /// File, or directory of files, with the queues to create: the same files that Kubernetes takes. Changes take effect
-    /// without a restart.
+    /// Create the queues and topics that this file or directory declares. The format is the same as in Kubernetes. The broker reloads the
+    /// files when they change.
     #[arg(long, env = "CMQ_MANIFESTS", value_name = "PATH")]
     pub manifests: Option<PathBuf>,
-    /// Seconds for which a change of the manifests waits if it would drop messages or a protection. Restoring the files cancels it. 0: no wait.
+    /// Wait this long before applying a change of the manifests that drops messages or a protection. Restore the files to cancel the
+    /// change. 0 applies it at once.
     #[arg(long, env = "CMQ_MANIFESTS_GRACE", value_name = "SECONDS", default_value_t = GRACE_DEFAULT.as_secs(),
           value_parser = whole(0..=365 * 86_400_u64))]
     pub manifests_grace: u64,
-    /// Number of shards, over which the messages of a queue are spread. Never shrinks. A cluster begins with this number; the admin API adds more.
+    /// Spread the messages of each queue over this many shards. The number never shrinks. A cluster begins with this number, and you add
+    /// more through the admin API.
     #[arg(long, env = "CMQ_SHARDS", value_name = "N", default_value_t = 1, value_parser = whole(1..=SHARDS_MAX))]
     pub shards: u16,
-    /// Memory for buffers and caches, such as 512MiB; at least 64MiB. Default: half of the cgroup's limit, at most 512MiB.
+    /// Use this much memory for buffers and caches. The minimum is 64MiB. Connections and --state-memory take more on top of it. Default:
+    /// half of the cgroup's limit, at most 512MiB.
     #[arg(long, env = "CMQ_MEMORY", value_name = "SIZE", value_parser = memory)]
     pub memory: Option<u64>,
-    /// Memory for delayed messages, message groups and deduplication ids, on top of --memory; at least 1MiB. Default: a quarter of the
+    /// Use this much memory for delayed messages, message groups and deduplication ids, on top of --memory. The minimum is 1MiB. Default: a
+    /// quarter of the
     /// cgroup's limit, or 256MiB without one.
     #[arg(long, env = "CMQ_STATE_MEMORY", value_name = "SIZE", value_parser = state_memory)]
     pub state_memory: Option<u64>,
-    /// YAML file with a list of {namespace, queues, sendsPerSecond, backlog}: limits for what each namespace declares. Changes take
-    /// effect without a restart. Default: no quotas.
+    /// Limit each namespace as this YAML file says. It is a list of {namespace, queues, sendsPerSecond, backlog}. The broker reloads it
+    /// when it changes. Default: no quotas.
     #[arg(long, env = "CMQ_QUOTAS", value_name = "FILE")]
     pub quotas: Option<PathBuf>,
-    /// YAML file with a list of {id, secret}: every call must be signed with one of these keys. Changes take effect
-    /// without a restart. Default: signatures are not checked.
+    /// Accept only calls that are signed with a key from this YAML file. It is a list of {id, secret}. The broker reloads it when it
+    /// changes. Default: the broker checks no signatures.
     #[arg(long, env = "CMQ_ACCESS_KEYS", value_name = "FILE")]
     pub access_keys: Option<PathBuf>,
     /// Identities and the audit log.
     #[command(flatten)]
     pub access: AccessOptions,
-    /// Seconds by which the Timestamp of a signed call may differ from the broker's clock. 0: the time is not checked.
+    /// Refuse a signed call whose timestamp differs from the broker's clock by more than this. 0 turns the check off.
     #[arg(long, env = "CMQ_CLOCK_SKEW", value_name = "SECONDS", default_value_t = 300,
           value_parser = whole(0..=CLOCK_SKEW_SECONDS_MAX))]
     pub clock_skew: u64,
-    /// Whether a signed call that sends messages, or that deletes or changes a queue, is accepted only once. Needs a clock
-    /// skew above 0.
+    /// Accept a signed call only once if it sends messages, or deletes or changes a queue. This needs a --clock-skew above 0.
     #[arg(long, env = "CMQ_REPLAY_GUARD", value_enum, default_value = "on")]
     pub replay_guard: Switch,
-    /// Whether a signature must also cover values that begin with @. Several public SDKs do not sign such values, and are
-    /// refused when this is on.
+    /// Require that signatures also cover values that begin with @. Several public SDKs do not sign such values, so the broker then refuses
+    /// those calls.
     #[arg(long, env = "CMQ_STRICT_SIGNATURES", value_enum, default_value = "off")]
     pub strict_signatures: Switch,
-    /// RSA private key in PEM that signs SNS messages. Give all brokers the same. New files are used without a restart. Default:
+    /// Sign SNS messages with the RSA private key in this PEM file. Use the same key on all brokers. The broker reloads it when it changes.
+    /// Default:
     /// messages are not signed.
     #[arg(long, env = "CMQ_SNS_SIGNING_KEY", value_name = "FILE", requires = "sns_signing_cert")]
     pub sns_signing_key: Option<PathBuf>,
-    /// Certificate of the SNS signing key in PEM. Subscribers download it from the client port. Those of former keys may follow it.
+    /// Offer the certificate in this PEM file to subscribers, on the client port. It must match --sns-signing-key. The certificates of
+    /// former keys may follow it in the file.
     #[arg(long, env = "CMQ_SNS_SIGNING_CERT", value_name = "FILE", requires = "sns_signing_key")]
     pub sns_signing_cert: Option<PathBuf>,
-    /// Seconds until the name of a deleted queue can be used again (hosted services: 10 to 60).
+    /// Refuse to reuse the name of a deleted queue for this long. The hosted services wait 10 to 60 seconds.
     #[arg(long, env = "CMQ_RECREATE_WAIT", value_name = "SECONDS", default_value_t = 0,
           value_parser = whole(0..=RECREATE_WAIT_MS_MAX / 1_000))]
     pub recreate_wait: u64,
-    /// Seconds until a purged queue can be purged again (hosted services: 60).
+    /// Refuse a second purge of a queue for this long. The hosted services wait 60 seconds.
     #[arg(long, env = "CMQ_PURGE_WAIT", value_name = "SECONDS", default_value_t = 0,
           value_parser = whole(0..=PURGE_WAIT_MS_MAX / 1_000))]
     pub purge_wait: u64,
-    /// Hours after an upgrade of all brokers in which you can go back to the version before. Until then, data is kept in the old way.
-    /// Give all brokers the same.
+    /// Keep a rollback possible for this long after all brokers are upgraded. Until then, they store data as the previous version does. Use
+    /// the same value on all brokers.
     #[arg(long, env = "CMQ_UPGRADE_WAIT", value_name = "HOURS", default_value_t = UPGRADE_WAIT_HOURS,
           value_parser = whole(0..=365 * 24_u64))]
     pub upgrade_wait: u64,
-    /// Seconds from one scrub to the next. A scrub reads all data slowly, and reports damage. 0: never.
+    /// Wait this long between scrubs. A scrub reads all data slowly, and reports damage. 0 turns scrubs off.
     #[arg(long, env = "CMQ_SCRUB_INTERVAL", value_name = "SECONDS", default_value_t = 86_400,
           value_parser = whole(0..=365 * 86_400_u64))]
     pub scrub_interval: u64,
-    /// Number of queues with metrics of their own. If there are more queues, those with the most messages have them. The
-    /// sums cover all queues.
+    /// Give at most this many queues their own series in /metrics. The broker picks those with the most messages. The totals cover all
+    /// queues.
     #[arg(long, env = "CMQ_METRICS_QUEUES", value_name = "N", default_value_t = METRICS_QUEUES_DEFAULT,
           value_parser = whole(0..=QUEUES_MAX))]
     pub metrics_queues: usize,
-    /// Sends per second to one queue; receives may be a tenth more. Calls beyond that are refused. Default: no limit (hosted
-    /// service: 5000).
+    /// Allow this many sends a second to each queue, and a tenth more receives. The broker refuses further calls. The hosted service allows
+    /// 5000. Default: no limit.
     #[arg(long, env = "CMQ_QUEUE_RATE", value_name = "CALLS", value_parser = whole(1..=RATE_MAX))]
     pub queue_rate: Option<u32>,
-    /// Calls per second that manage queues, for all queues together. Default: no limit.
+    /// Allow this many calls a second that manage queues, for all queues together. Default: no limit.
     #[arg(long, env = "CMQ_MANAGE_RATE", value_name = "CALLS", value_parser = whole(1..=RATE_MAX))]
     pub manage_rate: Option<u32>,
-    /// Whether the admin API shows the bodies of messages.
+    /// Let the admin API show the bodies of messages.
     #[arg(long, env = "CMQ_ADMIN_BODIES", value_enum, value_name = "on|off", default_value = "on")]
     pub admin_bodies: Switch,
-    /// The clock for delays, timeouts and retention. manual: for tests, one that stands still until the admin API
-    /// turns it (POST /api/v1/clock). Only for a broker that runs alone, on data of the same clock.
+    /// Use this clock for delays, timeouts and retention. The manual clock is for tests: it stands still until you advance it with POST
+    /// /api/v1/clock. It needs a broker that runs alone, and data that was written with it.
     #[arg(long, env = "CMQ_CLOCK", value_enum, default_value = "system")]
     pub clock: QueueClock,
     /// The web console.
@@ -238,7 +242,7 @@ pub struct Config {
     /// Where HTTP subscriptions may push.
     #[command(flatten)]
     pub push: cmq_push::PushOptions,
-    /// Format of the log.
+    /// Write the log in this format.
     #[arg(long, env = "CMQ_LOG_FORMAT", value_enum, default_value = "text")]
     pub log_format: LogFormat,
     /// Milliseconds for which a broker that has left its cluster still serves. No flag sets it: tests shorten it.
@@ -257,9 +261,9 @@ pub enum Switch {
 /// The time of queues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum QueueClock {
-    /// The time of day.
+    /// Use the system clock.
     System,
-    /// One that stands still until it is turned.
+    /// Use a clock that stands still until you advance it.
     Manual,
 }
 
@@ -268,7 +272,7 @@ pub enum QueueClock {
 pub enum ApiQueues {
     /// Clients may create queues.
     Allow,
-    /// Only declared queues exist, and those that exist already.
+    /// Clients cannot create queues. Existing queues stay.
     Deny,
 }
 
@@ -305,9 +309,9 @@ fn size_from(bytes_min: u64, text: &str) -> Result<u64, String> {
 /// Form of the log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Write text for people.
     Text,
-    /// One JSON object a line.
+    /// Write one JSON object per line.
     Json,
 }
 

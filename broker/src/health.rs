@@ -25,11 +25,11 @@ const RESPONSE_BYTES_MAX: u64 = 4_096;
 /// Which broker to probe.
 #[derive(Debug, Args)]
 pub struct HealthArgs {
-    /// The broker's --admin-addr. In the container image, it is read from the running broker instead.
+    /// Probe the broker that has this --admin-addr. In the container image, the probe reads it from the running broker instead.
     #[arg(long, env = "CMQ_ADMIN_ADDR", value_name = "IP:PORT", default_value = "127.0.0.1:9326",
           value_parser = config::address)]
     admin_addr: SocketAddr,
-    /// The broker's --admin-tls, if it has one. The probe then uses TLS, without verifying the certificate.
+    /// Pass the broker's --admin-tls, if it has one. The probe then uses TLS, and does not verify the certificate.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     admin_tls: Option<PathBuf>,
 }

@@ -7,11 +7,10 @@ use clap::{Args, Command, CommandFactory, Parser, Subcommand, ValueEnum};
 use crate::uninstall::Policy;
 use crate::watch::Scope;
 
-/// Looks after Brokers and Queues of a Kubernetes cluster: makes the pods that a Broker asks for, and declares every Queue to
-/// its Broker.
+/// Run the Kubernetes operator of CMQ. It creates the pods of each Broker, and declares Queues, Topics and Subscriptions on them.
 ///
-/// It finds the API server as kubectl does: in a pod by its service account, elsewhere by KUBECONFIG. All flags have an
-/// environment variable.
+/// The operator finds the API server as kubectl does: through its ServiceAccount in a pod, and through KUBECONFIG elsewhere. Every flag has
+/// an environment variable.
 #[derive(Debug, Parser)]
 #[command(version, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct Cli {
@@ -26,23 +25,23 @@ pub struct Cli {
 /// What the program does beside looking after the cluster.
 #[derive(Debug, Subcommand)]
 pub enum Action {
-    /// Says whether the installation can work: the kinds are there, the rights suffice, somebody leads.
+    /// Check that the CRDs are installed, that the operator has its permissions, and that an operator holds the Lease.
     Preflight(Installation),
-    /// Makes ready for an uninstall, or says why the operator must stay.
+    /// Prepare an uninstall, or explain why the operator must stay.
     Uninstall {
         /// Which operator it is about.
         #[command(flatten)]
         installation: Installation,
-        /// What becomes of the Brokers and Queues that the operator looks after.
+        /// Choose what happens to the objects that the operator manages.
         #[arg(long, value_enum, default_value = "refuse")]
         policy: Policy,
-        /// Seconds for that.
+        /// Give up after this many seconds.
         #[arg(long, value_name = "SECONDS", default_value_t = 240)]
         timeout_seconds: u64,
-        /// The Helm release that is being uninstalled. After a refusal it is made upgradable again.
+        /// Name the Helm release that is being uninstalled. After a refusal, the command makes it upgradable again.
         #[arg(long, env = "CMQ_OPERATOR_HELM_RELEASE", value_name = "NAME")]
         helm_release: Option<String>,
-        /// The revision of that release.
+        /// Name the revision of that Helm release.
         #[arg(long, env = "CMQ_OPERATOR_HELM_REVISION", value_name = "NUMBER", default_value_t = 1)]
         helm_revision: u32,
     },
@@ -51,17 +50,17 @@ pub enum Action {
 /// Where an operator works, and by what Lease.
 #[derive(Clone, Debug, Args)]
 pub struct Installation {
-    /// Namespaces to look after, separated by commas. Left out, all: then the operator needs rights on the whole cluster.
+    /// Manage only these namespaces, separated by commas. Default: all, which needs permissions on the whole cluster.
     #[arg(long, env = "CMQ_OPERATOR_WATCH_NAMESPACES", value_name = "NAMESPACES", value_delimiter = ',')]
     pub watch_namespaces: Vec<String>,
-    /// A RoleBinding in each of these namespaces that the operator holds by a finalizer, so that it can clean up when the namespace is
-    /// deleted. It must name a ClusterRole.
+    /// Keep this RoleBinding in each watched namespace with a finalizer, so that the operator can clean up when the namespace is deleted.
+    /// The RoleBinding must refer to a ClusterRole.
     #[arg(long, env = "CMQ_OPERATOR_CLEANUP_BINDING", value_name = "NAME")]
     pub cleanup_binding: Option<String>,
-    /// Name of the Lease. Operators of different sets of namespaces need different ones.
+    /// Elect the leader with this Lease. Operators that watch different namespaces need different Leases.
     #[arg(long, env = "CMQ_OPERATOR_LEASE_NAME", value_name = "NAME", default_value = "cmq-operator")]
     pub lease_name: String,
-    /// Namespace that the operator runs in, where the Lease lives. Left out, that of the service account or of KUBECONFIG.
+    /// Keep the Lease in this namespace, where the operator runs. Default: the namespace of the ServiceAccount or of KUBECONFIG.
     #[arg(long, env = "CMQ_OPERATOR_NAMESPACE", value_name = "NAMESPACE")]
     pub namespace: Option<String>,
 }
@@ -96,28 +95,28 @@ pub struct Config {
     /// Where it works, and by what Lease.
     #[command(flatten)]
     pub installation: Installation,
-    /// Image of brokers whose spec names none.
+    /// Use this image for Brokers whose spec names none.
     #[arg(long, env = "CMQ_OPERATOR_BROKER_IMAGE", value_name = "IMAGE", required = true)]
     pub broker_image: Option<String>,
-    /// When a node pulls that image. Left out, what Kubernetes does for such an image.
+    /// Use this pull policy for the broker image. Default: Kubernetes chooses.
     #[arg(long, env = "CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY", value_name = "POLICY", ignore_case = true)]
     pub broker_image_pull_policy: Option<PullPolicy>,
-    /// Whether broker and backup pods leave their user and group ids to the cluster, as OpenShift requires.
+    /// Let the cluster choose the user and group ids of broker and backup pods, as OpenShift requires.
     #[arg(long, env = "CMQ_OPERATOR_OPENSHIFT", value_name = "on|off", default_value = "off")]
     pub openshift: Switch,
-    /// Where probes and Prometheus connect: /livez, /readyz and /metrics. Port 0 picks a free one; a log line names it.
+    /// Serve /livez, /readyz and /metrics on this address. With port 0, the operator picks a free port and logs it.
     #[arg(long, env = "CMQ_OPERATOR_ADDR", value_name = "IP:PORT", default_value = "0.0.0.0:8080")]
     pub addr: SocketAddr,
-    /// Whether to work only while holding a Lease, so that of several operators one works. Off: there must be one only.
+    /// Work only while holding the Lease, so that only one of several operators is active. With off, you must run only one.
     #[arg(long, env = "CMQ_OPERATOR_LEADER_ELECTION", value_name = "on|off", default_value = "on")]
     pub leader_election: Switch,
-    /// Name of this process in the Lease and in events, best that of its pod. Left out, the name of the host.
+    /// Use this name in the Lease and in events, usually the pod's name. Default: the host name.
     #[arg(long, env = "CMQ_OPERATOR_IDENTITY", value_name = "NAME")]
     pub identity: Option<String>,
-    /// Form of the log lines.
+    /// Write the log in this format.
     #[arg(long, env = "CMQ_OPERATOR_LOG_FORMAT", value_name = "text|json", default_value = "text")]
     pub log_format: LogFormat,
-    /// Which log lines are written: a level, or levels of modules (info,cmq_operator=debug).
+    /// Log at this level, or at a level for each module (info,cmq_operator=debug).
     #[arg(long, env = "CMQ_OPERATOR_LOG", value_name = "FILTER", default_value = "info")]
     pub log: String,
 }
@@ -151,9 +150,9 @@ pub enum Switch {
 /// Form of the log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Write text for people.
     Text,
-    /// One JSON object a line.
+    /// Write one JSON object per line.
     Json,
 }
 
@@ -161,11 +160,11 @@ pub enum LogFormat {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "PascalCase")]
 pub enum PullPolicy {
-    /// At every start.
+    /// Pull the image at every start.
     Always,
-    /// When the node does not have it.
+    /// Pull the image if the node lacks it.
     IfNotPresent,
-    /// Never: it must be there.
+    /// Never pull the image. The node must have it.
     Never,
 }
 

@@ -61,7 +61,7 @@ pub(crate) enum Command {
     TestFilter(test_filter::TestFilter),
     /// Count the messages of a dead-letter queue by source and cause
     DeadLetters(dead_letters::DeadLetters),
-    /// Send dead letters or parked messages back
+    /// Send dead letters or parked messages back to their source
     Redrive(redrive::Redrive),
     /// Replace a message with an edited one; a dead letter goes back to its source
     Edit(edit::Edit),
@@ -73,7 +73,7 @@ pub(crate) enum Command {
     Delete(remove::Delete),
     /// Delete all messages of a queue, or the parked ones of a subscription
     Purge(remove::Purge),
-    /// Deliver deleted messages again
+    /// Deliver deleted messages again, if the queue has rewindSeconds
     Rewind(rewind::Rewind),
     /// Create and update queues, topics and subscriptions from manifests
     Apply(apply::Apply),
@@ -91,7 +91,10 @@ pub(crate) enum Command {
     /// Move the messages of an SQS queue into a queue of this broker, or the other way
     Move(transfer::Move),
     /// Print the completion script for a shell
-    Completions { shell: Shell },
+    Completions {
+        /// Print the script for this shell
+        shell: Shell,
+    },
 }
 
 /// How a command ended that met no error.

@@ -38,19 +38,19 @@ const ROLE_REMEDY: &str = "Ask for a RoleBinding to the chart's role cmq-on-call
 #[derive(Args)]
 #[command(next_help_heading = "Kubernetes")]
 pub(crate) struct Options {
-    /// Namespace whose queues and topics are meant [default: that of the context]
+    /// Look for queues and topics in this namespace [default: that of the context]
     #[arg(short, long, global = true, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
-    /// Broker [default: the one with the named queue or topic, or the only one]
+    /// Use this Broker, given as NAME or NAMESPACE/NAME [default: the one with the named queue or topic, or the only one]
     #[arg(short, long, global = true, value_name = "NAME")]
     pub(crate) broker: Option<String>,
-    /// Context of the kubeconfig
+    /// Use this context of the kubeconfig
     #[arg(long, global = true, value_name = "NAME")]
     context: Option<String>,
-    /// Kubeconfig file, instead of $KUBECONFIG or ~/.kube/config
+    /// Use this kubeconfig file, instead of $KUBECONFIG or ~/.kube/config
     #[arg(long, global = true, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// User to impersonate
+    /// Impersonate this user
     #[arg(long = "as", global = true, value_name = "USER")]
     impersonate: Option<String>,
     /// All parts of a command share one login, because a credential plugin may ask the user.

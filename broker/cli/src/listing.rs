@@ -19,15 +19,15 @@ const PAGE_MAX: usize = 100;
 pub(crate) struct Listing {
     /// Name of the queue, or TOPIC/SUBSCRIPTION for its parked messages
     queue: String,
-    /// Of a subscription: the messages that wait for delivery, instead of the parked ones
+    /// Read the messages that wait for delivery to a subscription, instead of its parked ones
     #[arg(long)]
     backlog: bool,
     #[command(flatten)]
     selection: Selection,
-    /// Only messages in this state
+    /// Select messages in this state
     #[arg(long, value_parser = ["ready", "in_flight", "delayed"])]
     state: Option<String>,
-    /// Only messages that were received at least this often
+    /// Select messages that were received at least this often
     #[arg(long, value_name = "N")]
     min_receives: Option<u32>,
     #[arg(skip)]

@@ -13,26 +13,26 @@ use crate::terminal::progress;
 #[derive(Args)]
 #[group(id = "selection")]
 pub(crate) struct Selection {
-    /// Only the message with this CMQ or SQS id
+    /// Select the message with this CMQ or SQS id
     #[arg(long)]
     id: Option<String>,
-    /// Only messages with this text in any letter case: in the decoded body, attributes or group, and from 16 characters on also in the
-    /// deduplication id or trace header
+    /// Select messages with this text in their decoded body, attributes or group, ignoring case; a text of 16 characters or more also
+    /// matches the deduplication id and trace header
     #[arg(short, long, value_name = "TEXT")]
     search: Option<String>,
-    /// Only stored bodies that contain exactly this text
+    /// Select messages whose stored body contains exactly this text
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
-    /// Only messages with this attribute
+    /// Select messages with this attribute
     #[arg(short, long, value_name = "NAME[=VALUE]")]
     attribute: Option<String>,
-    /// Only this message group
+    /// Select messages of this group
     #[arg(short, long)]
     group: Option<String>,
-    /// Only dead letters from this source, as `cmq dead-letters` lists it
+    /// Select dead letters from this source, as `cmq dead-letters` lists it
     #[arg(long)]
     source: Option<String>,
-    /// Only dead letters with this cause, as `cmq dead-letters` lists it
+    /// Select dead letters with this cause, as `cmq dead-letters` lists it
     #[arg(long)]
     cause: Option<String>,
 }

@@ -17,14 +17,14 @@ const PLUGIN_NAME: &str = "kubectl-cmq";
 #[derive(Args)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Target {
-    /// Admin or console URL of a broker [env: CMQ_URL] [default: http://127.0.0.1:9326]
+    /// Connect to the broker at this admin or console URL [env: CMQ_URL] [default: http://127.0.0.1:9326]
     #[arg(long, global = true)]
     #[allow(rustdoc::bare_urls, rustdoc::broken_intra_doc_links, reason = "the comment is help text")]
     url: Option<String>,
-    /// File with the console key, if the broker asks for one
+    /// Read the console key from this file, if the broker asks for one
     #[arg(long, global = true, env = "CMQ_CONSOLE_KEY", hide_env_values = true, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Directory with ca.crt, tls.crt and tls.key, for an admin port with TLS
+    /// Connect with TLS, using ca.crt, tls.crt and tls.key from this directory
     #[arg(long, global = true, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     tls: Option<PathBuf>,
     #[command(flatten)]

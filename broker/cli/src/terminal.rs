@@ -22,7 +22,7 @@ static PROGRESS: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
 #[derive(Args)]
 #[command(next_help_heading = "Output")]
 pub(crate) struct Terminal {
-    /// Text for people, or one JSON object per line
+    /// Print text for people, or one JSON object per line
     #[arg(short, long, global = true, value_name = "FORMAT", default_value = "text")]
     output: Output,
     /// Do not ask for confirmation

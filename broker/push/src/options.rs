@@ -8,17 +8,17 @@ use ipnet::IpNet;
 /// Which endpoints HTTP subscriptions may reach, beside public addresses.
 #[derive(Clone, Debug, Args)]
 pub struct PushOptions {
-    /// Private networks that HTTP subscriptions may push to. A broker that runs alone on loopback may push to all of them.
+    /// Let HTTP subscriptions push to these private networks. A broker that runs alone on loopback may push to all private networks.
     #[arg(long, env = "CMQ_PUSH_ALLOWED_NETWORKS", value_name = "CIDR,...", value_delimiter = ',', value_parser = network)]
     pub push_allowed_networks: Vec<IpNet>,
-    /// Kubernetes namespaces whose Services may be subscribed through an SDK, or * for all. A declared subscription reaches the
-    /// Services of its own namespace.
+    /// Let SDKs subscribe the Services of these Kubernetes namespaces, or of all with *. A declared subscription can reach the Services of
+    /// its own namespace.
     #[arg(long, env = "CMQ_PUSH_NAMESPACES", value_name = "NAME,...", value_delimiter = ',')]
     pub push_namespaces: Vec<String>,
-    /// DNS domain of the Kubernetes cluster, to recognize the full names of Services.
+    /// Recognize the full names of Services by this DNS domain of the Kubernetes cluster.
     #[arg(long, env = "CMQ_PUSH_CLUSTER_DOMAIN", value_name = "DOMAIN", default_value = "cluster.local")]
     pub push_cluster_domain: String,
-    /// Push only to loopback addresses, and resolve no host name. For tests.
+    /// Push only to loopback addresses, and resolve no host name. Use this in tests.
     #[arg(long, env = "CMQ_PUSH_LOOPBACK_ONLY")]
     pub push_loopback_only: bool,
 }
@@ -27,7 +27,7 @@ pub struct PushOptions {
 #[derive(Clone, Debug, Default, Args)]
 #[non_exhaustive]
 pub struct PrivateNetworks {
-    /// Public ranges that count as private for HTTP subscriptions, such as those of pods and Services with global addresses.
+    /// Treat these public ranges as private for HTTP subscriptions, for example if pods and Services have global addresses.
     #[arg(long, env = "CMQ_PUSH_PRIVATE_NETWORKS", value_name = "CIDR,...", value_delimiter = ',', value_parser = network)]
     pub push_private_networks: Vec<IpNet>,
 }

@@ -20,7 +20,7 @@ use volume::Volume;
 /// What to look at, and how to show it.
 #[derive(Clone, Debug, Args)]
 pub struct InspectArgs {
-    /// Directory of the data. No broker may be using it.
+    /// Use this data directory. Stop its broker first.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
     /// List the messages of this queue.
@@ -29,19 +29,19 @@ pub struct InspectArgs {
     /// Show the bodies of the messages too.
     #[arg(long, requires = "queue")]
     pub bodies: bool,
-    /// Show the log entries of this group that are still there: 0 is the catalogue, 1 and up are shards.
+    /// Show the remaining log entries of this Raft group. 0 is the catalogue, and 1 and up are the shards.
     #[arg(long, value_name = "GROUP")]
     pub log: Option<u16>,
-    /// First entry to show.
+    /// Begin at this log entry.
     #[arg(long, value_name = "INDEX", default_value_t = 1, requires = "log")]
     pub from: u64,
-    /// Messages or entries to show at most.
+    /// Show at most this many messages or entries.
     #[arg(long, value_name = "N", default_value_t = 100)]
     pub limit: usize,
-    /// Form of the output.
+    /// Print the report in this format.
     #[arg(long, value_enum, default_value = "text")]
     pub output: Output,
-    /// Directory for a copy of the lists of tables, some MiB; by default the system's temporary one.
+    /// Keep a few MiB of temporary files in this directory. Default: the system's temporary directory.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
 }
@@ -49,9 +49,9 @@ pub struct InspectArgs {
 /// Form of the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Output {
-    /// For people.
+    /// Print text for people.
     Text,
-    /// One JSON object, with all details.
+    /// Print one JSON object with all details.
     Json,
 }
 

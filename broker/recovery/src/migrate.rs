@@ -31,10 +31,10 @@ use swap::Swap;
 /// Which directory to migrate.
 #[derive(Clone, Debug, Args)]
 pub struct MigrateArgs {
-    /// Directory of the data. No broker may be using it.
+    /// Use this data directory. Stop its broker first.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
-    /// The cmq-broker that wrote the data. It checks and recovers a copy first. Required if it did not shut down cleanly.
+    /// Let this cmq-broker program, which wrote the data, check and recover a copy first. You need this if it did not shut down cleanly.
     #[arg(long, value_name = "FILE")]
     pub old_program: Option<PathBuf>,
     /// Instead of migrating, delete the old data that an earlier migration kept in DIR/format-1. The broker may be running.

@@ -34,22 +34,22 @@ pub use swap::old_databases;
 /// What to repair, and how far to go.
 #[derive(Clone, Debug, Args)]
 pub struct RepairArgs {
-    /// Directory of the data. No broker may be using it.
+    /// Use this data directory. Stop its broker first.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
-    /// Do it. Without this flag nothing is changed.
+    /// Carry out the repair. Without this flag, the command changes nothing.
     #[arg(long)]
     pub apply: bool,
-    /// Do it even if messages, or other acknowledged changes, are lost by it.
+    /// Repair even if that loses messages or other acknowledged changes.
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
-    /// Afterwards, if nothing is wrong, delete the old databases that this and earlier repairs have kept.
+    /// Delete the old databases that this and earlier repairs have kept, if the result has no damage.
     #[arg(long, requires = "apply")]
     pub delete_old: bool,
-    /// The id that the cluster had, if the volume has lost it: 32 hexadecimal digits. Default: the broker makes a new one.
+    /// Restore this cluster id of 32 hexadecimal digits, if the volume has lost it. Default: the broker makes a new one.
     #[arg(long, env = "CMQ_CLUSTER_ID", value_name = "HEX", value_parser = flags::cluster_id)]
     pub cluster_id: Option<u128>,
-    /// Directory for a copy of the lists of tables, some MiB; by default the system's temporary one.
+    /// Keep a few MiB of temporary files in this directory. Default: the system's temporary directory.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
 }
@@ -159,7 +159,7 @@ fn repair(args: &RepairArgs) -> Result<bool, StoreError> {
         return Ok(false);
     }
     if plan.is_lossy && !args.accept_loss {
-        say("nothing was changed: something is lost by it, which --accept-loss allows");
+        say("nothing was changed: the repair would lose data; add --accept-loss to allow that");
         return Ok(false);
     }
     if plan.rebuilds {

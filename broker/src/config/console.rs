@@ -10,20 +10,21 @@ use super::{Switch, address};
 /// Where the console listens, who may use it, and what it shows.
 #[derive(Clone, Debug, Args)]
 pub struct ConsoleFlags {
-    /// A port of its own for the console and `cmq`: plain HTTP, always with the console key. Default: the admin port serves them.
+    /// Serve the console and `cmq` on this separate address. It uses plain HTTP, and always asks for the console key. Default: the admin
+    /// port serves them.
     #[arg(long, env = "CMQ_CONSOLE_ADDR", value_name = "IP:PORT", value_parser = address)]
     pub console_addr: Option<SocketAddr>,
-    /// File with the key that the console's port asks for. A change takes effect at once. Default with --console-addr: console.key
-    /// in the data directory, generated if it is missing.
+    /// Ask users of the console and `cmq` for the key in this file. A new key takes effect at once. Default with --console-addr:
+    /// console.key in the data directory, which the broker generates if it is missing.
     #[arg(long, env = "CMQ_CONSOLE_KEY", value_name = "FILE")]
     pub console_key: Option<PathBuf>,
-    /// Whether calls on the console's port may change anything.
+    /// Allow changes through the console's port. With off, it allows only reads and backups.
     #[arg(long, env = "CMQ_CONSOLE_CHANGES", value_enum, value_name = "on|off", default_value = "on")]
     pub console_changes: Switch,
-    /// What the console and `cmq` call this broker. Default: the host name.
+    /// Show this name for the broker in the console and `cmq`. Default: the host name.
     #[arg(long, env = "CMQ_NAME", value_name = "TEXT")]
     pub name: Option<String>,
-    /// The address for SDKs, in the console and in the links of SNS envelopes. Default: that of --client-addr.
+    /// Show this URL as the address for SDKs, in the console and in the links of SNS envelopes. Default: that of --client-addr.
     #[arg(long, env = "CMQ_CLIENT_URL", value_name = "URL", value_parser = url)]
     pub client_url: Option<String>,
 }

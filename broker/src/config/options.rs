@@ -9,33 +9,36 @@ use cmq_service::account::Region;
 #[derive(Clone, Debug, Default, Args)]
 #[non_exhaustive]
 pub struct Options {
-    /// Where the name of a declared queue or topic is unique. With per-namespace, new ones are called NAMESPACE__NAME, and their own
-    /// namespace may use the short name. Give all brokers the same, and do not go back.
+    /// Choose whether namespaces share the names of declared queues and topics. With per-namespace, new ones are called `NAMESPACE__NAME`,
+    /// and their own namespace may use the short name. Use the same value on all brokers, and do not change it back.
     #[arg(long, env = "CMQ_NAMING", default_value = "shared", value_parser = naming())]
     pub naming: Naming,
 
-    /// The AWS region in all ARNs, also in SNS envelopes. Calls may name any region. Give all brokers the same. Default: that of the caller.
+    /// Put this AWS region into all ARNs, also in SNS envelopes. Calls may name any region. Use the same value on all brokers. Default: the
+    /// caller's region.
     #[arg(long, env = "CMQ_REGION", value_name = "NAME")]
     pub region: Option<Region>,
 
-    /// Memory for the events of traced queues and topics, on top of --memory; at least 1MiB. Default: a sixteenth of --memory.
+    /// Use this much memory for the events of traced queues and topics, on top of --memory. The minimum is 1MiB. Default: a sixteenth of
+    /// --memory.
     #[arg(long, env = "CMQ_TRACE_MEMORY", value_name = "SIZE", value_parser = |text: &str| super::size_from(1 << 20, text))]
     pub trace_memory: Option<u64>,
     /// Write the events of traced queues and topics to standard output as JSON lines.
     #[arg(long, env = "CMQ_TRACE_LOG")]
     pub trace_log: bool,
-    /// Take signed calls of Tencent Cloud API 3.0 from other machines without TLS. Only for a network that encrypts, such as a service mesh.
+    /// Accept signed calls of Tencent Cloud API 3.0 from other machines without TLS. Use this only if the network encrypts, as a service
+    /// mesh does.
     /// --identity-allow-plain-http implies it.
     #[arg(long, env = "CMQ_API3_ALLOW_PLAIN_HTTP")]
     pub api3_allow_plain_http: bool,
-    /// Push to no HTTP endpoint, as after a restore. All HTTP subscriptions show as paused, and their messages wait.
-    /// Give all brokers the same.
+    /// Pause all pushes to HTTP endpoints, for example after a restore. HTTP subscriptions show as paused, and their messages wait.
+    /// Set this on all brokers.
     #[arg(long, env = "CMQ_PUSH_PAUSED")]
     pub push_paused: bool,
     /// Ask for the admin API's credentials on `/metrics` from localhost, where port forwards arrive. Self-service implies it.
     #[arg(long, env = "CMQ_GUARD_LOCAL_METRICS")]
     pub guard_local_metrics: bool,
-    /// Treat the volume as no larger than this, for a data directory on a shared disk; at least 1GiB. Default: the whole file system.
+    /// Treat the volume as no larger than this, for a data directory on a shared disk. The minimum is 1GiB. Default: the whole file system.
     #[arg(long, env = "CMQ_VOLUME_CAP", value_name = "SIZE", value_parser = volume_cap)]
     pub volume_cap: Option<u64>,
     /// Public networks that pushes treat as private.

@@ -21,13 +21,13 @@ A server without authentication takes any key.";
 #[derive(Args)]
 #[group(id = "aws")]
 pub(crate) struct Options {
-    /// Region of the SQS server [default: the one in its host name, AWS_REGION, or us-east-1]
+    /// Sign for this AWS region [default: the one in its host name, AWS_REGION, or us-east-1]
     #[arg(long)]
     region: Option<String>,
-    /// Profile in the shared credentials file; overrides the key in the environment
+    /// Use this profile of the shared credentials file, instead of the key in the environment
     #[arg(long)]
     profile: Option<String>,
-    /// How long to repeat a call that meets throttling, a quota, a full queue or an outage [default: 300]
+    /// Retry a call for this long after throttling, a quota, a full queue or an outage [default: 300]
     #[arg(long, value_name = "SECONDS")]
     retry_for: Option<u32>,
 }

@@ -19,16 +19,16 @@ const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 
 #[derive(Args)]
 pub(crate) struct Apply {
-    /// A file, a directory of .yaml, .yml and .json files, or - for standard input
+    /// Apply this file, or this directory of .yaml, .yml and .json files; - is standard input
     #[arg(short, long = "filename", value_name = "PATH", required = true, num_args = 1..)]
     files: Vec<PathBuf>,
     /// Only show what would change or be dropped
     #[arg(long)]
     dry_run: bool,
-    /// Also remove what an earlier apply created and these files lack, by its deletionPolicy
+    /// Also remove the objects that an earlier apply created and these files lack, each according to its deletionPolicy
     #[arg(long)]
     prune: bool,
-    /// Without a terminal, need --yes to remove an object, a protection or a right, and not only to drop messages
+    /// In a script, require --yes to remove an object, a protection or a right; otherwise only dropping messages needs it
     #[arg(long)]
     strict: bool,
 }

@@ -15,7 +15,7 @@ pub(crate) struct CanI {
     right: Right,
     /// The name of a queue, or topic/NAME
     resource: String,
-    /// The ServiceAccount to ask for
+    /// Check the rights of this ServiceAccount
     #[arg(short, long, value_name = "NAMESPACE/NAME")]
     identity: String,
 }

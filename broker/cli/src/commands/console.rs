@@ -11,7 +11,7 @@ use crate::terminal::{Terminal, note};
 
 #[derive(Args)]
 pub(crate) struct Console {
-    /// Local port of the port forward [default: a free one]
+    /// Forward this local port [default: a free one]
     #[arg(long)]
     port: Option<u16>,
 }

@@ -27,10 +27,10 @@ pub(crate) struct Edit {
     queue: String,
     /// CMQ or SQS id of the message
     id: String,
-    /// The new body
+    /// Use this text as the new body
     #[arg(long, value_name = "TEXT", conflicts_with = "body_file")]
     body: Option<String>,
-    /// A text file with the new body; - for standard input
+    /// Read the new body from this text file; - is standard input
     #[arg(long, value_name = "FILE")]
     body_file: Option<PathBuf>,
     /// Set this attribute; the others stay

@@ -31,19 +31,19 @@ const DEFAULT_BROKER: &str = "main";
 #[derive(Args)]
 #[command(after_help = format!("--broker and --namespace are written into the manifests.\n\n{}", aws::HELP))]
 pub(crate) struct Import {
-    /// URL of the SQS endpoint
+    /// Read the queues from this SQS endpoint
     #[arg(long, value_name = "URL", value_parser = parse_url)]
     from: Uri,
-    /// URL of the SNS endpoint [default: as --from, with a host sqs.* changed to sns.*]
+    /// Read the topics from this SNS endpoint [default: as --from, with a host sqs.* changed to sns.*]
     #[arg(long, value_name = "URL", value_parser = parse_url)]
     sns: Option<Uri>,
     /// Import only queues, for a source without SNS
     #[arg(long, conflicts_with = "sns")]
     no_topics: bool,
-    /// Only queues and topics whose names begin with this text
+    /// Import only queues and topics whose names begin with this text
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     prefix: String,
-    /// Manifests that are already applied, such as an import by cmq 0.2; their objects keep their names
+    /// Keep the object names of these manifests, which you have already applied
     #[arg(long, value_name = "FILE")]
     keep_names: Option<PathBuf>,
     /// Print the manifests even if the key may not read some objects

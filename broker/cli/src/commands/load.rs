@@ -28,7 +28,7 @@ pub(crate) struct Load {
     /// A file from `cmq export` or from the console; - for standard input
     #[arg(default_value = "-")]
     file: PathBuf,
-    /// Message group for the messages that have none
+    /// Put messages that have no group into this one
     #[arg(short, long)]
     group: Option<String>,
     /// Skip the lines before this one, to continue a load that has stopped

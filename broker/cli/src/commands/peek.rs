@@ -24,10 +24,10 @@ pub(crate) struct Peek {
     /// Show all messages
     #[arg(long, conflicts_with = "limit")]
     all: bool,
-    /// Show envelopes, and bodies beyond 2 KiB; JSON always has them whole
+    /// Show envelopes, and do not cut bodies at 2 KiB; JSON output is never cut
     #[arg(long)]
     full: bool,
-    /// Show bodies and attributes as they are stored; the default in a pipe, without --search
+    /// Show bodies and attributes as they are stored; this is the default in a pipe, unless you use --search
     #[arg(long)]
     raw: bool,
 }

@@ -21,10 +21,10 @@ pub(crate) struct Queues {
     /// Show everything about this queue
     #[arg(conflicts_with_all = ["search", "sort"])]
     queue: Option<String>,
-    /// Only names that contain this text
+    /// List only names that contain this text
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
-    /// Order of the list; backlog and age put the largest first
+    /// Sort the list by this; backlog and age put the largest first
     #[arg(long, default_value = "name")]
     sort: Sort,
 }

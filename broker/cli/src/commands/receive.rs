@@ -17,10 +17,10 @@ pub(crate) struct Receive {
     /// Receive up to this many messages, 16 at most
     #[arg(short, long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u16).range(1..=16))]
     limit: u16,
-    /// How long to wait for a message, 20 at most
+    /// Wait this long for a message, 20 seconds at most
     #[arg(short, long, value_name = "SECONDS", default_value_t = 0, value_parser = value_parser!(u32).range(..=20))]
     wait: u32,
-    /// How long the messages stay hidden [default: the timeout of the queue]
+    /// Hide the received messages for this long [default: the timeout of the queue]
     #[arg(long, value_name = "SECONDS")]
     visibility_timeout: Option<u32>,
     /// Delete the messages after printing them

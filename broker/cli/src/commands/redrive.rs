@@ -36,13 +36,13 @@ pub(crate) struct Redrive {
     to: Option<String>,
     #[command(flatten)]
     selection: Selection,
-    /// Only the messages whose ids are in this file, one per line; - for standard input
+    /// Move only the messages whose ids are in this file, one per line; - for standard input
     #[arg(long, value_name = "FILE", conflicts_with_all = ["selection", "stop"])]
     ids: Option<PathBuf>,
     /// Move at most this many messages a second, up to 500 [default: no limit]
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=500))]
     rate: Option<u16>,
-    /// Stop the running redrive of a whole queue, which Ctrl-C does not
+    /// Stop the running redrive of a whole queue; Ctrl-C does not stop it
     #[arg(long, conflicts_with_all = ["to", "selection", "rate"])]
     stop: bool,
 }

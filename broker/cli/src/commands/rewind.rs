@@ -15,7 +15,7 @@ use crate::terminal::format::{count, place, time};
 pub(crate) struct Rewind {
     /// Name of the queue
     queue: String,
-    /// Messages that were sent since then: an age such as 10m or 2d, or a time such as 2030-01-31T03:00:00Z
+    /// Bring back the messages that were sent since then; give an age such as 10m or 2d, or a time such as 2030-01-31T03:00:00Z
     #[arg(long, value_name = "WHEN", value_parser = Since::parse)]
     since: Since,
 }

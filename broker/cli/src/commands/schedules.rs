@@ -16,7 +16,7 @@ const MISS_SHOWN_MS: u64 = 24 * 3_600_000;
 
 #[derive(Args)]
 pub(crate) struct Schedules {
-    /// Only those of this queue; JSON then has their bodies
+    /// List only the schedules of this queue; JSON output then includes their bodies
     queue: Option<String>,
 }
 

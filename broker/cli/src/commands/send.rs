@@ -24,16 +24,16 @@ pub(super) const BATCH_MAX: usize = 16;
 struct Content {
     /// The body [default: standard input, byte for byte if it is UTF-8]
     body: Option<String>,
-    /// Read standard input as a text file: drop its byte order mark
+    /// Read standard input as a text file, and drop its byte order mark
     #[arg(long)]
     text: bool,
-    /// A message attribute; the type is String (default), Number, or Binary in base64
+    /// Add a message attribute; its type is String (default), Number, or Binary in base64
     #[arg(short, long = "attribute", value_name = "NAME[:TYPE]=VALUE", value_parser = parse_attribute)]
     attributes: Vec<Attribute>,
-    /// Message group; required for FIFO
+    /// Put the message into this group; FIFO queues and topics require one
     #[arg(short, long)]
     group: Option<String>,
-    /// Deduplication id
+    /// Use this deduplication id
     #[arg(long, value_name = "ID")]
     deduplication_id: Option<String>,
 }
@@ -44,7 +44,7 @@ pub(crate) struct SendMessages {
     queue: String,
     #[command(flatten)]
     content: Content,
-    /// Hide the message at first [default: the delay of the queue]
+    /// Delay the message for this long [default: the delay of the queue]
     #[arg(long, value_name = "SECONDS")]
     delay: Option<u32>,
     /// Send each line of standard input as a message, except empty ones
@@ -107,13 +107,13 @@ pub(crate) struct Publish {
     topic: String,
     #[command(flatten)]
     content: Content,
-    /// Subject, for the SNS envelope
+    /// Put this subject into the SNS envelope
     #[arg(long)]
     subject: Option<String>,
-    /// A tag, for subscriptions with filterTags
+    /// Add a tag, for subscriptions with filterTags
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// Routing key, for subscriptions with bindingKeys
+    /// Use this routing key, for subscriptions with bindingKeys
     #[arg(long, value_name = "KEY")]
     routing_key: Option<String>,
 }

@@ -19,13 +19,13 @@ pub(crate) struct TestFilter {
     topic: String,
     /// The body; - for standard input [default: empty]
     body: Option<String>,
-    /// A message attribute; the type is String (default), String.Array, Number, or Binary in base64
+    /// Add a message attribute; its type is String (default), String.Array, Number, or Binary in base64
     #[arg(short, long = "attribute", value_name = "NAME[:TYPE]=VALUE", value_parser = parse_attribute)]
     attributes: Vec<Attribute>,
-    /// A tag, for subscriptions with filterTags
+    /// Add a tag, for subscriptions with filterTags
     #[arg(long = "tag", value_name = "TAG")]
     tags: Vec<String>,
-    /// Routing key, for subscriptions with bindingKeys
+    /// Use this routing key, for subscriptions with bindingKeys
     #[arg(long, value_name = "KEY")]
     routing_key: Option<String>,
     /// Try this filter policy on the attributes, instead of the filters of the subscriptions

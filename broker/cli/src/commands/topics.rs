@@ -20,7 +20,7 @@ pub(crate) struct Topics {
     /// Show the subscriptions of this topic, with their matches, parked messages and last error
     #[arg(conflicts_with = "search")]
     topic: Option<String>,
-    /// Only names that contain this text
+    /// List only names that contain this text
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
 }

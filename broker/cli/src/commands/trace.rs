@@ -23,13 +23,13 @@ pub(crate) struct Trace {
     /// Look in this topic
     #[arg(short, long)]
     topic: Option<String>,
-    /// Without an id: show up to this many events, 1000 at most [default: 100]
+    /// Show up to this many events if you give no id, 1000 at most [default: 100]
     #[arg(short, long, value_name = "N", conflicts_with = "id", value_parser = value_parser!(u16).range(1..=1_000))]
     limit: Option<u16>,
-    /// Start to record the events of a queue or topic that no object declares
+    /// Start tracing a queue or topic that is not declared in YAML
     #[arg(long, requires = "place", conflicts_with_all = ["id", "limit", "off"])]
     on: bool,
-    /// Stop recording them
+    /// Stop tracing a queue or topic that is not declared in YAML
     #[arg(long, requires = "place", conflicts_with_all = ["id", "limit"])]
     off: bool,
 }

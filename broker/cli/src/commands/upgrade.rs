@@ -11,7 +11,7 @@ use crate::terminal::Terminal;
 
 #[derive(Subcommand)]
 pub(crate) enum Upgrade {
-    /// Begin the new engine version now; afterwards you cannot roll back
+    /// Finish the upgrade now; afterwards you cannot roll back
     Finish,
 }
 

@@ -36,7 +36,7 @@ pub fn of(volume: &Volume) -> Vec<Finding> {
     }
     let rewritten = || {
         format!(
-            "it is written anew for batch {batch}. Whether later batches had been durable, nobody can tell any more"
+            "it is written anew for batch {batch}. It is no longer known whether later batches were durable"
         )
     };
     match survey.side_file {

@@ -26,16 +26,16 @@ use assessment::Assessment;
 /// Which survivor, and how far to go.
 #[derive(Clone, Debug, Args)]
 pub struct ForceArgs {
-    /// Data directory of the surviving broker, which must be stopped.
+    /// Use this data directory of the surviving broker. Stop that broker first.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
-    /// Do it. Without this flag nothing is changed.
+    /// Create the new cluster. Without this flag, the command changes nothing.
     #[arg(long)]
     pub apply: bool,
-    /// Do it even if this volume is known to be incomplete: it is corrupt, or was not a voter of every shard.
+    /// Go on even if this volume is known to be incomplete, because it is corrupt or was not a voter of every shard.
     #[arg(long, requires = "apply")]
     pub accept_loss: bool,
-    /// Directory for a copy of the lists of tables, some MiB; by default the system's temporary one.
+    /// Keep a few MiB of temporary files in this directory. Default: the system's temporary directory.
     #[arg(long, value_name = "DIR")]
     pub scratch: Option<PathBuf>,
 }
