@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# `cmq` against real brokers, with the commands of docs/cli.md.
+# `cmq` against real brokers, with the commands of docs/on-call.md.
 
 step_cli() {
     test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_old_broker.py
@@ -10,7 +10,7 @@ step_migration() {
     test_cli e2e/cli/test_migration.py e2e/cli/test_move.py
 }
 
-# The drill of docs/site-loss.md. The second run only keeps the measurement working.
+# The drill of docs/backup.md#site-loss. The second run only keeps the measurement working.
 step_site_loss() {
     build_tests
     need_broker

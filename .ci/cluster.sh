@@ -40,7 +40,7 @@ step_helm_upgrade() {
 with_cluster() {
     local cluster="$CMQ_TEST_CLUSTER"
     if [[ $cluster == kind || $cluster == none ]]; then
-        skip "it needs a cluster: see CMQ_TEST_CLUSTER in docs/testing.md"
+        skip "it needs a cluster: see CMQ_TEST_CLUSTER in CONTRIBUTING.md#a-real-cluster"
         return
     fi
     [[ -x $cluster ]] || fail "CMQ_TEST_CLUSTER is $cluster: set it to kind, none or the path of a program"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The release scripts and the workflows that call them. docs/releases.md describes these steps.
+# The release scripts and the workflows that call them. CONTRIBUTING.md#releases describes these steps.
 
 ACTIONLINT_VERSION=1.7.12
 

@@ -1,15 +1,22 @@
 # shellcheck shell=bash
-# Checks the local links and anchors of every page, and the pages that error messages, alerts and comments name.
-# Only earlier releases name these, so this comment keeps them checked: docs/admin.md docs/operate.md#replace-a-lost-volume
+# Checks the local links and anchors of every page, the pages that error messages, alerts and comments name, and the book's redirects.
 
 step_links() {
     local pages page
-    for page in docs/*.md; do
+    for page in docs/*.md docs/reference/*.md; do
         [[ $page == docs/SUMMARY.md ]] || grep -qF "](${page#docs/})" docs/SUMMARY.md || fail "add $page to docs/SUMMARY.md"
     done
     mapfile -t pages < <(git ls-files --cached --others --exclude-standard '*.md')
-    git grep -IhoP '(?<![\w/])docs/[a-z0-9-]+\.md(#[a-z0-9-]+)?' -- ':!*.md' | sort -u | sed 's|.*|[&](/&)|' >"$SCRATCH/named-in-sources.md"
+    {
+        git grep --untracked -IhoP '(?<![\w-])(docs/[\w/-]+\.(md|json|svg)(#[\w-]+)?|(operator/README|CONTRIBUTING|ARCHITECTURE)\.md#[\w-]+)' -- ':!*.md'
+        sed -nE 's|^"/docs/.*" = "(.*)\.html(#.*)?"$|docs/\1.md\2|p' .ci/release/book.toml
+    } | sort -u | sed 's|.*|[&](/&)|' >"$SCRATCH/named-in-sources.md"
     check_links --root-dir "$PWD" "${pages[@]}" "$SCRATCH/named-in-sources.md"
+}
+
+# The other pages of the reference need a compiler, so the step `test` checks them.
+step_reference() {
+    docs/generate --check
 }
 
 step_book() {

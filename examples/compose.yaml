@@ -1,4 +1,4 @@
-# One broker with the queues of quickstart.yaml. docs/containers.md explains it.
+# One broker with the queues of quickstart.yaml. docs/running.md#containers explains it.
 #
 #   docker compose -f examples/compose.yaml up --wait
 #   docker compose -f examples/compose.yaml logs        # has the link to the console

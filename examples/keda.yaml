@@ -1,4 +1,4 @@
-# Workers that scale with their queue, from zero and back, with TLS and without a static key. docs/autoscaling.md explains it.
+# Workers that scale with their queue, from zero and back, with TLS and without a static key. docs/operate.md#autoscale-workers explains it.
 # It needs KEDA 2.21 in the namespace `keda`, which must know the audience of the scaler's token:
 #
 #   kubectl -n keda set env deployment/keda-operator \

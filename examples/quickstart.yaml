@@ -3,7 +3,7 @@
 #   on one machine:   cmq-broker --manifests examples/quickstart.yaml
 #   in a cluster:     kubectl apply -f examples/quickstart.yaml
 #
-# docs/resources.md describes every field, and so does `kubectl explain queue.spec`. An unknown field is an error.
+# docs/reference/resources.md describes every field, and so does `kubectl explain queue.spec`. An unknown field is an error.
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata:

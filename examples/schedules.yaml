@@ -1,4 +1,4 @@
-# A queue that sends itself messages at fixed times: see docs/schedules.md.
+# A queue that sends itself messages at fixed times: see docs/queues.md#schedules.
 #
 #   on one machine:   cmq-broker --manifests examples/schedules.yaml
 #   in Kubernetes:    kubectl apply -f examples/schedules.yaml

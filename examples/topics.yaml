@@ -3,7 +3,7 @@
 #   on one machine:   cmq-broker --manifests examples/topics.yaml
 #   in a cluster:     kubectl apply -f examples/topics.yaml
 #
-# docs/topics.md shows how to publish, and docs/resources.md describes every field.
+# docs/topics.md shows how to publish, and docs/reference/resources.md describes every field.
 apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata:

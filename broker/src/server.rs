@@ -42,6 +42,8 @@ use signals::Signals;
 const END_WITHIN: Duration = Duration::from_secs(1);
 /// Connections that wait to be accepted on a port, unless the kernel allows fewer. It drops one more, whose client tries again after
 /// a second. `TcpListener::bind` has room for 128, and after a restart thousands of clients come at once.
+///
+/// Beyond it: the client's system tries again.
 const LISTEN_BACKLOG: u32 = 4_096;
 
 pub use descriptors::DESCRIPTORS_KEPT;

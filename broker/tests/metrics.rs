@@ -15,6 +15,8 @@ use tempfile::TempDir;
 
 #[path = "metrics/quotas.rs"]
 mod quotas;
+#[path = "metrics/reference.rs"]
+mod reference;
 
 fn project(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
@@ -31,15 +33,16 @@ fn page(broker: &Broker) -> Page {
     Page::read(&text)
 }
 
-/// A metrics page: type and labels of each family, and the value of each series.
+/// A metrics page: type, labels and help text of each family, and the value of each series.
 struct Page {
     families: BTreeMap<String, (String, BTreeSet<String>)>,
+    helps: BTreeMap<String, String>,
     series: BTreeMap<String, f64>,
 }
 
 impl Page {
     fn read(text: &str) -> Self {
-        let mut page = Self { families: BTreeMap::new(), series: BTreeMap::new() };
+        let mut page = Self { families: BTreeMap::new(), helps: BTreeMap::new(), series: BTreeMap::new() };
         let mut family = String::new();
         for line in text.lines() {
             if let Some(rest) = line.strip_prefix("# TYPE ") {
@@ -47,6 +50,9 @@ impl Page {
                 family = name.to_owned();
                 let known = page.families.insert(family.clone(), (kind.to_owned(), BTreeSet::new()));
                 assert!(known.is_none(), "{family} stands twice");
+            } else if let Some(rest) = line.strip_prefix("# HELP ") {
+                let (name, help) = rest.split_once(' ').unwrap();
+                page.helps.insert(name.to_owned(), help.to_owned());
             } else if !line.starts_with('#') {
                 let (series, value) = line.rsplit_once(' ').unwrap();
                 page.series.insert(series.to_owned(), value.parse().unwrap());
@@ -64,9 +70,9 @@ impl Page {
     }
 }
 
-/// Names, types and labels in the tables of `docs/metrics.md`.
+/// Names, types and labels in the tables of `docs/reference/metrics.md`.
 fn documented() -> BTreeMap<String, (String, BTreeSet<String>)> {
-    let text = fs::read_to_string(project("docs/metrics.md")).unwrap();
+    let text = fs::read_to_string(project(reference::PATH)).unwrap();
     let row = |line: &str| {
         let mut cells = line.split('|').map(str::trim).skip(1);
         let name = cells.next()?.strip_prefix('`')?.strip_suffix('`')?;
@@ -147,13 +153,7 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     ] {
         assert_eq!(of_team.value(series), 1.0);
     }
-    let documented = documented();
-    for (name, family) in &of_team.families {
-        assert_eq!(documented.get(name), Some(family), "{name} in docs/metrics.md");
-    }
-    for name in documented.keys().filter(|name| !name.starts_with("cmq_operator_")) {
-        assert!(of_team.families.contains_key(name), "{name} is documented, and a running broker has none");
-    }
+    reference::check(&of_team);
 
     let value = |series| page.value(series);
     assert_eq!(value(r#"cmq_queue_messages{queue="orders",state="active"}"#), 0.0);
@@ -367,7 +367,7 @@ fn the_dashboard_asks_for_what_exists() {
 fn alerts_ask_for_what_exists_and_have_runbooks() {
     let rules = fs::read_to_string(project("charts/cmq/files/rules/broker.yaml")).unwrap();
     let rules: Value = serde_saphyr::from_str(&rules).unwrap();
-    let page = fs::read_to_string(project("docs/metrics.md")).unwrap();
+    let page = fs::read_to_string(project("docs/runbooks.md")).unwrap();
     let tests = fs::read_to_string(project("charts/cmq/files/rules/broker_test.yaml")).unwrap();
     let alerts = rules["groups"][0]["rules"].as_array().unwrap();
     let mut runbooks: BTreeSet<&str> = page.lines().filter_map(|line| line.strip_prefix("### ")).collect();
@@ -378,7 +378,7 @@ fn alerts_ask_for_what_exists_and_have_runbooks() {
         assert!(["critical", "warning"].contains(&&*text(&alert["labels"]["severity"])), "{name}");
         let notes = &alert["annotations"];
         assert!(!text(&notes["summary"]).is_empty() && !text(&notes["description"]).is_empty(), "{name}");
-        assert_eq!(text(&notes["runbook_url"]), format!("docs/metrics.md#{}", name.to_lowercase()));
+        assert_eq!(text(&notes["runbook_url"]), format!("docs/runbooks.md#{}", name.to_lowercase()));
         assert!(runbooks.remove(&*name), "{name} has no runbook");
         assert!(tests.contains(&format!("alertname: {name}\n")), "{name} is never tested");
     }

@@ -1,4 +1,4 @@
-//! The tables in `docs/resources.md` are those of the schemas.
+//! The tables in `docs/reference/resources.md` are those of the schemas.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
@@ -17,7 +17,7 @@ const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-crds --test documentation"
 
 #[test]
 fn resources_are_documented() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/resources.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/resources.md");
     let page = std::fs::read_to_string(&path).unwrap();
     let mut wanted = page.clone();
     for (name, table) in tables() {
@@ -31,7 +31,7 @@ fn resources_are_documented() {
     if std::env::var_os("CMQ_UPDATE").is_some() {
         std::fs::write(&path, wanted).unwrap();
     } else {
-        assert!(page == wanted, "docs/resources.md is out of date: {COMMAND}");
+        assert!(page == wanted, "docs/reference/resources.md is out of date: {COMMAND}");
     }
 }
 

@@ -67,7 +67,7 @@ def test_a_user_who_may_read_a_certificate_gets_a_complete_backup(cluster):
     sns = aws_client("sns", cluster.broker.client_url)
     with serve(lambda *_: (200, "")) as url:
         sns.subscribe(TopicArn=sns.create_topic(Name="news")["TopicArn"], Protocol="http", Endpoint=f"{url}/?hidden")
-    script = re.search(r"```sh\n(umask.*?)```", (ROOT / "docs/machines.md").read_text(), re.DOTALL)[1]
+    script = re.search(r"```sh\n(umask.*?)```", (ROOT / "docs/cluster.md").read_text(), re.DOTALL)[1]
     script += "issue main-cmq-tls DNS:main-cmq.platform.svc; issue main-cmq-backup-tls DNS:backup.cmq.dev"
     subprocess.check_call(["bash", "-ec", script])
     cluster.restart("--admin-tls=main-cmq-tls")

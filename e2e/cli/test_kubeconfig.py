@@ -52,7 +52,7 @@ def naming():
 @pytest.fixture
 def api(cluster):
     """An API server with TLS, without which kubectl sends no credentials."""
-    script = re.search(r"```sh\n(umask.*?)```", (ROOT / "docs/machines.md").read_text(), re.DOTALL)[1]
+    script = re.search(r"```sh\n(umask.*?)```", (ROOT / "docs/cluster.md").read_text(), re.DOTALL)[1]
     subprocess.check_call(["bash", "-ec", script.replace("10.0.0.", "127.0.0.")])
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain("127.0.0.1/tls.crt", "127.0.0.1/tls.key")

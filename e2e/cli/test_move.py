@@ -335,14 +335,14 @@ def test_the_command_of_the_manual_drains_a_lost_site_with_tls_and_keys(broker, 
     def script(page, first_word):
         return re.search(rf"```sh\s+({first_word}.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)[1]
 
-    subprocess.check_call(["bash", "-ec", script("machines.md", "umask").replace("10.0.0.", "127.0.0.")])
+    subprocess.check_call(["bash", "-ec", script("cluster.md", "umask").replace("10.0.0.", "127.0.0.")])
     Path("ca.crt").rename("old-ca.crt")
     Path("keys.yaml").write_text("- {id: AKIDrescue, secret: a-long-random-text}")
     old = start("--client-tls=127.0.0.1", "--access-keys=keys.yaml").ready()
     for site in (old, broker):
         site.declare("orders")
     old.cmq("send", "orders", "stranded")
-    step = script("site-loss.md", "export").replace("old.example.com:9324", old.client_url.removeprefix("http://"))
+    step = script("backup.md", "export").replace("old.example.com:9324", old.client_url.removeprefix("http://"))
     subprocess.check_call(["bash", "-ec", step.replace("cmq -n shop move", f"'{CMQ}' --url {broker.url} move --yes")])
     assert (broker.bodies("orders"), old.backlog("orders")) == (["stranded"], 0)
 

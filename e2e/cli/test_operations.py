@@ -107,7 +107,7 @@ def test_the_key_comes_from_a_file_or_the_link(start):
 
 
 def test_the_certificates_of_the_manual_open_the_admin_port(start):
-    script = re.search(r"```sh\n(umask.*?)```", (ROOT / "docs/machines.md").read_text(), re.DOTALL)[1]
+    script = re.search(r"```sh\n(umask.*?)```", (ROOT / "docs/cluster.md").read_text(), re.DOTALL)[1]
     subprocess.check_call(["bash", "-ec", script.replace("10.0.0.", "127.0.0.")])
     broker = start("--admin-tls", "127.0.0.1")
     broker.url = broker.url.replace("http:", "https:")

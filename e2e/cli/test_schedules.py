@@ -22,7 +22,7 @@ def check(text, *flags):
 
 
 def test_check_forecasts_what_the_manual_shows():
-    manual = (ROOT / "docs/schedules.md").read_text()
+    manual = (ROOT / "docs/queues.md").read_text().partition("## Schedules")[2]
     example = re.search(r"```yaml\n(.*?)```", manual, re.DOTALL)[1]
     assert re.search(r"schedule nightly of default/reports:( \S+T0[23]:00:00\+0[12]:00,?){3}\n", check(example))
     expressions = re.findall(r"^\| `([*@\d].*?)`", manual, re.MULTILINE)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Damages the files of a broker in every way of docs/repair.md, and repairs them.
+"""Damages the files of a broker in every way of docs/recover.md#repair, and repairs them.
 
     e2e/machine/damage.py [--broker target/release/cmq-broker] [NAME...]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Rehearses docs/site-loss.md with two clusters on loopback, and prints the loss window and the time to recover.
+"""Rehearses docs/backup.md#site-loss with two clusters on loopback, and prints the loss window and the time to recover.
 
 Kills the first cluster under load one interval after its last backup has ended, which is the worst moment.
 Then restores the second, and moves what was stranded. With --latency, it measures how backups delay sends.

@@ -70,6 +70,12 @@ def schema_fields(schema, path, root):
         yield from schema_fields(schema["items"], f"{path}[]", root)
 
 
+def reference(source: Path, name: str) -> str:
+    """Releases up to 0.3.0 keep their reference directly in the folder of the manual."""
+    folder = source / "docs/reference"
+    return ((folder if folder.is_dir() else folder.parent) / name).read_text()
+
+
 def declared(source):
     for file in source.glob("crds/manifests/*.yaml"):
         spec = yaml.safe_load(file.read_text())["spec"]
@@ -78,9 +84,9 @@ def declared(source):
             yield from schema_fields(schema, f"resource {spec['names']['kind']}/{version['name']} ", schema)
     schema = json.loads((source / "charts/cmq/values.schema.json").read_text())
     yield from schema_fields(schema, "chart ", schema)
-    for name in re.findall(r"^\| `(cmq\.dev/\S+)`", (source / "docs/resources.md").read_text(), re.MULTILINE):
+    for name in re.findall(r"^\| `(cmq\.dev/\S+)`", reference(source, "resources.md"), re.MULTILINE):
         yield f"annotation {name}"
-    table = (source / "docs/metrics.md").read_text()
+    table = reference(source, "metrics.md")
     for name, kind, labels in re.findall(r"^\| `(cmq_\w+)` \| (\w+) \|(.*?)\|", table, re.MULTILINE):
         yield f"documented metric {name}: {kind}"
         yield from (f"documented metric {name}{{{label}}}" for label in re.findall(r"\w+", labels))
@@ -103,7 +109,7 @@ def openapi_fields(schema: Any, path: str, schemas: dict[str, Any]) -> Iterator[
 
 
 def openapi(source: Path) -> Iterator[str]:
-    document = json.loads((source / "docs/openapi.json").read_text())
+    document = json.loads(reference(source, "openapi.json"))
     schemas = document["components"]["schemas"]
     for route, methods in document["paths"].items():
         for method, call in methods.items():

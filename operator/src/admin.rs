@@ -233,7 +233,7 @@ pub enum CallError {
         message: String,
     },
     /// Too many calls to this Broker failed lately; this one was not made.
-    #[error("calls to {broker} rest after failures: {problem}")]
+    #[error("the operator backs off from {broker} after failed calls: {problem}")]
     Resting {
         /// The Broker, `namespace/name`.
         broker: String,

@@ -64,9 +64,9 @@ pub async fn seize(
     Ok(())
 }
 
-/// The Lease was lost, or may be: another operator may work already.
+/// The Lease was lost, or may be: another operator may already be active.
 #[derive(Debug, thiserror::Error)]
-#[error("the lease {0} is lost; another operator may work already")]
+#[error("the lease {0} is lost; another operator may already be active")]
 pub struct Lost(String);
 
 impl Candidate {

@@ -1,4 +1,4 @@
-//! What the operator counts about itself. `docs/metrics.md` lists every name.
+//! What the operator counts about itself. `docs/reference/metrics.md` lists every name.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -49,28 +49,36 @@ impl Metrics {
     /// Counters that start at zero.
     pub fn new() -> Self {
         let registry = Registry::new();
-        let info = gauges(&registry, "build_info", "1, with the version as a label.", &["version"]);
+        let info = gauges(&registry, "build_info", "Always 1. The label names the version.", &["version"]);
         info.with_label_values(&[env!("CARGO_PKG_VERSION")]).set(1);
         let buckets = vec![0.01, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0];
-        let durations = options("reconcile_duration_seconds", "Time that a look at an object took.");
-        let last =
-            options("watch_last_success_timestamp_seconds", "Unix time at which a watch was opened last.");
-        let leader = options("leader", "1 while this process leads.");
+        let durations = options("reconcile_duration_seconds", "Time of one reconciliation.");
+        let last = options(
+            "watch_last_success_timestamp_seconds",
+            "Unix time at which the operator last opened a watch. It reopens each \
+                every 200 s.",
+        );
+        let leader = options("leader", "1 while this operator is the active one.");
         // Prometheus gives the label `namespace` to the operator's own.
         let of_broker = ["broker_namespace", "broker"];
         Self {
             reconciles: counters(
                 &registry,
                 "reconcile_total",
-                "Looks at objects that ended.",
+                "Finished reconciliations. The result is ok, error, or cut_off by a shutdown.",
                 &["kind", "result"],
             ),
-            errors: counters(&registry, "reconcile_errors_total", "Looks that failed.", &["kind", "reason"]),
+            errors: counters(
+                &registry,
+                "reconcile_errors_total",
+                "Failed reconciliations. The reason is api, forbidden or timeout.",
+                &["kind", "reason"],
+            ),
             durations: register(
                 &registry,
                 HistogramVec::new(HistogramOpts::from(durations).buckets(buckets), &["kind"]),
             ),
-            in_flight: gauges(&registry, "reconcile_inflight", "Looks at objects under way.", &["kind"]),
+            in_flight: gauges(&registry, "reconcile_inflight", "Reconciliations in progress.", &["kind"]),
             watch_last_success: register(&registry, GaugeVec::new(last, &["kind"])),
             watch_errors: counters(
                 &registry,
@@ -78,49 +86,54 @@ impl Metrics {
                 "Watches that could not be opened.",
                 &["kind"],
             ),
-            objects: gauges(&registry, "store_objects", "Objects that are known.", &["kind"]),
+            objects: gauges(&registry, "store_objects", "Objects in the operator's cache.", &["kind"]),
             leader: register(&registry, IntGauge::with_opts(leader)),
             broker_calls: counters(
                 &registry,
                 "broker_calls_total",
-                "Calls of the brokers' admin API.",
+                "Calls of the brokers' admin API. The result is ok, refused or unreachable.",
                 &["operation", "result"],
             ),
             rollout_steps: counters(
                 &registry,
                 "rollout_steps_total",
-                "Steps of rolling changes.",
+                "Progress of rolling updates. The result is step, done or stuck.",
                 &["result"],
             ),
-            resizes: counters(&registry, "resize_total", "Growths of volumes.", &["result"]),
+            resizes: counters(
+                &registry,
+                "resize_total",
+                "Volume expansions. The result is begun, done or refused.",
+                &["result"],
+            ),
             missing_pods: gauges(
                 &registry,
                 "missing_pods",
-                "Pods of a Broker that should serve, and do not.",
+                "Pods of a Broker that should serve, and do not; 0 while it is stopped.",
                 &of_broker,
             ),
             last_roll_step: gauges(
                 &registry,
                 "last_roll_step_timestamp_seconds",
-                "Unix time at which a roll last ended a pod of a Broker.",
+                "Unix time at which this operator last stopped a pod of a Broker in a rolling update; absent before the first.",
                 &of_broker,
             ),
             backup_failing: gauges(
                 &registry,
                 "backup_failing",
-                "1 while backups of a Broker fail.",
+                "1 while the last backup of a Broker has failed or is stale, or none can start; 0 while backups are suspended.",
                 &of_broker,
             ),
             backup_stale: gauges(
                 &registry,
                 "backup_stale",
-                "1 while the last backup of a Broker is too old.",
+                "1 while no backup of a Broker has succeeded within backup.maxAgeSeconds.",
                 &of_broker,
             ),
             backup_last_success: gauges(
                 &registry,
                 "backup_last_success_timestamp_seconds",
-                "Unix time at which the last backup of a Broker was stored.",
+                "Unix time at which the last backup of spec.backup was stored; 0 before the first.",
                 &of_broker,
             ),
             brokers: Mutex::default(),

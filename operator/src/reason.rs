@@ -7,7 +7,7 @@ const NO_ACTION: [&str; 2] = ["Wait.", "Nothing to do."];
 /// Makes [`Reason`] of the reasons before `added`, and [`AnyReason`] of all.
 macro_rules! reasons {
     ($($name:ident: $meaning:literal => $remedy:literal,)+ [added] $($added:tt)+) => {
-        reasons!(@enum "Why a condition is as it is: the reasons of 0.2.0. docs/reasons.md lists all."
+        reasons!(@enum "Why a condition is as it is: the reasons of 0.2.0. docs/reference/reasons.md lists all."
             pub Reason $($name: $meaning => $remedy,)+);
         reasons!(@enum "Why a condition is as it is. Programs match on [`Reason`], so only this enum gets new variants."
             pub(crate) AnyReason $($name: $meaning => $remedy,)+ $($added)+);
@@ -73,22 +73,22 @@ reasons! {
     MemberUnreachable: "The node of a pod does not answer. The pod may still run there, so it is not replaced."
         => "Bring the node back. If it is off for good, taint it with node.kubernetes.io/out-of-service=nodeshutdown:NoExecute.",
     Unschedulable: "No node can run a pod."
-        => "Free or add nodes, or change spec.resources or spec.placement. The message of the scheduler says what is missing. If old pods hold the room, set spec.stopped to true and back.",
+        => "Free or add nodes, or change spec.resources or spec.placement. The scheduler's message says what is missing. If the Broker's old pods use the capacity, set spec.stopped to true and then to false.",
     ImagePullFailed: "A node cannot pull the image of the broker."
         => "Correct spec.image or spec.imagePullSecrets, or push the image to the registry.",
-    CrashLooping: "A broker ends soon after each start."
+    CrashLooping: "A broker exits soon after each start."
         => "`kubectl logs --previous` says why.",
     ReplicasSpread: "No node and no zone has a majority of the replicas."
         => "Nothing to do.",
     MajorityOnOneNode: "One node has enough pods to hold a majority of the replicas of a shard."
-        => "Add a node, set spec.placement.spread to Require, and move a pod: see docs/scaling.md#spread-over-nodes-and-zones.",
+        => "Add a node, set spec.placement.spread to Require, and move a pod: see docs/operate.md#spread-over-nodes-and-zones.",
     MajorityInOneZone: "One zone has a majority of the replicas. The Broker survives the loss of a node, but not of that zone."
         => "To survive the loss of a zone, run the pods in three zones.",
     ZonesUnknown: "No node has a majority of the replicas, but the zones of the pods are unknown."
         => "Label the nodes with topology.kubernetes.io/zone. Before Kubernetes 1.35, the operator also needs the right to get nodes.",
     TwoReplicas: "Two replicas are no safer than one: only one of them votes. Fault tolerance needs three."
         => "Set spec.replicas to 3.",
-    BackupScheduled: "Backups are made on the schedule of spec.backup."
+    BackupScheduled: "A CronJob backs up the Broker on the schedule of spec.backup."
         => "Nothing to do.",
     BackupOnDemand: "spec.backup has no schedule. `kubectl create job --from=cronjob/BROKER-cmq NAME` makes a backup."
         => "Nothing to do.",
@@ -98,93 +98,93 @@ reasons! {
         => "Remove the cause that the message names. `kubectl create job --from=cronjob/BROKER-cmq NAME` tries again at once.",
     ClaimMissing: "A PersistentVolumeClaim that the spec names does not exist."
         => "Create the PersistentVolumeClaim. The operator sees it within a minute.",
-    RestoreFailed: "The backup of spec.restore could not be restored. No pod serves before it is."
+    RestoreFailed: "The restore from spec.restore failed. No pod serves until it succeeds."
         => "The message says why. Correct spec.restore, or remove it to begin without messages.",
     Stopped: "spec.stopped is true: no pod runs, and the volumes stay."
         => "Set spec.stopped to false to start the pods again.",
-    Paused: "The operator changes nothing, because it was paused."
+    Paused: "The object is paused, so the operator does not change it."
         => "Remove the annotation cmq.dev/paused, or the deprecated spec.paused of the Broker.",
-    RollingOut: "Pods change to a new revision, one at a time."
+    RollingOut: "The operator updates the pods, one at a time."
         => "Wait.",
-    Changing: "A change of the spec is on its way to the pods."
+    Changing: "The operator is applying a change of the spec to the pods."
         => "Wait.",
     ApiServerFails: "The API server fails or answers too slowly, so the operator cannot finish its changes. It keeps trying."
         => "Wait. If this lasts, look for admission webhooks that do not answer, and for limits of API Priority and Fairness.",
-    Scaling: "Pods join the others or leave them, shards are added, or messages are copied to other pods. Clients are served meanwhile."
-        => "Wait. If this lasts, the message says what is waited for.",
-    TooFewShards: "Pods beyond the replication factor add their full capacity only with as many shards as pods."
+    Scaling: "The Broker is adding or removing pods, adding shards, or copying messages between pods. It serves clients meanwhile."
+        => "Wait. If this lasts, the message says what the operator waits for.",
+    TooFewShards: "The Broker has fewer shards than pods, so it cannot use the full capacity of all pods."
         => "Raise spec.shards to spec.replicas, after reading docs/cluster.md#more-shards.",
-    AddingShards: "Shards are about to be added. They are never removed, and restrict cmq.completes into queues with message groups."
+    AddingShards: "The operator is about to add shards, which you cannot remove later. With several shards, a send with cmq.completes to a queue with message groups can fail."
         => "If a send with cmq.completes gets UnsupportedOperation, send without it and then delete the finished message.",
-    ChangeReverted: "The spec of a Broker that a Queue owns was changed directly, and the operator has set it back."
+    ChangeReverted: "Somebody edited a Broker that a Queue owns, and the operator reverted the edit."
         => "Change spec.broker of the Queue, or use `kubectl scale queue`.",
     RolloutStuck: "A pod did not serve after a change. The pods are back at the last revision that worked."
         => "Correct the spec. The message says what was wrong with the pod.",
-    UpgradeWaits: "A new version of the operator will change the pods. All of them have to serve, and other Brokers may come first."
+    UpgradeWaits: "The operator will upgrade the pods when all of them are ready. It may upgrade other Brokers first."
         => "Wait. If this lasts, a pod or another Broker is stuck: `kubectl get brokers -A` shows which.",
-    UpgradeFinished: "The annotation cmq.dev/finish-upgrade finished an upgrade. The pods cannot go back to the version before."
+    UpgradeFinished: "The annotation cmq.dev/finish-upgrade finished an upgrade. You can no longer roll back the pods."
         => "Nothing to do.",
-    Resizing: "Volumes grow, or are replaced by new ones, one after the other."
+    Resizing: "The operator is expanding or replacing the volumes, one at a time."
         => "Wait. If this lasts, the events of the PersistentVolumeClaim say why.",
     ResizeRefused: "The storage class cannot grow volumes."
         => "Set spec.storage.size back, or scale to 3 pods: then each gets a new volume. To raise a cap, set CMQ_VOLUME_CAP in podTemplate.",
     ShrinkRefused: "spec.storage.size is smaller than the volumes, or than their data needs. Volumes never shrink."
         => "Set spec.storage.size to what the message says, or scale to 3 pods: then each gets a new volume.",
-    ClassRefused: "The volumes are of another storage class than the spec asks for."
+    ClassRefused: "The volumes have a different storage class from the one in the spec."
         => "Set spec.storage.storageClassName back, or scale to 3 pods: then each gets a new volume.",
     ClassMissing: "The storage class that the spec asks for does not exist. The volumes stay as they are."
         => "Correct spec.storage.storageClassName, or create the StorageClass.",
     VolumePending: "A PersistentVolumeClaim has no volume yet."
         => "Wait. If this lasts, the events of the PersistentVolumeClaim say why.",
-    VolumeDeleted: "A PersistentVolumeClaim that a pod uses is being deleted. Its data goes when the pod ends."
+    VolumeDeleted: "A PersistentVolumeClaim that a pod uses is being deleted. Its data is deleted when the pod stops."
         => "The message says how to keep the messages.",
-    VolumesRetained: "There are volumes with the data of an older Broker of this name."
+    VolumesRetained: "Volumes of an earlier Broker with this name still exist, with its data."
         => "Set the annotation cmq.dev/adopt to \"true\" to use this data, or delete the PersistentVolumeClaims.",
     VolumeLost: "The volume of a pod is empty, has an old state, or belongs to another Broker."
         => "Bring the right volume back. If its data is lost, do what the message says.",
     QuorumLost: "Too many pods have lost their volumes. The others still have messages, but cannot serve without a majority."
-        => "Delete no other claim. Bring the lost volumes back, or set the annotation cmq.dev/force-new-cluster as the message says: see docs/quorum.md.",
+        => "Delete no other claim. Bring the lost volumes back, or set the annotation cmq.dev/force-new-cluster as the message says: see docs/recover.md#lost-quorum.",
     NewClusterForced: "The annotation cmq.dev/force-new-cluster restarts a surviving pod as the first member of a new cluster."
         => "Wait. The log of that pod says what it has kept.",
     StorageReady: "Every volume has the size that the spec asks for."
         => "Nothing to do.",
     DiskFull: "A broker refuses sends because its volume is nearly full."
         => "Receive and delete messages, or raise spec.storage.size.",
-    DataDamaged: "A broker has found damaged data on its volume. It serves, but may end when it needs that data."
-        => "Do what the message says, soon.",
+    DataDamaged: "A broker has found damaged data on its volume. It still serves, but may exit when it needs that data."
+        => "Follow the steps in the message soon.",
     NameConflict: "The operator must create an object whose name is in use."
         => "Delete the object that the message names, or choose another name. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
-    Invalid: "The spec is wrong."
+    Invalid: "The spec is invalid."
         => "Correct the field that the message names.",
     SecretMissing: "A Secret that the spec names does not exist, or does not have the key."
         => "Create the Secret. The operator sees it within a minute.",
-    SecretInvalid: "The data of a Secret is wrong."
+    SecretInvalid: "A Secret has invalid data."
         => "Correct the Secret. The message says what is wrong.",
-    CallsNotChecked: "The spec has access, but pods from before still take calls without a signature."
-        => "This ends when all pods have changed. If it lasts, the other conditions of the Broker say why they do not.",
-    PolicyNotEnforced: "Pods did not start with the serviceAccounts, deny, quotas, naming, audit or push.paused of the spec. They run without these, or are stopped if they would be open to everybody."
+    CallsNotChecked: "spec.access is set, but pods that started earlier still accept unsigned calls."
+        => "This ends when the operator has updated all pods. If it lasts, the Broker's other conditions say why.",
+    PolicyNotEnforced: "The pods do not enforce the spec's serviceAccounts, deny, quotas, naming, audit or push.paused. They run without these settings, or the operator stops them if anybody could call them."
         => "The message says why. These fields need a broker of version 0.2.0 or later, and naming and push.paused one of 0.3.0: change or remove spec.image.",
-    IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens, or brokers cannot use one. Pods keep those that they have, and do not start without any."
+    IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens, or brokers cannot use one. Pods keep the keys that they have. A pod without any key does not start."
         => "If the message names a key, replace that key of the API server. Otherwise bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
-        => "Install what has this kind (Prometheus Operator, cert-manager), or remove the field.",
-    CertificatesPending: "Certificates are not there yet."
+        => "Install the project that provides this kind (Prometheus Operator or cert-manager), or remove the field.",
+    CertificatesPending: "The certificates have not been issued yet."
         => "Wait. If cert-manager issues them, the events of the Certificate say more.",
-    CertificatesRotating: "Certificates are being replaced, without a restart."
-        => "Wait. All pods must be ready for it: until then, the old certificates stay valid.",
-    CertificatesNotRotated: "A rotation was ordered, but cert-manager makes the internal certificates."
-        => "Give the issuer a new CA, as docs/certificates.md says, and remove the annotation cmq.dev/rotate-certificates.",
+    CertificatesRotating: "The operator is rotating the certificates. No pod restarts."
+        => "Wait. The rotation needs all pods to be ready. Until then, the old certificates stay valid.",
+    CertificatesNotRotated: "You asked for a rotation, but the operator cannot rotate internal certificates that cert-manager issues."
+        => "Give the issuer a new CA, as docs/security.md#cert-manager says, and remove the annotation cmq.dev/rotate-certificates.",
     CertificatesValid: "Certificates are in use, and are renewed automatically."
         => "Nothing to do.",
     CertificateExpired: "A certificate has expired, so new connections to its port fail."
         => "Renew the Secret of spec.tls.client.secretRef. If cert-manager issues it, the events of the Certificate say why it did not.",
-    BrokerUnreachable: "The admin API of a pod cannot be reached."
+    BrokerUnreachable: "The operator cannot reach the admin API of a pod."
         => "The message has the last error. Check the pod, the NetworkPolicies and the certificates.",
-    InUse: "The object is not deleted yet, because others use it."
+    InUse: "The deletion waits, because other objects use this one."
         => "First delete what the message names, or set the annotation cmq.dev/force-delete to \"true\".",
     Deleting: "The object is being deleted."
         => "Wait.",
-    OtherOperator: "Another installation of the operator had this Broker first, and keeps it while it runs."
+    OtherOperator: "Another installation of the operator manages this Broker, and keeps it for as long as that installation runs."
         => "If both run, change watchNamespaces so that they share no namespace. If the first is gone, wait 2 to 17 minutes.",
     Forbidden: "The operator lacks a permission."
         => "Give it the permission that the message names. The roles of the chart have all permissions.",
@@ -192,8 +192,7 @@ reasons! {
         => "Delete what nobody needs, or raise the quota that the message names: a ResourceQuota, or one in the quotas of the Broker.",
     Refused: "The API server refused an object that the spec needs."
         => "Correct the spec, or the admission policy that the message names.",
-    ForceDeleted: "The annotation cmq.dev/force-delete deleted the object. A Queue's own Broker goes with it, and its volumes if \
-                   storage.deletionPolicy is Delete."
+    ForceDeleted: "The annotation cmq.dev/force-delete deleted the object. A Queue's own Broker is deleted too, and so are its volumes if storage.deletionPolicy is Delete."
         => "Nothing to do.",
 
     Declared: "The queue or topic is on the broker as declared."
@@ -201,31 +200,31 @@ reasons! {
     Answering: "The broker answers the operator."
         => "Nothing to do.",
     BrokerNotFound: "The Broker of the queue or topic does not exist."
-        => "Wait. If nobody creates it, do so, or correct spec.brokerRef.",
+        => "Wait. If this lasts, create the Broker, or correct spec.brokerRef.",
     BrokerNotReady: "No pod of the Broker serves."
         => "Wait.",
     BrokerStopped: "The Broker is stopped. The queue and its messages are kept."
         => "Set spec.stopped of the Broker to false, or spec.broker.stopped of the Queue that made it.",
     BrokerDeleting: "The Broker is being deleted."
-        => "Wait. If the Broker says InUse, delete its Queues and Topics too, or see docs/uninstall.md#a-broker-was-deleted-by-mistake.",
-    BrokerBusy: "The broker has too much to do. The operator tries again."
+        => "Wait. If the Broker says InUse, delete its Queues and Topics too, or see docs/recover.md#a-broker-was-deleted-by-mistake.",
+    BrokerBusy: "The broker is overloaded. The operator retries."
         => "Wait.",
     BrokerRefused: "The broker refused a call of the operator."
         => "The message says why. If this lasts, compare the versions of operator and broker.",
     NamespaceNotAllowed: "The Broker does not serve objects of this namespace."
         => "Ask the owner of the Broker to add the namespace to spec.allowedNamespaces.",
-    QueueExists: "A client created a queue of this name, which the operator does not change."
+    QueueExists: "A client already created a queue with this name, so the operator leaves it alone."
         => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client. Check spec.retentionSeconds first: older messages are dropped at once.",
-    OtherQueueDeclares: "Another Queue object declares the queue of this name, or did so when the backup of the Broker was made."
+    OtherQueueDeclares: "Another Queue object declares a queue with this name, or declared it in the backup that the Broker was restored from."
         => "Choose another spec.queueName. To finish a rename, delete the old Queue. After a restore, create the Queue with the name and in the namespace that it had.",
-    AdoptionNotAllowed: "A queue of this name exists, and this Queue is in another namespace than the Broker."
+    AdoptionNotAllowed: "A queue with this name exists. This Queue may not adopt it, because it is not in the Broker's namespace."
         => "Ask the owner of the Broker to add NAMESPACE/QUEUE-NAME to its annotation cmq.dev/may-adopt, or choose another spec.queueName.",
     TooManyQueues: "The Broker has as many queues as it can hold."
         => "Delete queues that nobody needs, or name another Broker.",
     NameClosed: "A queue of this name was deleted a moment ago, and the name cannot be used again yet."
         => "Wait.",
-    DeadLetterQueueMissing: "The dead-letter queue of the spec does not exist. The queue keeps the one that it has, or works without."
-        => "Correct spec.deadLetter.queueRef, or create that Queue. If it is being deleted, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
+    DeadLetterQueueMissing: "The dead-letter queue of the spec does not exist. The queue keeps its previous dead-letter queue, if it had one."
+        => "Correct spec.deadLetter.queueRef, or create that Queue. If it is being deleted, see docs/recover.md#a-queue-was-deleted-by-mistake.",
     DeadLetterOnOtherBroker: "The dead-letter queue is on another Broker."
         => "Name a dead-letter queue of the same Broker.",
     DeadLetterChain: "The brokers refuse this chain of dead-letter queues: it closes a cycle, or their upgrade from 0.1 is not finished."
@@ -234,42 +233,42 @@ reasons! {
         => "Remove spec.deadLetter from one of the queues.",
     DeadLetterSources: "Too many queues use this dead-letter queue."
         => "Name another dead-letter queue.",
-    DeadLetterTypeMismatch: "One of the queue and its dead-letter queue is FIFO, and the other is not."
+    DeadLetterTypeMismatch: "A queue and its dead-letter queue must both be FIFO, or both be standard queues."
         => "Name a dead-letter queue of the same type.",
     VisibilityTimeoutShort: "Consumers need longer for some messages than the visibility timeout, so these are delivered again."
         => "Set spec.visibilityTimeoutSeconds to more than the message says, or let consumers extend the timeout while they work.",
-    BindingPending: "The Secret of spec.bindingSecretName is not written yet."
+    BindingPending: "The operator has not written the Secret of spec.bindingSecretName yet."
         => "Wait.",
     BindingWithoutKey: "The Broker has no access key for this namespace, so the Secret of spec.bindingSecretName has none."
-        => "Ask the owner of the Broker to add an access key whose namespaces are this one and no other.",
+        => "Ask the owner of the Broker to add an access key for this namespace alone.",
     ServiceAccountsOff: "spec.bindingCredentials is ServiceAccount, but the Broker does not accept tokens. The binding Secret is not written."
         => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.bindingCredentials.",
-    GrantsNotEnforced: "The object has grants, but its Broker lets everybody call."
+    GrantsNotEnforced: "The object has grants, but its Broker does not authenticate callers, so anybody may call."
         => "Ask the owner of the Broker to set access, or remove spec.grants.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
-        => "Receive or purge the messages, or set spec.deletionPolicy to Delete. To keep them, see docs/uninstall.md#a-queue-was-deleted-by-mistake.",
-    BrokerGone: "The object was deleted without telling its broker, which is deleted, stopped or does not answer."
+        => "Receive or purge the messages, or set spec.deletionPolicy to Delete. To keep them, see docs/recover.md#a-queue-was-deleted-by-mistake.",
+    BrokerGone: "The operator deleted the object but could not tell its broker, which is deleted, stopped or unreachable."
         => "Nothing to do.",
     NamespaceGone: "The object was deleted with its namespace. What it declared may still be on the broker."
         => "Nothing to do.",
     Withdrawn: "The queue, topic or subscription was deleted from the broker."
         => "Nothing to do.",
-    Retained: "The object was deleted. The queue stays on the broker. So does a topic or subscription with undelivered messages that cannot wait for them."
+    Retained: "The object was deleted. Its queue stays on the broker. A topic or subscription stays if it has undelivered messages and the deletion cannot wait for them."
         => "Nothing to do.",
-    Adopted: "A queue that existed on the broker was taken over."
+    Adopted: "The object adopted a queue that already existed on the broker."
         => "Nothing to do.",
-    DriftCorrected: "The queue on the broker had changed, and is as declared again."
+    DriftCorrected: "Somebody changed the queue on the broker, and the operator restored the declared settings."
         => "If it happens again, find out who changes it.",
 
     EngineWaits: "Topics and grants need engine version 2, spec.naming and schedules need 3, and the upgrade of the Broker is not finished."
         => "Run the current version. The upgrade finishes 24 hours after that, or by the annotation cmq.dev/finish-upgrade: see docs/upgrade.md.",
-    TopicExists: "A client created a topic of this name, which the operator does not change."
+    TopicExists: "A client already created a topic with this name, so the operator leaves it alone."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
     OtherTopicDeclares: "Another Topic object declares a topic of this name on the Broker."
         => "Choose another spec.topicName. To finish a rename, delete the old Topic.",
     LimitReached: "The Broker or the topic cannot take more topics or subscriptions."
         => "Delete unused ones, or lower spec.maxMessageBytes of the Topic if the message names that limit.",
-    Delivering: "The subscription is in force, and its deliveries do not fail."
+    Delivering: "The subscription is active, and its deliveries succeed."
         => "Nothing to do.",
     DeliveryPaused: "spec.paused, or push.paused of the Broker, is true, so messages wait in the backlog."
         => "Set it to false within 14 days.",
@@ -291,7 +290,7 @@ reasons! {
         => "Repair the target, set spec.deadLetter, or delete the Subscription. With spec.whenBacklogFull: Suspend of the Topic, publishes go on without it.",
 
     [added]
-    MessagesParked: "Messages were given up, and are parked with the subscription for up to 14 days."
+    MessagesParked: "The subscription could not deliver some messages, and parks them for up to 14 days."
         => "Remove the cause, which `cmq peek TOPIC/SUBSCRIPTION` shows. Then `cmq redrive TOPIC/SUBSCRIPTION` sends them again.",
     Suspended: "The backlog of the subscription is full, so it misses new messages. status.missed counts them."
         => "Repair the target, or set spec.deadLetter. The subscription gets messages again when it has room.",
@@ -301,31 +300,31 @@ reasons! {
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
     MessagesDropped: "A deletion dropped messages that a subscription had not delivered. The event says how many."
         => "Publish them again if the subscriber needs them.",
-    BrokerTooOld: "The spec has a field that the version of the broker does not know. A Queue goes without it; other kinds keep their earlier spec."
+    BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."
         => "Upgrade the Broker, or remove the field.",
     ConsentRequired: "A spec leaves out fields that protect access or messages. The previous spec stays in force."
         => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
         => "Nothing to do.",
     RenameWaits: "The object was renamed, and others still refer to its old name. It serves as before."
-        => "Let these objects refer to the new name.",
+        => "Update these objects to refer to the new name.",
     RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
         => "Upgrade the Broker to 0.3.0 or later.",
     RenameMissed: "A Queue was replaced by one with the same queueName on another Broker, which did not get its messages."
         => "Consume or drop the old messages: see docs/gitops.md#a-missed-rename.",
     OtherSubscriptionDeclares: "Another Subscription of this namespace delivers the same messages to the same target."
         => "Delete one of the two. If that is the older one, the newer takes over with its backlog.",
-    RevocationPaused: "The object is paused, and its spec is not in force. Callers may have access that the spec has taken away."
+    RevocationPaused: "The object is paused, so callers may still have access that you removed from its spec."
         => "Remove the annotation cmq.dev/paused, or the deprecated spec.paused of the Broker.",
     TickRefused: "A schedule cannot store the tick that is due. It is retried until its deadline."
-        => "Remove the cause that the message names: see docs/schedules.md#missed-ticks.",
+        => "Remove the cause that the message names: see docs/queues.md#missed-ticks.",
     TicksMissed: "Ticks of a schedule were not stored before their deadline. status.schedules counts them."
-        => "Send the messages yourself if they are still needed: see docs/schedules.md#missed-ticks.",
+        => "Send the messages yourself if they are still needed: see docs/queues.md#missed-ticks.",
     BackupStale: "No backup has succeeded within spec.backup.maxAgeSeconds. Clients are served as before."
         => "Check spec.backup.schedule, spec.backup.suspend and the events of the CronJob. `kubectl create job --from=cronjob/BROKER-cmq NAME` makes a backup.",
-    AuthorityMissing: "The Secret of the Broker's CA is gone or wrong. Pods keep their certificates, but the operator cannot call them."
-        => "Restore the Secret, or rotate with overlap: set the annotation cmq.dev/rotate-certificates to a new value. See docs/certificates.md#a-lost-ca.",
-    AuthorityReplaced: "A new CA replaces a lost one. ca.crt has both, and pods still show certificates of the lost one."
+    AuthorityMissing: "The Secret of the Broker's CA is missing or invalid. Pods keep their certificates, but the operator cannot call them."
+        => "Restore the Secret, or rotate with overlap: set the annotation cmq.dev/rotate-certificates to a new value. See docs/security.md#a-lost-ca.",
+    AuthorityReplaced: "A new CA replaces a lost one. ca.crt has both, and pods still present certificates from the lost one."
         => "Let all clients load ca.crt again. Then set the annotation cmq.dev/rotate-certificates to a new value.",
 }
 
@@ -380,14 +379,14 @@ mod tests {
 
     #[test]
     fn every_reason_is_documented() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reasons.md");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/reasons.md");
         if std::env::var_os("CMQ_UPDATE").is_some() {
             std::fs::write(&path, page()).unwrap();
         }
         let written = std::fs::read_to_string(&path).unwrap_or_default();
         assert!(
             written == page(),
-            "CMQ_UPDATE=1 cargo test -p cmq-operator --lib reason writes docs/reasons.md"
+            "CMQ_UPDATE=1 cargo test -p cmq-operator --lib reason writes docs/reference/reasons.md"
         );
     }
 

@@ -28,11 +28,11 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// What becomes of Brokers, Queues, Topics and Subscriptions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Policy {
-    /// While there are any, the operator is not uninstalled.
+    /// Refuse the uninstall while any such object exists.
     Refuse,
-    /// They stay with their pods, and lose their finalizers.
+    /// Keep the objects and their pods, and remove their finalizers.
     Orphan,
-    /// They are deleted, each by its deletion policy, while the operator still works.
+    /// Delete each object according to its deletion policy, while the operator still runs.
     Delete,
 }
 
@@ -58,9 +58,8 @@ pub enum UninstallError {
     Foreign(String),
     /// Deletions wait, which only the finalizers hold back.
     #[error(
-        "refused: without an operator these would go at once, with their pods: {0}. \
-         End what they wait for (kubectl describe), or remove their finalizers to let them go with \
-         their messages"
+        "refused: without an operator these would go at once, with their pods: {0}. Resolve what their deletion waits for (see \
+         kubectl describe), or remove their finalizers to delete them with their messages"
     )]
     BeingDeleted(String),
     /// They did not go, or not all of their finalizers.

@@ -12,6 +12,8 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::{Key, Keys};
 
 /// Bytes of the file at most.
+///
+/// Beyond it: the broker does not start, or refuses the changed file of access keys.
 const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// Why a file of access keys cannot be used.

@@ -5,8 +5,12 @@ use std::collections::HashSet;
 use serde::{Deserialize, Deserializer};
 
 /// Access keys that a broker takes at most.
+///
+/// Beyond it: the broker does not start, or refuses the changed file.
 pub const ACCESS_KEYS_MAX: usize = 10_000;
 /// Namespaces of one key at most.
+///
+/// Beyond it: the broker does not start, or refuses the changed file.
 pub const KEY_NAMESPACES_MAX: usize = 64;
 /// Characters of a DNS label at most.
 const NAMESPACE_CHARS_MAX: usize = 63;

@@ -86,7 +86,10 @@ pub struct Event {
     /// Where.
     #[serde(flatten)]
     pub place: Place,
-    /// What happened, for programs, such as `timed_out`. docs/trace.md lists the kinds.
+    /// What happened, for programs: `sent`, `deduplicated`, `received`, `visibility_changed`, `returned`, `timed_out`, `deleted`,
+    /// `late_delete`, `late_visibility_change`, `expired`, `dead_lettered`, `redriven`, `moved_in`, `removed`, `made_ready`, `purged`,
+    /// `rewound`, `queue_deleted`, `published`, `publish_failed`, `published_again`, `filtered_out`, `missed`, `queued`, `delivered`,
+    /// `pushed`, `push_failed`, `given_up` or `parked`. Newer brokers may add kinds.
     pub kind: String,
     /// What happened, for people, such as `received #2`.
     pub title: String,

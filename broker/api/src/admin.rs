@@ -64,13 +64,21 @@ pub use key::ConsoleKey;
 pub(crate) use key::bearer_token;
 pub use readiness::{NotReady, Readiness};
 
-/// Connections at once at most.
+/// Connections of the admin port.
+///
+/// Beyond it: the broker closes connections that make no progress, or else responds with status 503.
 pub const CONNECTIONS_MAX: usize = 256;
-/// Calls at once at most.
+/// Concurrent calls of the admin port.
+///
+/// Beyond it: the broker closes connections that make no progress, or else responds with status 503. `/livez` and `/readyz` do not count.
 pub const CALLS_MAX: usize = 64;
 /// Bytes of a request's body at most, unless the call carries messages or manifests.
+///
+/// Beyond it: the caller gets status 413.
 pub const BODY_BYTES_MAX: usize = 4 << 10;
 /// Bytes of answers of the admin API that clients have not read yet; the largest page has room in it.
+///
+/// Beyond it: the caller gets status 503.
 pub const ANSWERS_BYTES_MAX: usize = 32 << 20;
 
 /// Serves the admin port until `stop` turns true or its sender is gone. `ready` says whether clients may be sent here.

@@ -29,6 +29,8 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The same while it has precedence, for which the others wait.
 const PAUSE_WITH_PRECEDENCE: Duration = Duration::from_millis(1);
 /// The longest time for which a receive has precedence: no other one gets memory meanwhile.
+///
+/// Beyond it: the receive goes to the end of the line.
 pub const PRECEDENCE_MAX: Duration = Duration::from_millis(250);
 /// The time until the next one gets precedence, in times of what the last one took. So a receive that never gets enough costs the others little.
 const REST_PER_PRECEDENCE: u32 = 4;

@@ -8,6 +8,8 @@ mod aws;
 mod client;
 mod commands;
 mod destination;
+#[cfg(test)]
+mod documentation;
 mod input;
 mod kubernetes;
 mod listing;
@@ -39,7 +41,8 @@ struct Cli {
     terminal: Terminal,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 success, 1 error, 2 wrong usage, 3 negative result (unhealthy, no message, not allowed, incomplete)";
+const EXIT_CODES: &str = "Exit codes: 0 success, 1 error, 2 wrong usage, 3 negative result (unhealthy, no message, not allowed, \
+    incomplete), 141 the reader closed standard output";
 const NEGATIVE: u8 = 3;
 /// What a shell reports for a program that SIGPIPE has ended.
 const PIPE_CLOSED: u8 = 141;

@@ -27,7 +27,8 @@ pub(crate) fn problem(cluster: &Cluster) -> Option<String> {
         // With most members in reach, an election may still succeed.
         let lack = if 2 * names.len() < cluster.members.len() { "leader" } else { "quorum" };
         format!(
-            "No {lack}: this broker cannot reach {}. Start them, or repair the network. If their volumes are lost, see docs/quorum.md.",
+            "No {lack}: this broker cannot reach {}. Start them, or repair the network. If their volumes are lost, see \
+             docs/recover.md#lost-quorum.",
             names.join(", ")
         )
     })

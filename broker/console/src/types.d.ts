@@ -1,4 +1,4 @@
-// The console's names for the admin API's types, which `npm run check` generates from docs/openapi.json.
+// The console's names for the admin API's types, which `npm run check` generates from docs/reference/openapi.json.
 
 import type { components } from "../api-types/openapi.js";
 

@@ -46,10 +46,16 @@ mod tests;
 mod topics;
 
 /// Bytes of one file.
+///
+/// Beyond it: the broker refuses the manifests.
 pub const FILE_BYTES_MAX: u64 = 16 << 20;
 /// Files of one directory.
+///
+/// Beyond it: the broker refuses the manifests.
 pub const FILES_MAX: usize = 10_000;
 /// Values of one object, at all levels. A Broker with every field set has a few hundred.
+///
+/// Beyond it: the broker refuses the manifests.
 pub const OBJECT_VALUES_MAX: usize = 20_000;
 /// Problems after which the rest of a file is not checked.
 const PROBLEMS_MAX: usize = 1_000;

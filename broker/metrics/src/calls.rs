@@ -36,14 +36,20 @@ impl CallMetrics {
     ) -> Self {
         let actions: Vec<_> = actions.into_iter().chain([OTHER]).collect();
         let codes: Vec<_> = codes.into_iter().collect();
-        let requests = Opts::new("api_requests_total", "Calls by action and outcome code of the protocol.")
+        let requests = Opts::new("api_requests_total", "Calls by action and by the code that the client got; 0 is success. With \
+            the api cmq, 7000 is no message, 4xxx is the caller's error and 6000 the broker's. Other APIs give the error's name: \
+         the broker's own are ServiceUnavailable and InternalFailure, or 6000 with api3.")
             .namespace(NAMESPACE)
             .const_label("api", api);
         let requests = register(registry, IntCounterVec::new(requests, &["action", "code"]));
-        let seconds = HistogramOpts::new("api_request_seconds", "From the head of a request to its answer.")
-            .namespace(NAMESPACE)
-            .const_label("api", api)
-            .buckets(SECONDS.to_vec());
+        let seconds = HistogramOpts::new(
+            "api_request_seconds",
+            "Time from the head of a request to its response. For a receive, \
+            this includes the wait for a message.",
+        )
+        .namespace(NAMESPACE)
+        .const_label("api", api)
+        .buckets(SECONDS.to_vec());
         let seconds = register(registry, HistogramVec::new(seconds, &["action"]));
         let seconds = actions.iter().map(|action| seconds.with_label_values(&[action])).collect();
         let counters = (0..actions.len() * (codes.len() + 1)).map(|_| OnceLock::new()).collect();

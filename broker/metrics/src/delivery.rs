@@ -17,12 +17,24 @@ pub struct DeliveryFigures {
 type Gauge = (&'static str, &'static str, fn(&SubscriptionStatus) -> f64);
 
 const OF_EACH: [Gauge; 6] = [
-    ("cmq_subscription_backlog_usage_ratio", "Share of its bound that a backlog takes.", backlog_usage),
+    (
+        "cmq_subscription_backlog_usage_ratio",
+        "Share of its bound that a subscription's backlog takes; 1 is full.",
+        backlog_usage,
+    ),
     ("cmq_subscription_parked_messages", "Parked copies of a subscription.", parked),
     ("cmq_subscription_parked_usage_ratio", "Share of their bound that parked copies take.", parked_usage),
     ("cmq_subscription_oldest_parked_age_seconds", "Time since the oldest copy was parked.", parked_age),
-    ("cmq_subscription_suspended", "Whether a subscription gets no new copies.", suspended),
-    ("cmq_subscription_missed_messages", "Messages missed while suspended.", |one| one.missed as f64),
+    (
+        "cmq_subscription_suspended",
+        "1 while a subscription gets no new copies, because its backlog is full.",
+        suspended,
+    ),
+    (
+        "cmq_subscription_missed_messages",
+        "Messages that a subscription missed while it was suspended.",
+        |one| one.missed as f64,
+    ),
 ];
 
 const SUMS: [Gauge; 2] = [

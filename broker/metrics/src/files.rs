@@ -15,8 +15,9 @@ impl FileMetrics {
     /// `cmq_<subject>`, `cmq_<subject>_errors_total`, `cmq_<subject>_refused`, `cmq_<subject>_last_success_timestamp_seconds`.
     pub(super) fn new(registry: &Registry, subject: &str, items: &str) -> Self {
         let name = |end: &str| format!("{NAMESPACE}_{subject}{end}");
-        let errors = "Changes of the files that were refused; the state before them stays.";
-        let last_success = "Unix time at which the files were taken last; 0: there are none to follow.";
+        let errors = "Changes of these files that the broker refused. It keeps using the last valid files.";
+        let last_success =
+            "Unix time at which the broker last accepted these files; 0 if it runs without them.";
         let reloads = Reloads::new(
             register(registry, IntCounter::new(name("_errors_total"), errors)),
             register(registry, IntGauge::new(name("_refused"), IS_REFUSED)),
@@ -75,7 +76,7 @@ impl AccessMetrics {
             signatures: gauge("signatures", "Signatures that the replay guard remembers."),
             overflows: gauge(
                 "overflows",
-                "How often the replay guard was full before its time, since the start.",
+                "How often the replay guard ran out of memory for signatures since the start.",
             ),
         }
     }
@@ -113,7 +114,7 @@ impl ManifestMetrics {
             ),
             held: gauge(
                 "held_changes",
-                "Changes that would drop messages, and wait for the end of their grace period.",
+                "Changes that would drop messages or a protection, and wait for the end of their grace period.",
             ),
             closing: gauge("closing_queues", "Queues that are deleted once they are empty."),
         }

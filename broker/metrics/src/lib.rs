@@ -62,12 +62,13 @@ impl Metrics {
         let peer_tls = TlsMetrics::new(&registry, "peer");
         let node = register(&registry, Ok(NodeMetrics::default()));
         register(&registry, Ok(ProcessMetrics::new()));
-        let version = Opts::new("build_info", "1; which build this is, in the labels.").namespace(NAMESPACE);
+        let version = Opts::new("build_info", "Always 1. The label names the version.").namespace(NAMESPACE);
         let build = IntGauge::with_opts(version.const_label("version", env!("CARGO_PKG_VERSION")));
         register(&registry, build).set(1);
         let ready = Opts::new("ready", "Whether /readyz says that clients may be sent here.");
         let ready = register(&registry, IntGauge::with_opts(ready.namespace(NAMESPACE)));
-        let backup = "Unix time at which this broker last made a backup to its end; 0 before the first since its start.";
+        let backup = "Unix time at which this broker last sent a whole backup, stored or not; 0 if it has sent none since its \
+            start. Take the largest of all brokers.";
         let backup = Opts::new("backup_completed_timestamp_seconds", backup).namespace(NAMESPACE);
         let backup = register(&registry, IntGauge::with_opts(backup));
         let given_up = "Unix time at which this broker last gave up its data for that of the others; 0: not since its start.";

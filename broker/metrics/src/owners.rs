@@ -32,9 +32,22 @@ impl Owners {
     pub(super) fn families(&self) -> Vec<MetricFamily> {
         let info = |name, help, series: &[Metric]| family(name, help, MetricType::GAUGE, series.to_vec());
         vec![
-            info("cmq_queue_owner", "The namespace of a queue.", &self.queues),
-            info("cmq_topic_owner", "The namespace of a topic.", &self.topics),
-            info("cmq_subscription_owner", "The namespace of a subscription.", &self.subscriptions),
+            info(
+                "cmq_queue_owner",
+                "Always 1. The tenant is the namespace that is charged for the queue.",
+                &self.queues,
+            ),
+            info(
+                "cmq_topic_owner",
+                "Always 1. The tenant is the namespace that is charged for the topic.",
+                &self.topics,
+            ),
+            info(
+                "cmq_subscription_owner",
+                "Always 1. The tenant is the namespace that is charged for the \
+                subscription.",
+                &self.subscriptions,
+            ),
         ]
     }
 }

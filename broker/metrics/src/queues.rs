@@ -35,12 +35,20 @@ pub struct QueuesFigures {
 type Total = (&'static str, &'static str, fn(&Totals) -> u64);
 
 const TOTALS: [Total; 9] = [
-    ("sent_messages_total", "Messages stored.", |totals| totals.sent),
-    ("sent_bytes_total", "Bytes of the bodies of messages stored.", |totals| totals.sent_bytes),
-    ("received_messages_total", "Messages handed out, each time.", |totals| totals.received),
-    ("received_bytes_total", "Bytes of the bodies of messages handed out, each time.", |totals| {
-        totals.received_bytes
+    ("sent_messages_total", "Messages that sends have stored. Dead letters do not count.", |totals| {
+        totals.sent
     }),
+    ("sent_bytes_total", "Stored bytes of the bodies and attributes of sent messages.", |totals| {
+        totals.sent_bytes
+    }),
+    ("received_messages_total", "Messages delivered to consumers. A redelivery counts again.", |totals| {
+        totals.received
+    }),
+    (
+        "received_bytes_total",
+        "Stored bytes of the bodies and attributes of delivered messages. A redelivery counts again.",
+        |totals| totals.received_bytes,
+    ),
     ("empty_receives_total", "Receives that were answered without a message.", |totals| {
         totals.empty_receives
     }),
@@ -53,7 +61,7 @@ const TOTALS: [Total; 9] = [
     ("dead_lettered_messages_total", "Messages moved to the dead-letter queue.", |totals| {
         totals.dead_lettered
     }),
-    ("deduplicated_messages_total", "Sends that repeated a message and stored none.", |totals| {
+    ("deduplicated_messages_total", "Sends that were not stored, because they were duplicates.", |totals| {
         totals.deduplicated
     }),
 ];
@@ -94,13 +102,13 @@ pub(super) fn families(figures: &QueuesFigures) -> Vec<MetricFamily> {
         ),
         family(
             "cmq_messages",
-            "Messages of all queues by state.",
+            "Messages of all queues by state, without the backlogs of subscriptions and FIFO topics.",
             MetricType::GAUGE,
             states(&all.counts).map(|(state, count)| gauge_of(&[("state", state)], count as f64)).into(),
         ),
         gauge(
             "cmq_oldest_message_age_seconds",
-            "Age of the oldest message of any queue that is not finished.",
+            "Approximate age of the oldest undeleted message of any queue.",
             all.oldest_age_seconds,
         ),
     ]);
@@ -116,10 +124,17 @@ fn of_each(queues: &[QueueFigures]) -> Vec<MetricFamily> {
     });
     let ages = queues.iter().map(|queue| gauge_of(&[("queue", &queue.name)], queue.oldest_age_seconds));
     let mut families = vec![
-        family("cmq_queue_messages", "Messages of a queue by state.", MetricType::GAUGE, messages.collect()),
+        family(
+            "cmq_queue_messages",
+            "Messages of a queue by state: active (ready to be received), in_flight (received and not \
+            deleted), delayed, or rewindable (deleted, but a rewind can bring them back).",
+            MetricType::GAUGE,
+            messages.collect(),
+        ),
         family(
             "cmq_queue_oldest_message_age_seconds",
-            "Age of the oldest message of a queue that is not finished.",
+            "Approximate age of the oldest undeleted message of a queue; 0 if it has none. The broker looks at the first message \
+             in line. An older one may be behind it after a delay, a rewind or dead-lettering.",
             MetricType::GAUGE,
             ages.collect(),
         ),
@@ -129,7 +144,7 @@ fn of_each(queues: &[QueueFigures]) -> Vec<MetricFamily> {
     };
     families.push(family(
         "cmq_queue_late_work_seconds",
-        "Time in which consumers finish 99 % of the messages, where more than 1 % are finished after the visibility timeout.",
+        "Time in which consumers finish 99 % of the messages; 0 unless they finish more than 1 % after the visibility timeout.",
         MetricType::GAUGE,
         queues.iter().map(late).collect(),
     ));

@@ -46,11 +46,23 @@ pub(super) fn families(quotas: &[QuotaStats]) -> Vec<MetricFamily> {
     let used = quotas.iter().filter_map(|quota| Some(gauge_of(&quota.labels(), quota.used? as f64)));
     let refusals = quotas.iter().map(|quota| counter_of(&quota.labels(), quota.refusals as f64));
     vec![
-        family("cmq_quota_limit", "The quota of a namespace.", MetricType::GAUGE, limits.collect()),
-        family("cmq_quota_used", "What a namespace uses of its quota.", MetricType::GAUGE, used.collect()),
+        family(
+            "cmq_quota_limit",
+            "The quota of a namespace. The resource is queues, sends_per_second or \
+            backlog_bytes.",
+            MetricType::GAUGE,
+            limits.collect(),
+        ),
+        family(
+            "cmq_quota_used",
+            "Queues or bytes that a namespace used in the whole cluster, about a second \
+            ago.",
+            MetricType::GAUGE,
+            used.collect(),
+        ),
         family(
             "cmq_quota_refusals_total",
-            "Calls that a quota refused.",
+            "Calls that this broker refused because of a quota.",
             MetricType::COUNTER,
             refusals.collect(),
         ),

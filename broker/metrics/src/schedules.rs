@@ -43,7 +43,7 @@ impl ScheduleFigures {
             gauge("cmq_schedules", "Schedules of all queues.", count as f64),
             gauge(
                 "cmq_schedules_last_miss_timestamp_seconds",
-                "When any schedule last missed a tick; 0: never.",
+                "Unix time at which any schedule last missed a tick, also one without series; 0 if none has.",
                 seconds(self.last_miss_ms),
             ),
             family(
@@ -54,12 +54,13 @@ impl ScheduleFigures {
             ),
             times(
                 "cmq_schedule_last_miss_timestamp_seconds",
-                "When a schedule last missed a tick; 0: never.",
+                "Unix time at which a schedule last missed a tick; 0 if it never has. Alert on this, because the counter has no \
+                 earlier sample after an outage.",
                 &self.last_misses,
             ),
             times(
                 "cmq_schedule_last_tick_timestamp_seconds",
-                "The time of the last stored tick; 0: none.",
+                "Unix time of the last stored tick; 0 before the first.",
                 &self.last_ticks,
             ),
         ]

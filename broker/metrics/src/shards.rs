@@ -10,18 +10,22 @@ use super::families::{counter_of, family, gauge, gauge_of, histogram};
 type Figure = (&'static str, &'static str, fn(&GroupFigures) -> u64);
 
 const FIGURES: [Figure; 14] = [
-    ("cmq_shard_leader", "Whether this node leads the shard.", |group| u64::from(group.is_serving)),
-    ("cmq_shard_changing", "Whether its members are not yet as ordered.", |group| {
+    ("cmq_shard_leader", "1 if this broker leads the shard. The shard is a number, or catalogue.", |group| {
+        u64::from(group.is_serving)
+    }),
+    ("cmq_shard_changing", "1 while a membership change of the shard is in progress.", |group| {
         u64::from(group.is_changing)
     }),
     (
         "cmq_shard_diverged",
-        "Whether another replica had another state since this process started.",
+        "1 if another replica had a different state after the same log entry, at any time since this broker started.",
         |group| u64::from(group.has_differed),
     ),
-    ("cmq_shard_term", "Term of the Raft protocol.", |group| group.term),
+    ("cmq_shard_term", "The Raft term. Every election and every restart begins a new one.", |group| {
+        group.term
+    }),
     ("cmq_shard_applied_index", "Index of the newest applied log entry.", |group| group.applied),
-    ("cmq_shard_unapplied_entries", "Log entries behind the newest applied one.", |group| group.unapplied),
+    ("cmq_shard_unapplied_entries", "Log entries that are not applied yet.", |group| group.unapplied),
     (
         "cmq_shard_log_entries",
         "Log entries since the last checkpoint, which a restart would apply again.",
@@ -41,7 +45,7 @@ const FIGURES: [Figure; 14] = [
         |group| group.sizes.records as u64,
     ),
     ("cmq_shard_hidden", "Messages in flight or delayed.", |group| group.sizes.hidden as u64),
-    ("cmq_shard_lanes", "Message groups that hold messages, and one a queue.", |group| {
+    ("cmq_shard_lanes", "Message groups that hold messages, plus a few for each queue.", |group| {
         group.sizes.lanes as u64
     }),
     ("cmq_shard_deduplication_ids", "Deduplication ids in memory.", |group| {
@@ -73,7 +77,7 @@ pub(super) fn families(driver: &DriverFigures, runtime: &RuntimeFigures) -> Vec<
     families.extend([
         family(
             "cmq_shard_copied_bytes_total",
-            "Bytes of the shard's data that this node got from others, outside the log.",
+            "Bytes that this broker got by snapshots or backfill. It grows while a membership change moves data here.",
             MetricType::COUNTER,
             copied.collect(),
         ),
@@ -87,7 +91,8 @@ pub(super) fn families(driver: &DriverFigures, runtime: &RuntimeFigures) -> Vec<
             "The smallest --state-memory of all members.",
             driver.state_budget_bytes as f64,
         ),
-        gauge("cmq_waiting_receives", "Receives that wait for a message.", driver.waiters as f64),
+        gauge("cmq_waiting_receives", "Receives that wait for a message, including one for each idle dispatcher of \
+            topics.", driver.waiters as f64),
         gauge(
             "cmq_inbox_requests",
             "Requests that wait for the driver's next turn.",
@@ -95,11 +100,13 @@ pub(super) fn families(driver: &DriverFigures, runtime: &RuntimeFigures) -> Vec<
         ),
         family(
             "cmq_refused_requests_total",
-            "Requests that were not done, by reason.",
+            "Requests that a shard or its leader refused, by reason. Calls for an unknown queue name, and calls to a starting \
+             broker, do not count.",
             MetricType::COUNTER,
             refused.collect(),
         ),
-        histogram("cmq_driver_turn_seconds", "Time of a turn of the driver.", &runtime.turn_micros, 1e-6),
+        histogram("cmq_driver_turn_seconds", "Time of one turn of the driver, the thread through which every request \
+            goes.", &runtime.turn_micros, 1e-6),
         histogram("cmq_log_entry_requests", "Requests in one log entry.", &driver.entry_requests, 1.0),
         histogram("cmq_log_entry_bytes", "Bytes of one log entry.", &driver.entry_bytes, 1.0),
     ]);

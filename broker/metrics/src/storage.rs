@@ -9,7 +9,7 @@ use super::node::NodeFigures;
 pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
     let has_room = "Whether the volume has room for more messages.";
     let takes_sends = gauge("cmq_storage_takes_sends", has_room, f64::from(u8::from(figures.takes_sends)));
-    let has_damage = "Whether the broker knows of damaged data, and goes on.";
+    let has_damage = "1 if a read or the scrub has found damaged data, and the broker keeps running.";
     let damaged = gauge("cmq_storage_damaged", has_damage, f64::from(u8::from(figures.is_damaged)));
     let Some(pressure) = &figures.pressure else { return vec![takes_sends, damaged] };
     let by_tree = |counts: [usize; 3]| {
@@ -21,14 +21,16 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
         gauge("cmq_storage_free_bytes", "Free bytes of the volume.", pressure.free_bytes as f64),
         gauge(
             "cmq_storage_reserve_bytes",
-            "Free bytes below which sends are refused, so that receives and deletes go on.",
+            "Free bytes below which sends are refused, so that receives and deletes go on. It rises while a large compaction runs \
+             or waits for room.",
             pressure.reserve_bytes as f64,
         ),
         takes_sends,
         gauge("cmq_storage_log_bytes", "Bytes of the log's segments.", pressure.log_bytes as f64),
         gauge(
             "cmq_storage_log_segments",
-            "Segments of the log that are in use; above half of them, the oldest are moved to the tables.",
+            "Segments of the log that are in use, out of 16, or 8 on a small volume. Above half, the broker moves the oldest to \
+             the tables.",
             pressure.log_segments as f64,
         ),
         gauge("cmq_storage_log_rows", "Rows that are in the log only.", pressure.log_rows as f64),
@@ -44,7 +46,8 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
         ),
         family(
             "cmq_storage_table_runs",
-            "Sorted runs of tables that wait to be merged; at 8 nothing is moved until some are.",
+            "Sorted runs of tables that wait to be merged, in the tree log, state or meta. At 8, the broker moves no more rows \
+             until it has merged some, unless the disk has no room for that.",
             MetricType::GAUGE,
             by_tree(pressure.table_runs),
         ),
@@ -55,7 +58,7 @@ pub(super) fn families(figures: &NodeFigures) -> Vec<MetricFamily> {
         ),
         counter(
             "cmq_storage_forced_compactions_total",
-            "Compactions that were forced to win space back.",
+            "Compactions that the broker forced to free space.",
             pressure.forced_compactions as f64,
         ),
         damaged,
@@ -99,13 +102,13 @@ pub(super) fn memory(figures: &NodeFigures) -> Vec<MetricFamily> {
     vec![
         family(
             "cmq_memory_budget_bytes",
-            "What a part of --memory may take.",
+            "Budget of a part of --memory. The part is log_index, block_cache, head_cache, pages or inbound.",
             MetricType::GAUGE,
             by_part(|part| part.1),
         ),
         family(
             "cmq_memory_used_bytes",
-            "What a part of --memory takes.",
+            "Memory that a part of --memory uses.",
             MetricType::GAUGE,
             by_part(|part| part.2),
         ),

@@ -61,18 +61,25 @@ pub struct GivenUp {
 type Series = (&'static str, &'static str, fn(&SubscriptionFigures) -> f64);
 
 const GAUGES: [Series; 3] = [
-    ("backlog_messages", "Messages that wait for a subscription.", |one| one.row.backlog as f64),
+    (
+        "backlog_messages",
+        "Messages that wait for a subscription, including those that its FIFO topic has not fanned \
+        out.",
+        |one| one.row.backlog as f64,
+    ),
     ("oldest_message_age_seconds", "Age of the oldest message that waits for a subscription.", |one| {
         one.row.oldest_age_ms.unwrap_or(0) as f64 / 1_000.0
     }),
-    ("failing", "Whether a subscription does not deliver.", |one| f64::from(one.row.failure.is_some())),
+    ("failing", "1 while a subscription fails to deliver. Its status has the cause.", |one| {
+        f64::from(one.row.failure.is_some())
+    }),
 ];
 
 const COUNTERS: [Series; 3] = [
     ("delivered_messages_total", "Copies that the target of a subscription took.", |one| {
         one.totals.delivered as f64
     }),
-    ("failed_deliveries_total", "Tries that the target of a subscription refused.", |one| {
+    ("failed_deliveries_total", "Delivery attempts of a subscription that failed.", |one| {
         one.totals.failed_tries as f64
     }),
     ("given_up_messages_total", "Copies of a subscription that were dead-lettered or dropped.", |one| {
@@ -107,12 +114,13 @@ pub(super) fn families(figures: &TopicsFigures) -> Vec<MetricFamily> {
         ),
         counter(
             "cmq_failed_deliveries_total",
-            "Tries that a queue or an endpoint refused.",
+            "Delivery attempts that failed, of all subscriptions.",
             totals.failed_tries as f64,
         ),
         family(
             "cmq_given_up_messages_total",
-            "Copies that were dead-lettered or dropped.",
+            "Copies that subscriptions gave up. The outcome is dead_lettered or dropped. The runbook of CmqMessagesGivenUp \
+             explains the reasons.",
             MetricType::COUNTER,
             given_up.collect(),
         ),

@@ -18,7 +18,7 @@ pub struct PortMetrics {
     pub bytes_out: IntCounter,
     /// Requests that made the broker panic.
     pub panics: IntCounter,
-    /// Connections that ended before TLS was agreed on.
+    /// Failed TLS handshakes: the client was slow, did not speak TLS, or did not trust the certificate.
     pub handshake_errors: IntCounter,
     /// The certificate.
     pub tls: TlsMetrics,
@@ -37,19 +37,23 @@ impl PortMetrics {
             ),
             closed: counter(
                 "http_connections_closed_total",
-                "Connections closed because they held without moving it what others needed.",
+                "Connections that the broker closed because they made no progress and held resources that other clients needed.",
             ),
             bytes_in: counter("http_received_bytes_total", "Bytes read from the sockets of clients."),
             bytes_out: counter("http_sent_bytes_total", "Bytes written to the sockets of clients."),
             panics: counter("http_panics_total", "Requests that ended in a bug of the broker."),
             handshake_errors: counter(
                 "tls_handshake_errors_total",
-                "Connections that ended before TLS was agreed on.",
+                "Failed TLS handshakes: the client was slow, did not speak TLS, or did not trust the certificate.",
             ),
             tls: TlsMetrics::new(registry, port),
             connections: register(
                 registry,
-                IntGauge::with_opts(options("http_connections", "Connections that are open.", port)),
+                IntGauge::with_opts(options(
+                    "http_connections",
+                    "Connections that are open. The port is client or admin.",
+                    port,
+                )),
             ),
         }
     }
@@ -98,10 +102,10 @@ impl TlsMetrics {
             register(registry, IntGauge::with_opts(options("tls_refused", IS_REFUSED, port))),
             gauge(
                 "last_success",
-                "Unix time at which the certificate was taken last; 0: the port does not speak TLS.",
+                "Unix time at which the broker last accepted a certificate; 0 for a port without TLS.",
             ),
         );
-        let expiry = "Unix time at which the certificate in use ends; 0: the port does not speak TLS.";
+        let expiry = "Unix time at which the certificate in use, or one of its intermediates, expires; 0 for a port without TLS.";
         Self { reloads, expiry: gauge("certificate_expiry", expiry) }
     }
 

@@ -23,6 +23,8 @@ use super::stream::{self, Stream};
 /// Connections that may be greeting at once. One more ends the oldest of the address that has most, which is most likely silent.
 pub const GREETINGS_MAX: usize = 64;
 /// Time for a greeting, with the handshake of TLS. For the side that calls, connecting counts too.
+///
+/// Beyond it: the broker closes the connection.
 pub const GREETING_WITHIN: Duration = Duration::from_secs(3);
 /// Pause between two lines of the log about refused brokers: without TLS, anybody can cause them.
 const REFUSALS_PAUSE: Duration = Duration::from_secs(5);

@@ -22,6 +22,8 @@ const BUFFER_BYTES: usize = 64 << 10;
 /// Time in which a connection must take a piece, or it is given up.
 pub const WRITTEN_WITHIN: Duration = Duration::from_secs(3);
 /// Time for each piece of a frame that has begun. With a damaged length, it would swallow the later frames.
+///
+/// Beyond it: the broker closes the connection.
 pub const PIECE_WITHIN: Duration = Duration::from_secs(10);
 const PASSES: u8 = 0xA5;
 const GOES_ON: u8 = 0x5A;

@@ -12,7 +12,8 @@ use cmq_engine::catalogue::Seat;
 use cmq_replication::{NodeId, PeerBody, PeerMessage};
 use tokio::time::{Instant, sleep_until};
 
-/// Time without such proof after which a connection is replaced. It is used until the new one is open, so a false alarm loses no message.
+/// Time after which a connection is replaced, if the other broker has not confirmed that it hears this one. It is used until the new one is
+/// open, so a false alarm loses no message.
 pub const CONFIRMED_WITHIN: Duration = Duration::from_secs(5);
 
 /// When the member in each slot last confirmed that it hears this node.

@@ -38,7 +38,7 @@ pub enum MembersError {
     /// The volume has data, and is of no cluster.
     #[error(
         "{}: the data is of a broker that runs alone, and --peers begins a cluster on empty volumes: start with --join instead, \
-         and order the others as members", .0.display()
+         and add the other members with PUT /api/v1/members", .0.display()
     )]
     OfLoneBroker(PathBuf),
     /// The volume is of another member than `--peers` says.
@@ -58,7 +58,7 @@ pub enum MembersError {
     /// The volume was of a cluster, and is empty.
     #[error(
         "{}: the data of this broker is gone, and only its number is left: mount the volume that has it. If it is lost, delete \
-         the directory, start with --join, and order the members anew", .0.display()
+         the directory, start with --join, and add the new volume with PUT /api/v1/members", .0.display()
     )]
     DataGone(PathBuf),
 }
@@ -314,7 +314,7 @@ impl Members {
             if !card.founders.contains(&own) {
                 let reason = format!(
                     "broker {peer} is of a cluster that was founded without this volume of broker {}: if its data is lost, \
-                     start it with --join instead of --peers, and order the members anew",
+                     start it with --join instead of --peers, and add the new volume with PUT /api/v1/members",
                     own.0
                 );
                 return Err(reason);

@@ -25,6 +25,8 @@ use raft::eraftpb::Message;
 /// Bytes of a frame before what its length counts, and the checksum.
 pub(super) const HEAD_BYTES: usize = 8;
 /// Bytes of one frame at most: an entry with the largest request that a client can make.
+///
+/// Beyond it: the broker closes the connection.
 pub const FRAME_BYTES_MAX: usize = 32 << 20;
 
 const WHAT: &str = "a message of another broker";

@@ -41,8 +41,12 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
 /// Pause between two looks whether the driver, or the disk, has everything.
 const PAUSE: Duration = Duration::from_millis(5);
 /// Copies that are asked of other nodes at once; each takes one of the queries that may wait there.
+///
+/// Beyond it: the next copies wait.
 const BEGUN_AT_ONCE: usize = 64;
 /// How long a copy waits for what the broker lacks.
+///
+/// Beyond it: the backup fails; retry, or ask another broker.
 pub const WHOLE_WITHIN: Duration = Duration::from_secs(10);
 
 /// A row without the prefix of its group.
@@ -55,7 +59,7 @@ pub enum NotNow {
     #[error("another backup is being made")]
     Busy,
     /// The state is not whole: bodies of messages are missing that others have finished, or those of a copy before are still there.
-    #[error("this broker is behind the others, or not through with the backup before")]
+    #[error("this broker is behind the others, or has not finished the previous backup")]
     Behind,
     /// The log of this node says why.
     #[error("a broker that stores one of the shards is making another backup, or does not answer")]
@@ -70,7 +74,7 @@ pub enum NotNow {
 pub enum CopyError {
     /// The group could not keep everything for so long.
     #[error(
-        "the backup was given up, because it was read too slowly for the changes meanwhile, or the broker is stopping; retry"
+        "the backup was given up, because the client read it too slowly while the data changed, or the broker is stopping; retry"
     )]
     GivenUp,
     /// A body is missing.

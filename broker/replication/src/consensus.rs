@@ -28,8 +28,12 @@ const ELECTION_TICKS: usize = 12;
 /// Ticks between two heartbeats.
 const HEARTBEAT_TICKS: usize = 2;
 /// Unacknowledged appends, of about 1 MiB at most, for each follower. An outbox has capacity for those of four groups.
+///
+/// Beyond it: the next append waits.
 const APPENDS_AHEAD: usize = 8;
 /// Committed entries that a candidate may have yet to apply. Raft reads them all at once, and a backup suspends checkpoints.
+///
+/// Beyond it: the broker starts no election.
 pub(crate) const UNAPPLIED_MAX: u64 = 16_384;
 
 /// The Raft state of one replica, with its log.

@@ -49,14 +49,20 @@ const TICKS_MAX: u64 = 3;
 /// The usual `farewell_ms` of a node.
 pub const FAREWELL_MS: u64 = 30_000;
 /// Bytes of log that the shards of a node keep for members that are behind.
+///
+/// Beyond it: those members get a snapshot. The broker keeps less if this is more than a tenth of its volume.
 pub const KEPT_LOG_BYTES_MAX: u64 = 1 << 30;
 /// Bytes of entries that one turn reads from the disk for them, about.
 pub const CATCH_UP_BYTES_MAX: usize = 4 << 20;
 /// Shards whose bodies a node fetches at once.
+///
+/// Beyond it: the other shards wait.
 pub const FETCHING_MAX: usize = 4;
 /// Messages of Raft, and sets of them, that wait for the disk. With so many, a group says and hears nothing until the disk answers.
 pub const UNSENT_MAX: usize = 16_384;
 /// Batches a second that go to the disk while another is in flight: half of the operations that common cloud volumes allow.
+///
+/// Beyond it: requests gather for the next sync.
 pub const OVERLAPS_PER_SECOND: u64 = 1_500;
 /// Bytes in flight from which no further batch joins them: the disk's bandwidth is the limit then, and not its latency.
 pub const OVERLAP_BYTES_MAX: usize = 1 << 20;

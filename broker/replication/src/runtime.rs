@@ -47,8 +47,12 @@ pub use large_sends::LARGE_SEND_WAIT;
 pub use observer::Observer;
 
 /// Requests in the inbox at most; their bytes are bounded by the memory for what comes in.
+///
+/// Beyond it: the caller gets a retryable error.
 pub const REQUESTS_MAX: usize = 32_768;
 /// How long the node may take to answer what it has and to write a last checkpoint, once it was told to end.
+///
+/// Beyond it: the broker stops anyway. What it acknowledged is on disk.
 pub const STOP_WITHIN: Duration = Duration::from_secs(10);
 /// How long a node without a leader still counts as ready: calls wait as long for the next one.
 const READY_WITHOUT_LEADER: Duration = Duration::from_millis(CALL_WITHIN_MS);

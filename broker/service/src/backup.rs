@@ -38,7 +38,7 @@ impl From<NotNow> for ServiceError {
     fn from(error: NotNow) -> Self {
         match error {
             NotNow::Busy => Self::Busy("another backup is being made"),
-            NotNow::Behind => Self::Busy("it is behind the others, or not through with the backup before"),
+            NotNow::Behind => Self::Busy("it is behind the others, or has not finished the previous backup"),
             NotNow::Holder => Self::Busy(
                 "a broker that stores one of the shards is making another backup, or does not answer",
             ),

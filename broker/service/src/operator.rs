@@ -44,7 +44,7 @@ pub const PAGE_BODY_BYTES_MAX: usize = 4 << 20;
 pub const SEARCHED_MESSAGES_MAX: usize = 4_096;
 /// Bytes of bodies that one call searches.
 pub const SEARCHED_BYTES_MAX: usize = 64 << 20;
-/// Walks at once; one more is told to come back.
+/// Concurrent calls that scan messages. One more gets status 503.
 pub const WALKS_MAX: usize = 4;
 
 const TOO_MANY_HOLES: ServiceError =
@@ -171,7 +171,7 @@ pub enum OperatorError {
     #[error("the cursor is of another queue")]
     CursorElsewhere,
     /// The queue was purged since the walk began.
-    #[error("the queue was purged since this walk began: begin again without a cursor")]
+    #[error("the queue was purged after the first page: list it again without a cursor")]
     CursorOutdated,
     /// No such message, any more.
     #[error("the message is deleted, expired or moved, has another ref now, or never was in this queue")]
@@ -187,7 +187,7 @@ pub enum OperatorError {
     WrongState,
     /// It is no dead letter, is in flight, or its queue takes it no more.
     #[error(
-        "the message cannot go: it must be ready, and its source, or the queue in \"to\", must exist, be of the same kind and \
+        "the broker cannot move the message: it must be ready, and its source, or the queue in \"to\", must exist, be of the same kind and \
          take messages"
     )]
     CannotGo,

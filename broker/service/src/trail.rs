@@ -11,7 +11,9 @@ use crate::Service;
 use crate::topics::{SubscriptionSettings, Target};
 use crate::types::NAME_BYTES_MAX;
 
-/// Only declarations have more.
+/// Objects that one line of the audit log names. Only declarations have more.
+///
+/// Beyond it: the list of objects in a line of the audit log ends with `…`.
 const OBJECTS_MAX: usize = 256;
 /// A scheme, a host name and a port.
 const ORIGIN_CHARS_MAX: usize = 8 + 253 + 6;

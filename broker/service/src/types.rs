@@ -13,6 +13,8 @@ use cmq_replication::GroupId;
 use cmq_replication::keys::{message_number, message_place};
 
 /// Messages of one send, receive or delete at most.
+///
+/// Beyond it: the caller gets code 4000, module 10370.
 pub const BATCH_MESSAGES_MAX: usize = 16;
 /// Queues that one page of a listing holds at most.
 pub const LIST_PAGE_MAX: usize = 50;
@@ -224,12 +226,10 @@ pub enum ServiceError {
     #[error("queue {0} has a dead-letter queue: redrive that one, or name a target if it is not FIFO")]
     RedriveOfSource(String),
     /// A list of members names a slot twice, or one that there cannot be.
-    #[error("each member needs a slot of its own, 1 to {MEMBERS_MAX}")]
+    #[error("each member needs its own slot, from 1 to {MEMBERS_MAX}")]
     MembersWrong,
     /// A list of members has none that has data.
-    #[error(
-        "one member at least must be there already, with the same volume: the others get their data from it"
-    )]
+    #[error("keep at least one current member, with the same volume: the others get their data from it")]
     NoMemberStays,
     /// A list of members would leave too few in reach to take another one.
     #[error(

@@ -5,6 +5,8 @@ use cmq_net::http::limits::CONNECTIONS_MAX;
 use super::failure::Failure;
 
 /// Descriptors that are not for clients: log and tables, the other ports, listeners, and what the runtime needs.
+///
+/// Beyond it: clients get the rest of `ulimit -n`. The broker does not start if none is left.
 pub const DESCRIPTORS_KEPT: usize = 1_024;
 /// `OPEN_MAX` of macOS, which reports no hard limit but may refuse a soft limit above this.
 const OPEN_MAX: u64 = 10_240;

@@ -33,11 +33,11 @@ pub(crate) enum Failure {
     #[error(transparent)]
     SigningKey(#[from] cmq_service::envelope::KeyError),
     #[error(
-        "{}: the volume is of cluster {found:032x}, and --cluster-id asks for {wanted:032x}: mount the right volume, or \
-         leave --cluster-id out to take this one", dir.display()
+        "{}: the volume is of cluster {found:032x}, and --cluster-id asks for {wanted:032x}: mount the right volume, or leave \
+         --cluster-id out to use this one", dir.display()
     )]
     OtherCluster { dir: PathBuf, found: u128, wanted: u128 },
-    #[error("{}: the cluster of the volume cannot be told, and --cluster-id asks for one: {error}", dir.display())]
+    #[error("{}: the broker cannot read the volume's cluster id, and --cluster-id asks for one: {error}", dir.display())]
     UnknownCluster { dir: PathBuf, error: ServiceError },
     #[error(transparent)]
     Node(NodeError),
@@ -49,7 +49,7 @@ pub(crate) enum Failure {
     ClockOfMany,
     #[error(
         "--manifests is for a broker that runs alone, because several would undo each other's files: leave it out, and declare the \
-         queues with `cmq apply` (docs/cli.md)"
+         queues with `cmq apply` (docs/on-call.md#change-a-setting)"
     )]
     ManifestsOfMany,
     /// The node itself says why, when it is joined.

@@ -45,6 +45,8 @@ use crate::declare::{Declarer, Loaded};
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
 
 /// How long calls wait for a broker with others that has opened its volume. After that they are told to come back.
+///
+/// Beyond it: the caller gets a retryable error.
 const SERVE_WITHIN: Duration = Duration::from_secs(2);
 
 /// How long a broker with others still serves once it was told to end: clients go to these with their next calls, and no call

@@ -7,6 +7,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use super::failure::Failure;
 
 /// How long a stop may take in all. Its steps need less, unless the disk hangs; and a pod is killed after 55 s.
+///
+/// Beyond it: the broker exits with code 1. What it acknowledged is on disk.
 pub const EXIT_WITHIN: Duration = Duration::from_secs(45);
 /// Time for the line that says why it exits.
 const LAST_LINE_WITHIN: Duration = Duration::from_millis(200);
@@ -50,7 +52,8 @@ fn exit_when_late() {
     std::thread::sleep(EXIT_WITHIN);
     // The log may be on that disk too.
     _ = std::thread::Builder::new().spawn(|| {
-        tracing::error!("the stop does not end, most likely because the disk does not answer; what was acknowledged is on disk");
+        tracing::error!("the broker cannot finish stopping, most likely because the disk does not answer; what was acknowledged \
+            is on disk");
     });
     std::thread::sleep(LAST_LINE_WITHIN);
     std::process::exit(1);

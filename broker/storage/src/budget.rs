@@ -15,10 +15,25 @@ pub const STATE_BYTES_DEFAULT: u64 = 256 * MIB;
 
 /// Parts of 32 of the whole; what they sum up to is checked below.
 const PARTS: u64 = 32;
+/// Parts of 32 of `--memory` for the index of the log.
+///
+/// Beyond it: commits wait until rows are moved to the tables.
 const PARTS_LOG_INDEX: u64 = 6;
+/// Parts of 32 of `--memory` for blocks of tables.
+///
+/// Beyond it: the broker evicts the oldest, and reads them again when it needs them.
 const PARTS_BLOCK_CACHE: u64 = 4;
+/// Parts of 32 of `--memory` for the bodies of the next messages to deliver.
+///
+/// Beyond it: the broker evicts the oldest, and reads them again when it needs them.
 const PARTS_HEAD_CACHE: u64 = 9;
+/// Parts of 32 of `--memory` for chunk pages.
+///
+/// Beyond it: the broker evicts the oldest, and reads them again when it needs them.
 const PARTS_PAGES: u64 = 9;
+/// Parts of 32 of `--memory` for incoming requests. Unread responses get as much on top, and their HTTP/2 streams half as much.
+///
+/// Beyond it: the broker closes connections that make no progress, or else the caller gets a retryable error.
 const PARTS_INBOUND: u64 = 4;
 const _: () =
     assert!(PARTS_LOG_INDEX + PARTS_BLOCK_CACHE + PARTS_HEAD_CACHE + PARTS_PAGES + PARTS_INBOUND == PARTS);

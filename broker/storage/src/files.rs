@@ -18,7 +18,7 @@ pub(super) fn io_error(what: &'static str, path: &Path, error: &io::Error) -> St
 /// The same for a read. A bad sector shows as EIO, but so does a disk that is away for a moment: it does not count as damage.
 pub(super) fn read_error(what: &'static str, path: &Path, error: &io::Error) -> StoreError {
     let advice = match error.raw_os_error() == Some(Errno::IO.raw_os_error()) {
-        true => "; if this stays so, see docs/repair.md#the-disk-cannot-read",
+        true => "; if this stays so, see docs/recover.md#the-disk-cannot-read",
         false => "",
     };
     StoreError::Io(what, format!("{}: {error}{advice}", path.display()))

@@ -119,7 +119,7 @@ pub enum StoreError {
     },
     /// The file in which fjall notes its format is missing or damaged. It is the same in all data directories.
     #[error(
-        "db/trees/version is missing or damaged in the data directory: copy it from a new one of the same version. Nothing is lost by that"
+        "db/trees/version is missing or damaged in the data directory: copy it from a new one of the same version. That loses no data"
     )]
     VersionFile,
     /// The volume lost batches that had been synced.

@@ -111,6 +111,8 @@ pub const COMMIT_BYTES_MAX: usize = 4 * MIB as usize;
 pub const COMMIT_QUEUE_BYTES_MAX: usize = 16 * MIB as usize;
 
 /// Syncs of the log that are under way at once, at most.
+///
+/// Beyond it: requests gather for the next sync.
 pub const SYNCS_MAX: usize = 8;
 
 /// Size of a file of the log, in bytes.
@@ -145,6 +147,8 @@ pub const MOVE_ROOM_BYTES: u64 = 2 * SEGMENT_BYTES;
 /// Size of the file that gives way when a volume is too full to open, in bytes.
 pub const BALLAST_BYTES: u64 = 64 * MIB;
 /// The smallest volume, in bytes as the file system counts them: a claim of 1 GiB with any usual file system on it.
+///
+/// Beyond it: the broker does not start on a smaller volume.
 pub const VOLUME_BYTES_MIN: u64 = 900 * MIB;
 const _: () = assert!(
     VOLUME_BYTES_MIN > LOG_BYTES_SMALL + RESERVE_BYTES + RESERVE_HYSTERESIS_BYTES + BALLAST_BYTES + 128 * MIB

@@ -94,7 +94,7 @@ impl Worker {
         }
         let Err(error) = checked else { return Some(true) };
         tracing::error!(
-            "{error}: the scrub found this, and the broker goes on; see docs/repair.md#the-scrub"
+            "{error}: the scrub found this, and the broker goes on; see docs/recover.md#the-scrub"
         );
         self.store.damage().scrubbed(false);
         Some(false)

@@ -20,7 +20,7 @@ MESSAGE_ID = "messaging.message.id"
 
 
 def instrument():
-    """The recipe of docs/sqs-tools.md, with an exporter that keeps the spans."""
+    """The recipe of docs/connect.md#opentelemetry, with an exporter that keeps the spans."""
     exporter, provider = InMemorySpanExporter(), TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(exporter))
     trace.set_tracer_provider(provider)

@@ -1,4 +1,4 @@
-//! A Broker gets another name in another namespace, by the steps of docs/volumes.md.
+//! A Broker gets another name in another namespace, by the steps of docs/operate.md#move-to-another-name-or-namespace.
 
 use serde_json::{Value, json};
 

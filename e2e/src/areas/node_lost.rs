@@ -59,7 +59,7 @@ fn begin_on(scene: &Scene<'_>, node: &str) -> Result<()> {
     made
 }
 
-/// Does what docs/scaling.md says, and waits until three pods serve again.
+/// Does what docs/operate.md#drain-a-node-or-lose-one says, and waits until three pods serve again.
 fn replace(scene: &Scene<'_>, load: &Load, node: &str) -> Result<()> {
     let pod = &format!("{QUEUE}-cmq-0");
     let claim = format!("data-{pod}");

@@ -1,4 +1,4 @@
-//! Two of three volumes are lost, and the Broker recovers by the steps of docs/quorum.md.
+//! Two of three volumes are lost, and the Broker recovers by the steps of docs/recover.md#lost-quorum.
 
 use serde_json::json;
 

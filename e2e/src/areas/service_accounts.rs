@@ -1,4 +1,4 @@
-//! The example for ServiceAccounts, with a second team on the same Broker; and the migration of docs/service-accounts.md.
+//! The example for ServiceAccounts, with a second team on the same Broker; and the migration of docs/access.md#migrate-from-access-keys.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc::{self, RecvTimeoutError};

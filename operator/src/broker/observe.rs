@@ -205,7 +205,7 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
             }
             (Some(_), _) if lacks_majority => {
                 let message = "most pods have empty volumes, and the others have no majority; if this lasts, delete no claim, and see \
-                               docs/volumes.md#replace-a-lost-volume";
+                               docs/operate.md#replace-a-lost-volume";
                 (Reason::Starting, message.into())
             }
             (Some(said), _) if said.node == 0 => {

@@ -168,7 +168,7 @@ pub(super) fn trouble(pod: &Pod) -> Option<Trouble> {
             return Some(Trouble { reason: Reason::VolumePending, message, hard: false });
         }
         if TIED_VOLUME.iter().any(|words| message.contains(words)) {
-            message += " Only if the node or zone of its volume is gone for good, see docs/volumes.md#replace-a-lost-volume";
+            message += " Only if the node or zone of its volume is gone for good, see docs/operate.md#replace-a-lost-volume";
         }
         return Some(Trouble { reason: Reason::Unschedulable, message, hard: false });
     }
@@ -278,7 +278,7 @@ mod tests {
         ]});
         let tied = json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "message": "1 had volume node affinity conflict." }] });
         let help = "1 had volume node affinity conflict. Only if the node or zone of its volume is gone for good, see \
-                    docs/volumes.md#replace-a-lost-volume";
+                    docs/operate.md#replace-a-lost-volume";
         for (status, expected) in [
             (json!({}), None),
             (tied, Some((Reason::Unschedulable, help, false))),

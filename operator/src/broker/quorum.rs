@@ -110,7 +110,8 @@ pub(super) async fn recover(
     let choices = Vec::from_iter(survivors.iter().take(NAMED_MAX).map(choice)).join(" or ");
     let message = format!(
         "{ignored}too many pods have empty volumes, and the others have no majority. If the old volumes are gone for good, go on \
-         with a survivor: set the annotation {FORCE_NEW_CLUSTER}={choices}. It may lack the latest sends and deletes: see docs/quorum.md"
+         with a survivor: set the annotation {FORCE_NEW_CLUSTER}={choices}. It may lack the latest sends and deletes: see \
+         docs/recover.md#lost-quorum"
     );
     Ok(Some(Refusal::waiting(Reason::QuorumLost, message)))
 }

@@ -387,7 +387,7 @@ fn damaged_volumes(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Opti
         [only] if others_have_all => {
             format!("delete the claim {}, and the pod gets the data of the others", names::claim(name, only))
         }
-        _ => "delete no claim yet, and see docs/repair.md#the-scrub".into(),
+        _ => "delete no claim yet, and see docs/recover.md#the-scrub".into(),
     };
     let pods = Vec::from_iter(damaged.iter().map(|ordinal| names::pod(name, *ordinal)));
     Some(format!("damaged data on the volume of {}: {advice}", pods.join(", ")))
@@ -597,8 +597,8 @@ fn certificates(outcome: &Outcome<'_>, now: Timestamp) -> Finding {
         // After a rotation, which may be of the clients' authority: its reason wakes the Queues.
         Some(_) if certificates.ignores_order => {
             let message = format!(
-                "{ROTATE_CERTIFICATES} does not replace the certificates of spec.tls.internalIssuerRef: if they must go, give the issuer a new CA; then \
-                 remove the annotation"
+                "{ROTATE_CERTIFICATES} does not replace the certificates of spec.tls.internalIssuerRef: to replace them, give the \
+                 issuer a new CA; then remove the annotation"
             );
             finding(State::True, Reason::CertificatesNotRotated, message)
         }

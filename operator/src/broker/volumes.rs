@@ -107,8 +107,8 @@ pub(super) fn ownership(claims: &[ClaimView], uid: &str, queue_uid: Option<&str>
     }
     let names = foreign.join(", ");
     let message = format!(
-        "{names}: holds the data of a former Broker; the annotation cmq.dev/adopt: \"true\" goes on with it, deleting the claim \
-         drops it"
+        "{names}: holds the data of a former Broker; set the annotation cmq.dev/adopt: \"true\" to use that data, or delete the \
+         claim to drop it"
     );
     Ownership::Retained(Refusal::waiting(Reason::VolumesRetained, message))
 }

@@ -1,26 +1,18 @@
-//! Names, types and labels are those of `docs/metrics.md`.
+//! The operator's metrics, and their section of `docs/reference/metrics.md`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use cmq_crds::broker::{BrokerSpec, BrokerStatus};
 
 use super::*;
 
-type Families = BTreeMap<String, (String, BTreeSet<String>)>;
+const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-operator --lib documented";
+const HEADING: &str = "\n## Operator\n";
 
-/// The rows of the page whose names are ours.
-fn documented() -> Families {
-    let page =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/metrics.md")).unwrap();
-    let row = |line: &str| {
-        let mut cells = line.split('|').map(str::trim).skip(1);
-        let name = cells.next()?.strip_prefix('`')?.strip_suffix('`')?;
-        let kind = cells.next()?.to_owned();
-        let labels = cells.next()?.split(',').map(str::trim).filter(|label| !label.is_empty());
-        name.starts_with(PREFIX).then(|| (name.to_owned(), (kind, labels.map(str::to_owned).collect())))
-    };
-    page.lines().filter_map(row).collect()
+fn row(family: &prometheus::proto::MetricFamily) -> String {
+    let kind = format!("{:?}", family.get_field_type()).to_lowercase();
+    let labels = Vec::from_iter(family.get_metric()[0].get_label().iter().map(|label| label.name()));
+    format!("| `{}` | {kind} | {} | {} |\n", family.name(), labels.join(", "), family.help())
 }
 
 #[test]
@@ -35,12 +27,20 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     metrics.roll_step("", "bus");
     metrics.resize("done");
     metrics.set_brokers(&[backed_up("BackupScheduled"), backed_up("AuthorityMissing")]);
-    let family = |family: &prometheus::proto::MetricFamily| {
-        let labels = family.get_metric()[0].get_label().iter().map(|label| label.name().to_owned()).collect();
-        (family.name().to_owned(), (format!("{:?}", family.get_field_type()).to_lowercase(), labels))
-    };
-    let shown: Families = metrics.registry().gather().iter().map(family).collect();
-    assert_eq!(shown, documented());
+    let rows: String = metrics.registry().gather().iter().map(row).collect();
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/metrics.md");
+    let written = std::fs::read_to_string(&path).unwrap();
+    let (broker, _) = written.split_once(HEADING).expect("the reference has a section for the operator");
+    let wanted = format!(
+        "{broker}{HEADING}\n<!-- Written by `{COMMAND}`. -->\n\
+         The operator serves these metrics at `GET /metrics` on its own port, 8080 by default.\n\n\
+         | Name | Type | Labels | Meaning |\n|---|---|---|---|\n{rows}"
+    );
+    if std::env::var_os("CMQ_UPDATE").is_some() {
+        std::fs::write(&path, wanted).unwrap();
+    } else {
+        assert!(written == wanted, "docs/reference/metrics.md is out of date: {COMMAND}");
+    }
 }
 
 #[test]

@@ -18,7 +18,8 @@ pub(crate) struct Troubles {
 
 impl Troubles {
     pub(super) fn new(registry: &Registry) -> Self {
-        let help = "1 while an object is not ready, or its spec is not in force.";
+        let help = "1 while an object is not ready, or its spec waits for a person. It is absent otherwise, and for a stop or a \
+            pause, except RevocationPaused.";
         let labels = ["kind", "object_namespace", "name", "reason"];
         Self { gauge: super::gauges(registry, "object_trouble", help, &labels), shown: Mutex::default() }
     }

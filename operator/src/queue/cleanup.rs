@@ -296,7 +296,7 @@ fn plan(facts: &Facts) -> Step {
                 && !facts.namespace_goes =>
         {
             let detail = format!(
-                "Broker {broker} is stopped, and cannot say whether the queue is empty; with spec.deletionPolicy: Delete it is not asked"
+                "Broker {broker} is stopped, and cannot say whether the queue is empty; set spec.deletionPolicy: Delete to skip this check"
             );
             return blocked(Verdict::resting(AnyReason::BrokerStopped, detail));
         }
@@ -314,7 +314,9 @@ fn plan(facts: &Facts) -> Step {
         return Step::Withdraw;
     }
     if facts.orphans_broker {
-        let detail = format!("Broker {broker} stays with its queues, and is not yet free of its owner");
+        let detail = format!(
+            "Broker {broker} stays with its queues, and the operator has not removed its owner reference yet"
+        );
         return blocked(Verdict::waiting(AnyReason::Deleting, detail));
     }
     if !facts.sources.is_empty() {

@@ -38,13 +38,15 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
         let detail = if world.broker_in_scope {
             format!("Broker {broker} does not exist")
         } else {
-            format!("Broker {broker} is in a namespace that the operator does not look after")
+            format!("Broker {broker} is in a namespace that the operator does not watch")
         };
         return Err(Verdict::waiting(Reason::BrokerNotFound, detail));
     }
     // One that is there already holds the other up; one more would do so for ever.
     if world.broker_goes && !finalizer::is_set(queue) {
-        let detail = format!("Broker {broker} goes with the Queue that made it, which is being deleted");
+        let detail = format!(
+            "Broker {broker} is deleted together with the Queue that made it, which is being deleted"
+        );
         return Err(Verdict::waiting(Reason::BrokerDeleting, detail));
     }
     if !world.consent {

@@ -1,4 +1,4 @@
-//! The benchmark of docs/performance.md: an operator process of its own against this server over HTTP.
+//! The benchmark of operator/README.md#tests: an operator process of its own against this server over HTTP.
 //!
 //! ```sh
 //! cargo test --release -p cmq-operator --test cluster -- --ignored --nocapture scale::measure
@@ -52,7 +52,7 @@ struct Traffic {
 }
 
 #[test]
-#[ignore = "a benchmark; see docs/performance.md"]
+#[ignore = "a benchmark; see operator/README.md#tests"]
 fn measure() {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async {

@@ -21,10 +21,16 @@ use super::error::{ApiError, shortened_to};
 use answer::TOLD_CHARS_MAX;
 
 /// Bytes of the call's body at most.
+///
+/// Beyond it: the caller gets status 413. Sends, publishes and applies have the same limit.
 pub const BODY_BYTES_MAX: usize = 16 << 20;
 /// Objects in each list of a call at most.
+///
+/// Beyond it: the caller gets status 400.
 pub const OBJECTS_MAX: usize = 10_000;
 /// Bytes of one object's `spec` at most: more than etcd takes of a whole object by default.
+///
+/// Beyond it: the object gets the problem `invalid`.
 pub const SPEC_BYTES_MAX: usize = 2 << 20;
 /// Characters of a namespace's name at most.
 const NAMESPACE_LENGTH_MAX: usize = 63;

@@ -33,7 +33,7 @@ pub(super) fn document() -> Value {
         "info": {
             "title": "CMQ admin API",
             "version": "1",
-            "description": "Times are Unix milliseconds, and sizes are bytes. Newer brokers may add fields to responses.",
+            "description": include_str!("openapi.md"),
         },
         "servers": [{ "url": PREFIX }],
         "security": [{}, { "consoleKey": [] }, { "certificate": [] }],

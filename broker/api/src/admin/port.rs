@@ -32,6 +32,8 @@ const PATHS: &str = "this port serves GET /livez, /readyz and /metrics, and the 
     the client port (--client-addr)\n";
 const CONSOLE_PATHS: &str = "this port serves the console at /, and the admin API below /api/v1/\n";
 /// Refused calls that wait for the rest of their bodies. Each holds a place of the port, and counts toward no team's share.
+///
+/// Beyond it: the broker sends the refusal at once, and may close the connection.
 const DRAINS_MAX: usize = 8;
 
 #[derive(Clone)]

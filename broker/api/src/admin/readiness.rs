@@ -7,12 +7,14 @@ pub type Readiness = Result<(), NotReady>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
     /// It has not served yet.
-    #[error("the broker starts: it recovers its data, or waits for its cluster; the log says more")]
+    #[error(
+        "the broker is starting: it is recovering its data, or waiting for its cluster; the log says more"
+    )]
     Starting,
     /// A group has no leader that this broker can follow in time.
     #[error(
-        "the broker reaches no majority, or is behind the others: check that they run, that connections work in both \
-         directions, and the speed and the free space of its disk"
+        "the broker reaches no majority, or is behind the others: check that they run, that connections work in both directions, \
+         and that its disk is fast and has free space"
     )]
     OutOfTouch,
     /// A read or a write does not end.

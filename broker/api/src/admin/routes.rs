@@ -28,7 +28,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .about("List queues. The list needs no quorum, and may be a moment behind other brokers."),
         Route::new("GET /queues/{queue}", "getQueue", Read, queues::get)
             .for_teams()
-            .about("Describe a queue."),
+            .about("Describe a queue. The counts are those of the whole cluster, except `waitingHere`. For a rate, read the \
+                `counters` twice at the same broker."),
         Route::new("PUT /queues/{queue}", "createQueue", Change, queues::create)
             .optional_body::<Spec>()
             .about(
@@ -44,18 +45,23 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("GET /history", "getHistory", Read, queues::history)
             .for_teams()
             .query(queues::HISTORY)
-            .about("Get the last hour or day of one queue, or of all."),
+            .about("Get the last hour or day of one queue, or of all. An hour has a point a minute, and a day one every ten \
+                minutes. `marks` show expired messages, dead letters, purges and new leaders. Each broker keeps its own history \
+             in memory, from `sinceMs` on, so ask another one after a restart."),
         Route::new("GET /queues/{queue}/blocked-groups", "listBlockedGroups", Read, triage::blocked_groups)
             .for_teams()
             .query(&[LIMIT])
-            .about("List the groups of a FIFO queue that wait for one message."),
+            .about("List the groups of a FIFO queue that wait for one message. A group is `stuck` if that message was received at \
+                least twice, or a consumer has had it for more than a minute. `blockedMessages` counts only ready messages."),
         Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, operations::purge)
             .for_teams()
             .about("Delete all messages. A rewind does not bring them back."),
         Route::new("POST /queues/{queue}/rewind", "rewindQueue", Change, operations::rewind)
             .for_teams()
             .body::<RewindRequest>()
-            .about("Bring deleted messages back. The queue needs `rewindSeconds` above 0."),
+            .about("Bring deleted messages back. The queue needs `rewindSeconds` above 0, and `start` is in Unix seconds. Lists \
+                and counts may then also show older deleted messages as ready. Those are not delivered, but count towards \
+             `maxMessages` until consumers reach them."),
         Route::new("GET /queues/{queue}/redrive", "getRedrive", Read, operations::redrive_progress)
             .for_teams()
             .about("Get the progress of the latest redrive."),
@@ -83,7 +89,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         .for_teams()
         .walks()
         .query(copies::TARGET_AND_SELECTION)
-        .about("Send chosen dead letters back. Repeat the call as for `redriveParked`."),
+        .about("Send chosen dead letters back. Repeat the call as for `redriveParked`. It moves only ready messages. Those of a \
+            FIFO group keep their order; if one is in flight, the rest of its group stays, and `kept` is above 0."),
         // Schedules
         Route::new("GET /schedules", "listSchedules", Read, schedules::list)
             .for_teams()
@@ -97,7 +104,9 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .walks()
             .query(messages::LIST)
-            .about("List messages without receiving them. Follow the cursors until one is null."),
+            .about("List messages without receiving them. Follow the cursors until one is null, also after an empty page. \
+                `search` looks through Base64, gzip, zlib and escaped JSON. `order=newest` sorts about 32,000 messages, and sets \
+             `partial` for a longer queue; only the default order reaches all."),
         Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
             .for_teams()
             .large_body::<SendBatch>()
@@ -119,7 +128,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .walks()
             .about(
                 "Get a whole message without receiving it. In all paths, `ref` may also be a message \
-                 id, which is searched among the first 65,536 messages and groups.",
+                 id, which is searched among the first 65,536 messages and groups. A `ref` is found at once, but may change when \
+                  a delay or timeout ends, and may name another message after a restore.",
             ),
         Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, messages::delete)
             .for_teams()
@@ -155,7 +165,9 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .walks()
             .large_body::<Replacement>()
-            .about("Replace a ready message by an edited one. A failure may leave both, but never neither."),
+            .about("Replace a ready message by an edited one. A failure may leave both, but never neither. The edit gets a new \
+                id, and goes to the queue in `to`, to the source of a dead letter, or else to the end of its own queue. If a \
+             consumer receives the original meanwhile, it keeps it, and the response has a `warning`."),
         // Traces
         Route::new("GET /trace", "getTrace", Read, trace::get)
             .for_teams()
@@ -211,11 +223,13 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .about(
                 "Describe a subscription. Its status is replicated about a second late, so a broker \
-                 that is killed loses its last second of counts.",
+                 that is killed loses its last second of counts. Each broker counts `matched` and `filtered` in memory, since the \
+                  filter was set. Secrets and the query of a URL are never shown.",
             ),
         Route::new("PUT /topics/{topic}/subscriptions/{name}", "subscribe", Change, manage::subscribe)
             .large_body::<NewSubscription>()
-            .about("Subscribe to a topic that no object declares."),
+            .about("Subscribe to a topic that no object declares. With `--admin-bodies off`, the target must be a queue, and the \
+                subscription can have no filter."),
         Route::new("DELETE /topics/{topic}/subscriptions/{name}", "unsubscribe", Change, manage::unsubscribe)
             .query(manage::FORCE)
             .about("Delete a subscription that no object declares."),
@@ -260,7 +274,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         .query(copies::SELECTION)
         .about(
             "Send parked copies again, to this subscriber alone. Each call does one step: repeat it \
-                 with the `cursor` and `sentBeforeMs` of the response until the cursor is null.",
+                 with the response's `cursor`, and its `sentBeforeMs` as `sent_before`, until the cursor is null.",
         ),
         Route::new(
             "POST /topics/{topic}/subscriptions/{name}/parked/purge",
@@ -298,13 +312,17 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         // Declarations
         Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyCall>().about(
             "Apply manifests to the whole cluster. It never changes what the operator declares. A \
-                 broker with `--manifests` takes only dry runs.",
+                 broker with `--manifests` takes only dry runs. It adopts what clients created. Nothing changes if the plan has a \
+                  problem, or drops messages without `acceptLoss`. Pass the `losses` of a dry run as `acceptOnly` to refuse a \
+                  plan that has grown since. A dry run does not check limits and quotas.",
         ),
         Route::new("POST /declare", "declareQueues", Operate, declare::declare)
             .large_body::<DeclareRequest<Spec>>()
             .about(
-                "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one \
-                 stops no other.",
+                "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one stops no other. Objects that \
+                 the call does not name stay as they are. A call without a response, or with the problem `busy`, may still run \
+                 and undo a newer call: repeat the newer call then. Give each withdrawal the `revision` that a call with the body \
+                 `{}` returns, or a late withdrawal can delete a new queue. Repeat a withdrawal whose state is `waiting`.",
             ),
         Route::new("POST /declare/topics", "declareTopics", Operate, declare_topics::declare)
             .large_body::<cmq_admin::topics::Declarations>()
@@ -314,30 +332,37 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             ),
         Route::new("POST /declare/grants", "declareGrants", Operate, declare::replace_grants)
             .large_body::<cmq_admin::GrantsRequest>()
-            .about("Replace only the grants of a Queue or Topic. It may be draining, or lack room."),
+            .about("Replace only the grants of a Queue or Topic. The queue or topic may be draining. Without room, the call still \
+                revokes, and then fails."),
         Route::new("POST /handover", "handOver", Operate, handover::hand_over)
             .body::<cmq_admin::HandoverRequest>()
-            .about("Make a renamed object the owner of what its predecessor declared. Nothing else changes."),
+            .about("Make a renamed object the owner of what its predecessor declared. Call this in place of the withdrawal, and \
+                then declare the successor."),
         // The broker and its cluster
         Route::new("GET /broker", "getBroker", Read, broker::status)
             .for_teams()
             .about("Describe this broker."),
         Route::new("GET /cluster", "getCluster", Read, broker::cluster)
             .for_teams()
-            .about("Get the reachability, leadership and disk space of all members."),
+            .about("Get the reachability, leadership and disk space of all members. This needs no quorum. Counts may be stale \
+                while `leaderlessShards` is not empty."),
         Route::new("GET /members", "getMembers", Read, members::get).about(
             "Get the membership. A broker with `--join` responds before it belongs to a cluster. \
                  Without a quorum the call takes three seconds, and lists no members.",
         ),
         Route::new("PUT /members", "setMembers", Operate, members::set).body::<MembersRequest>().about(
-            "Change the membership, in the background. A member that is left out leaves the \
-                 cluster.",
+            "Change the membership, in the background. A member that is left out leaves the cluster. The change is complete when \
+             `settled` is true. While `degraded` is true, stop no other member. The call that creates a cluster ignores `shards` \
+             and `replicationFactor`, and uses `--shards` and a factor of 3.",
         ),
         Route::new("POST /upgrade/finish", "finishUpgrade", Change, upgrade::serve)
-            .about("Begin the next engine version now. After that, no rollback is possible."),
+            .about("Begin the next engine version now. After that, no rollback is possible. `engine.waitsFor` in `GET /broker` \
+                names the brokers that hold it up."),
         Route::new("POST /backup", "backUp", Backup, backup::stream)
             .query(&[backup::COMPLETE])
-            .about("Stream a backup of everything. If it fails, the response is cut off."),
+            .about("Stream a backup of everything. If it fails, the response is cut off, and a restore refuses the file. A broker \
+                works on one backup at a time. With the console key, the backup omits the credentials of webhooks. With \
+             `--admin-tls`, this call alone also accepts a client certificate for `backup.cmq.dev`, or for all DNS names of the broker."),
         Route::new("GET /clock", "getClock", Read, clock::get).about("Read the clock that queues use."),
         Route::new("POST /clock", "advanceClock", Change, clock::advance)
             .query(clock::ADVANCE)

@@ -17,6 +17,8 @@ use super::error::ApiError;
 use super::route::Route;
 
 /// Calls of one namespace at once. `cmq redrive` makes 16.
+///
+/// Beyond it: the broker refuses the call.
 const TEAM_CALLS_MAX: usize = 20;
 
 /// Whether a bearer token is a JWT, and so was not meant as the console key.

@@ -8,8 +8,12 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 
 /// Queues that may have the same dead-letter queue.
+///
+/// Beyond it: the broker refuses the call of the CMQ protocol.
 pub(super) const SOURCES_MAX: u16 = 6;
 /// Bytes of a policy at most: JSON takes many times its size as a tree, and the name in it goes into the log.
+///
+/// Beyond it: the caller gets code 4000, module 10720.
 const POLICY_BYTES_MAX: usize = 1_024;
 /// What `policy` calls a rule by the number of receives.
 pub(super) const BY_RECEIVES: u32 = 0;

@@ -10,6 +10,8 @@ use super::error::Error;
 use crate::percent;
 
 /// Parameters of one request at most. The largest call of the protocol has about forty.
+///
+/// Beyond it: the caller gets code 4000, module 10420, or `InvalidParameter` in API 3.0.
 pub(super) const PARAMETERS_MAX: usize = 256;
 /// Parameters that fit without a second allocation; a send has about ten.
 const PARAMETERS_USUAL: usize = 16;

@@ -19,6 +19,8 @@ use crate::rules::Right;
 
 const RATE_MAX: i64 = 500;
 /// Bytes of the JSON in a task handle; those of this broker are far shorter.
+///
+/// Beyond it: the caller gets `InvalidParameterValue`.
 const HANDLE_BYTES_MAX: usize = 1_024;
 const TARGET_GONE: &str = "AWS.SimpleQueueService.NonExistentQueue";
 const SOME_STAY: &str = "Some messages stay: their queue is unknown, deleted, full or out of reach.";

@@ -10,6 +10,8 @@ use super::value::is_allowed;
 use crate::{escape, percent};
 
 /// Parameters of one request at most: ten messages with ten attributes each have 460.
+///
+/// Beyond it: the caller gets `MalformedInput`.
 const PARAMETERS_MAX: usize = 1_024;
 /// Parts of a parameter's name at most: `SendMessageBatchRequestEntry.1.MessageAttribute.2.Value.StringValue` has six.
 const PARTS_MAX: usize = 8;

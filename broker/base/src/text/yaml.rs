@@ -9,7 +9,9 @@ use serde_saphyr::{Budget, Error, MessageFormatter, UserMessageFormatter};
 
 /// Lists and fields inside each other: twice what objects of a cluster have, and little enough for the stack of any thread.
 pub const DEPTH_MAX: usize = 32;
-/// Keys and values that a file of any size may have.
+/// Keys and values that a YAML file of any size may have.
+///
+/// Beyond it: a file may have one more for every 5 of its bytes, and is refused with more than that.
 const NODES_BASE: usize = 100_000;
 /// Bytes of a file that allow one more key or value. Kubernetes objects have 7 or more, even as minified JSON.
 const BYTES_PER_NODE: usize = 5;

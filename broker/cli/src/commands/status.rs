@@ -168,7 +168,7 @@ fn filter_note(status: &SubscriptionStatus) -> Option<String> {
 fn member_remedy(member: &ClusterMember) -> Option<String> {
     let remedy = match member.health {
         None => "Start it, or repair the network",
-        Some(health) if health.damaged => "See docs/corruption.md",
+        Some(health) if health.damaged => "See docs/recover.md#corruption",
         Some(health) if !health.takes_sends => "Consume or purge messages, or grow its volume",
         Some(_) => "If that lasts, check its disk and network",
     };

@@ -5,23 +5,40 @@ use std::time::Duration;
 use super::callers::Amounts;
 
 /// Connections of the client port.
+///
+/// Beyond it: the broker closes connections that make no progress, or else responds with status 503. An idle connection takes about 14 KiB,
+/// or 26 KiB with TLS.
 pub const CONNECTIONS_MAX: usize = 20_000;
 /// Calls of the client port.
+///
+/// Beyond it: the broker closes connections that make no progress, or else the caller gets a retryable error.
 pub const CALLS_MAX: usize = 40_000;
 /// Bytes of a request's body at most: a message of 1 MiB with every byte escaped, and room for the other parameters.
+///
+/// Beyond it: the broker refuses the call, in CMQ with code 4000, module 10420.
 pub const BODY_BYTES_MAX: usize = 8 << 20;
 /// Bytes of a refused body that are read and thrown away, so that its sender gets to see the answer.
+///
+/// Beyond it: the broker closes the connection.
 pub const DRAINED_BYTES_MAX: usize = 4 * BODY_BYTES_MAX;
 /// Bytes that hyper sets aside for the requests of a connection, and lets grow only for one that needs more. A small body is
 /// a slice of such a buffer.
 pub const READ_BUFFER_BYTES: usize = 8 << 10;
 /// Bytes of a connection's buffer at most; a request line with its headers must fit.
+///
+/// Beyond it: the caller gets status 414 or 431, and the broker closes the connection.
 pub const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// Headers of a request at most: hyper's own bound. Where it is told one, it clears room for as many with each request.
+///
+/// Beyond it: the caller gets status 431, and the broker closes the connection.
 pub const HEADERS_MAX: usize = 100;
 /// Bytes of all headers of a request on HTTP/2 at most.
+///
+/// Beyond it: the caller gets status 431.
 pub const HEADER_LIST_BYTES_MAX: u32 = 32 << 10;
 /// Calls at once on one connection of HTTP/2.
+///
+/// Beyond it: the client's library waits.
 pub const STREAMS_MAX: u32 = 128;
 /// An answer of at most so many bytes is sent even where the memory for answers is used up. There may be [`STREAMS_MAX`] of
 /// them on a connection, so it has to be small.
@@ -30,8 +47,10 @@ pub const ANSWER_ALWAYS_BYTES_MAX: usize = 2 << 10;
 /// streams with protocol errors, in its whole life: their resets take memory until the peer reads them.
 pub const RESETS_MAX: usize = 64;
 /// Bytes of bodies that one stream of HTTP/2 may have on the way.
+///
+/// Beyond it: the client's library waits.
 pub const STREAM_WINDOW_BYTES: u32 = 256 << 10;
-/// The same for a whole connection.
+/// Bytes of bodies that one connection of HTTP/2 may have on the way.
 pub const CONNECTION_WINDOW_BYTES: u32 = 1 << 20;
 /// Bytes of answers that wait for one stream of HTTP/2.
 pub const STREAM_SEND_BYTES_MAX: usize = 256 << 10;
@@ -42,13 +61,21 @@ pub const MOVES_WITHIN: Duration = Duration::from_millis(250);
 /// nobody has seen them.
 pub const ANSWERS_MOVE_WITHIN: Duration = Duration::from_secs(1);
 /// How long a new connection may take to agree on TLS, from its first moment.
+///
+/// Beyond it: the broker closes the connection.
 pub const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 /// How long a new connection may take to its first bytes.
+///
+/// Beyond it: the broker closes the connection.
 pub const FIRST_BYTES_WITHIN: Duration = Duration::from_secs(30);
 /// How long a connection may be idle between requests, and a request's head may take. Longer than clients and proxies keep idle
 /// connections, so that they do not write into one that closes. Google's load balancer keeps them for a fixed 600 s.
+///
+/// Beyond it: the broker closes the connection.
 pub const NEXT_REQUEST_WITHIN: Duration = Duration::from_secs(620);
 /// How long a request's body may take.
+///
+/// Beyond it: the broker refuses the call, in CMQ with code 4000, module 10420.
 pub const BODY_WITHIN: Duration = Duration::from_secs(60);
 /// How long a client may leave an answer unread before the connection is closed.
 pub const READS_ANSWER_WITHIN: Duration = Duration::from_secs(60);
@@ -99,5 +126,5 @@ impl Limits {
 }
 /// Bytes from which a body waits for memory, when that is short.
 pub const LARGE_BODY_BYTES: usize = 32 << 10;
-/// The longest such wait. The body is then read if it fits.
+/// The longest time for which a large body waits while half of the memory for requests is in use. It is then read if it fits.
 pub const LARGE_BODY_WAIT: Duration = Duration::from_secs(10);

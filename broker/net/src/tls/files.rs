@@ -15,6 +15,8 @@ use xxhash_rust::xxh3::Xxh3;
 use super::{Peers, rejection};
 
 /// Bytes of one file at most.
+///
+/// Beyond it: the broker does not start, or refuses the changed certificate.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// Why a TLS directory cannot be used: a file cannot be read, or is not what it should be.

@@ -22,11 +22,17 @@ use crate::log::keys::KeyPrefix;
 use crate::state::machine::Machine;
 
 /// Milliseconds in which a backup has to be read. A restart meanwhile replays as much log.
+///
+/// Beyond it: the backup fails.
 pub const COPY_MS_MAX: u64 = 3_600_000;
-/// The same while the disk is nearly full, for what is kept takes room.
+/// Milliseconds in which a backup has to be read while the disk is nearly full, because what is kept for it takes room.
+///
+/// Beyond it: the backup fails.
 pub const COPY_MS_MAX_SHORT: u64 = 600_000;
 /// Bodies of finished messages that a shard keeps for a backup at most; 8 bytes of memory each. As many rows of its state may change
 /// until the next checkpoint, at about 50 bytes.
+///
+/// Beyond it: the backup fails.
 pub const KEPT_MAX: usize = 1_000_000;
 /// Bodies that are deleted in one turn afterwards.
 const RELEASED_PER_TURN: usize = 4_096;

@@ -21,10 +21,16 @@ use crate::{GroupId, NodeId, PeerBody, PeerMessage};
 /// Time after which a question is repeated, and between two signs of life.
 const AGAIN: Duration = Duration::from_secs(1);
 /// Time without a word of the other side after which a copy is given up. Longer than a holder waits to begin.
+///
+/// Beyond it: the backup fails.
 const SILENCE: Duration = Duration::from_secs(15);
 /// Copies that a node borrows and lends at once at most.
+///
+/// Beyond it: the caller gets a retryable error.
 const LINES_MAX: usize = 2 * SHARDS_MAX as usize;
 /// Messages that wait for one copy: all that come while a holder waits to begin.
+///
+/// Beyond it: messages are dropped, and sent again.
 const HEARD_MAX: usize = 32;
 
 /// A word about one copy.

@@ -26,8 +26,12 @@ use crate::{NodeId, World};
 /// Milliseconds after which a request without a response is repeated.
 const RETRY_MS: u64 = 500;
 /// Milliseconds for which only one holder is asked for a page. On a slow link, each holder that is asked would send it too.
+///
+/// Beyond it: the broker chooses a holder again.
 const SAME_HOLDER_MS: u64 = 10_000;
-/// Tombstones at most, at about 30 bytes each. Beyond that, the holder has to catch up with them first.
+/// Tombstones at most, at about 30 bytes each. With more, the holder has to catch up with them first.
+///
+/// Beyond it: the backfill takes no further page meanwhile.
 const TOMBSTONES_MAX: usize = 262_144;
 const FIRST: BodyRef = BodyRef { index: 0, position: 0 };
 

@@ -18,6 +18,8 @@ use crate::membership::roles::Role;
 use crate::{Fatal, Received};
 
 /// Rows that are scanned in one turn, to delete or to send them.
+///
+/// Beyond it: the rest goes into the next page.
 const PAGE_ROWS: usize = 4_096;
 
 /// The body rows of a committed entry that this replica keeps: all, or as a witness none.

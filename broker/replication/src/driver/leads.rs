@@ -8,6 +8,8 @@ use crate::leadership::pulse::{Pulse, Slots};
 use crate::{NodeId, Token};
 
 /// Milliseconds for which another node must reach more members. Nodes do not notice at the same moment that one has come or gone.
+///
+/// Beyond it: the leader transfers its leadership.
 const CUT_OFF_FOR_MS: u64 = 5_000;
 /// Milliseconds without a change of leader before each round of balancing, so that all nodes plan from the same leaders.
 const ROUND_MS: u64 = 500;

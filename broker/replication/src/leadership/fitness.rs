@@ -8,8 +8,12 @@ use std::collections::VecDeque;
 use crate::leadership::pulse::{DiskState, Pulse};
 
 /// Time after which a disk counts as hung, with a batch that is not on it yet, milliseconds.
+///
+/// Beyond it: the broker is not ready if another disk is better, and transfers its leadership if a majority is.
 pub const DISK_HANGS_MS: u64 = 1_000;
 /// Milliseconds above which a sync is slow.
+///
+/// Beyond it: a leader whose last eight syncs were all slow transfers its leadership.
 pub const SLOW_SYNC_MS: u64 = 500;
 /// Milliseconds after which the lead is offered to the next voter.
 pub const HEIR_WITHIN_MS: u64 = 300;

@@ -12,6 +12,8 @@ const LAG_MS_MAX: u64 = 2_000;
 /// Milliseconds after the loss of a leader in which a follower is level with the next one, also if a first election fails.
 const NEW_LEADER_MS: u64 = 3_000;
 /// Milliseconds for which a replica leaves receives to others, after it got no bodies for one. Probes and clients need time to notice.
+///
+/// Beyond it: the replica tries again.
 const BORROW_PAUSE_MS: u64 = 15_000;
 
 /// An entry that another member has applied, and the time from which this replica is expected to reach it.

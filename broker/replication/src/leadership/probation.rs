@@ -10,6 +10,8 @@ use crate::NodeId;
 /// Milliseconds for which a node must be healthy before it gets a shard. One that has just started needs them to notice that it lags.
 const HEALTHY_FOR_MS: u64 = 3_000;
 /// Milliseconds for which a node gets no shard after its first fault.
+///
+/// Beyond it: the broker leads its share again. Repeated faults make the wait longer, up to a minute.
 const AFTER_FAULT_MS: u64 = 10_000;
 /// Milliseconds before the first repeat of a transfer.
 const REPEAT_MS: u64 = 3_000;

@@ -14,6 +14,8 @@ pub const PRESENT_MS: u64 = 3 * PULSE_MS;
 /// Milliseconds by which a clock may differ from those of the others, and still be believed. Pulses may be some seconds on their way.
 pub const CLOCK_ERROR_MS_MAX: u64 = 10_000;
 /// Milliseconds by which the clock of a node that is fit to lead may differ from the median.
+///
+/// Beyond it: the broker transfers its leadership.
 pub const CLOCK_OFF_MS: u64 = 500;
 
 /// What a member says of itself.

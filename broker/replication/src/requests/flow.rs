@@ -6,6 +6,8 @@
 use super::forwarder::CALL_WITHIN_MS;
 
 /// Milliseconds within which an entry is to be committed.
+///
+/// Beyond it: sends wait. A shard admits what a majority stores in this time, and at least 256 KiB.
 const COMMIT_MS: u64 = CALL_WITHIN_MS / 2;
 /// How many times as much as was seen to work may follow. A link may turn slow while little is sent.
 const GROWTH_MAX: u64 = 4;

@@ -16,8 +16,12 @@ use crate::requests::pending::Caller;
 use crate::{GroupId, NodeId, Reply};
 
 /// Calls of a node that wait for other nodes at most.
+///
+/// Beyond it: the caller gets a retryable error. For a shard whose leader does not respond, that happens at half of the limit.
 pub const CALLS_MAX: usize = 32_768;
 /// Bytes of their bodies at most.
+///
+/// Beyond it: the caller gets a retryable error.
 pub const CALL_BYTES_MAX: usize = 32 << 20;
 /// Milliseconds after which a client is told that nobody leads, or that the outcome is unknown.
 pub const CALL_WITHIN_MS: u64 = 3_000;

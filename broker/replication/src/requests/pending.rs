@@ -24,10 +24,16 @@ pub const ENTRY_BYTES_MAX: usize = 1 << 20;
 /// Bytes that the sends of one turn bring, and about as many that its receives hand out.
 pub const TURN_BYTES_MAX: usize = 4 << 20;
 /// Operations of clients that wait in one group at most.
+///
+/// Beyond it: the caller gets a retryable error. A queue may take half of what the others leave free, so a quiet queue always finds room.
 pub const WAITING_OPERATIONS_MAX: usize = 32_768;
 /// Bytes that wait in one group at most.
+///
+/// Beyond it: sends get a retryable error, while receives and deletes go on.
 pub const WAITING_BYTES_MAX: usize = 16 << 20;
 /// Changes of the catalogue that wait at most.
+///
+/// Beyond it: the caller gets a retryable error.
 pub const WAITING_CHANGES_MAX: usize = 4_096;
 /// Changes of the catalogue in one entry.
 const CHANGES_PER_ENTRY: usize = 1_024;

@@ -30,11 +30,17 @@ use maintenance::Maintenance;
 pub(crate) use outcomes::Decided;
 
 /// Uncommitted bytes at which nothing more is proposed.
+///
+/// Beyond it: requests wait.
 const UNCOMMITTED_BYTES_MAX: usize = 32 << 20;
 /// Milliseconds for which requests gather behind an uncommitted entry. Without this limit, slow disks and links would make each
 /// request wait for two commits.
+///
+/// Beyond it: the requests get their own entry.
 const GATHER_MS: u64 = 20;
 /// Bytes of requests that are worth an entry at any time.
+///
+/// Beyond it: the requests get their own entry.
 const GATHER_BYTES: usize = 256 << 10;
 
 /// The contents of the next entry.

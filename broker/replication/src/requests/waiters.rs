@@ -7,11 +7,17 @@ use cmq_engine::attributes::QueueId;
 use crate::GroupId;
 
 /// How often others may take the messages first, before a receive tries only shards that it has not tried yet.
+///
+/// Beyond it: the receive returns no message once it has tried the remaining shards.
 const MISSES_MAX: usize = 5;
 
-/// Waiters of one queue at most.
+/// Long polls that wait for messages of one queue.
+///
+/// Beyond it: a further long poll gets a retryable error.
 pub const WAITERS_PER_QUEUE_MAX: usize = 10_000;
-/// Waiters of a node at most.
+/// Long polls that wait at one broker.
+///
+/// Beyond it: a further long poll gets a retryable error.
 pub const WAITERS_MAX: usize = 100_000;
 
 /// A receive that waits, or is on its way through the log.

@@ -22,9 +22,13 @@ use crate::{GroupId, Input, NodeId, PeerBody, PeerMessage, Receive, Reply, Reque
 
 /// What a request counts beside its bodies, in bytes.
 const REQUEST_BYTES: usize = 256;
-/// Looks at the driver that wait at most.
+/// Queries of metrics and of the admin API that wait for the driver.
+///
+/// Beyond it: `/metrics` omits the metrics of queues. Redrives and autoscalers may use a quarter, and then wait.
 pub const QUERIES_MAX: usize = 256;
 /// How long a receive waits for memory for its answer, where it does not wait for a message anyway.
+///
+/// Beyond it: the caller gets a retryable error, and no message is delivered.
 pub const ANSWER_MEMORY_WITHIN: Duration = Duration::from_secs(1);
 
 /// How long a clock that was turned forward waits for everything that became due.
@@ -89,10 +93,12 @@ pub enum QueryError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AdvanceError {
     /// Queues go by the time of day.
-    #[error("queues go by the time of day: start the broker with --clock manual, on an empty data directory")]
+    #[error(
+        "this broker uses the system clock: start the broker with --clock manual, on an empty data directory"
+    )]
     NotManual,
     /// More became due than can be done in [`ADVANCE_WITHIN`].
-    #[error("the clock is turned, and more became due than could be done by now: the rest is being done")]
+    #[error("the clock has advanced, but the broker is still working on what became due")]
     StillDue,
     /// The driver could not be looked at.
     #[error(transparent)]

@@ -7,6 +7,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// A node hangs while a commit, or a turn of the driver, has taken longer than this.
+///
+/// Beyond it: `/readyz` responds with 503, and new calls get a retryable error.
 pub const HANGS_AFTER: Duration = Duration::from_secs(5);
 /// Time between two calls of [`super::NodeHandle::look_for_hang`].
 pub const HANG_LOOKS_EVERY: Duration = Duration::from_millis(HANGS_AFTER.as_millis() as u64 / LOOKS);

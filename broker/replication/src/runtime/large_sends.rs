@@ -13,6 +13,8 @@ use crate::requests::pending::WAITING_BYTES_MAX;
 use crate::{GroupId, Reply, Request};
 
 /// The longest time for which a large send waits for room.
+///
+/// Beyond it: the caller gets a retryable error, and nothing is stored.
 pub const LARGE_SEND_WAIT: Duration = Duration::from_secs(10);
 /// Bytes from which a send is large.
 const LARGE_BYTES: usize = 32 << 10;

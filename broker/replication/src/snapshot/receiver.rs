@@ -21,6 +21,8 @@ use crate::state::machine::Machine;
 use crate::{Fatal, GroupId, NodeId, World};
 
 /// Pages' worth of snapshots that a node takes without free space, in equal parts for its shards.
+///
+/// Beyond it: a broker with a full disk stays behind. A page has about 1 MiB.
 const SMALL_PAGES: usize = 32;
 /// The assumed size of a body that has not arrived yet.
 const USUAL_BODY_BYTES: u64 = 1_024;

@@ -20,6 +20,8 @@ use crate::trail::Object;
 use crate::{Service, view};
 
 /// Messages and lanes that are counted for the groups of one queue.
+///
+/// Beyond it: the rest is not counted, and the response has `partial`.
 pub const GROUPED_LOOKS_MAX: usize = 262_144;
 
 /// By source and cause.

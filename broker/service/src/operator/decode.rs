@@ -18,8 +18,12 @@ use serde::de::IgnoredAny;
 pub(super) use envelope::sns_attribute;
 
 /// Bytes that all layers of one message may decode to.
+///
+/// Beyond it: the rest is neither searched nor shown.
 pub const DECODED_BYTES_MAX: usize = 4 << 20;
 /// Encodings inside each other.
+///
+/// Beyond it: the rest stays encoded.
 pub const DECODED_DEPTH_MAX: usize = 8;
 /// Bytes of a decoded text that are shown.
 const SHOWN_BYTES_MAX: usize = 1 << 20;

@@ -163,7 +163,7 @@ pub(super) fn open(options: &Options, cap: Option<u64>) -> Result<DiskStore, Sto
         }),
     };
     if store.is_damaged() {
-        tracing::warn!("damaged data was found before this start; see docs/repair.md#the-scrub");
+        tracing::warn!("damaged data was found before this start; see docs/recover.md#the-scrub");
     }
     // Each open begins a life. A process that fails after it would leave one more each time.
     // On a nearly full volume even a few are too many. But without room for a move, it is better to serve from the log.

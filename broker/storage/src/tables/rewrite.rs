@@ -22,8 +22,12 @@ use super::super::{StoreError, Tree};
 use super::{Tables, refused};
 
 /// Bytes of the tables that one rewrite drops at most. It reads them, and the mover waits meanwhile.
+///
+/// Beyond it: the tables are not rewritten.
 const DROPPED_BYTES_MAX: u64 = 128 << 20;
-/// Bytes that stay of them at most. It is well below 64 MiB, where fjall would begin a second new table.
+/// Bytes that one rewrite keeps of those tables at most. It is well below 64 MiB, where fjall would begin a second new table.
+///
+/// Beyond it: the tables are not rewritten.
 const KEPT_BYTES_MAX: u64 = 40 << 20;
 /// What a row takes beside its key and its value, at most. Were it too little, a table would seem to shrink with every rewrite.
 const ROW_BYTES: u64 = 12;

@@ -1,4 +1,4 @@
-# Alerts for brokers. Each has a runbook in docs/metrics.md under its name. Thresholds are starting points.
+# Alerts for brokers. Each has a runbook in docs/runbooks.md under its name. Thresholds are starting points.
 #
 # `job` is the Broker: a series that all its pods show is summed over them, for each pod shows the shards that it leads.
 #
@@ -19,7 +19,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} does not answer.
           description: The metrics page of {{ $labels.instance }} ({{ $labels.job }}) could not be read for 2 minutes.
-          runbook_url: docs/metrics.md#cmqbrokerdown
+          runbook_url: docs/runbooks.md#cmqbrokerdown
 
       - alert: CmqBrokerNotReady
         expr: cmq_ready == 0
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} is not ready.
           description: The broker {{ $labels.instance }} ({{ $labels.job }}) runs and has taken no clients for 5 minutes.
-          runbook_url: docs/metrics.md#cmqbrokernotready
+          runbook_url: docs/runbooks.md#cmqbrokernotready
 
       # The two alerts above miss a broker that is never down, or never up, for long.
       - alert: CmqBrokerRestarting
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} restarts again and again.
           description: The broker {{ $labels.instance }} ({{ $labels.job }}) has restarted {{ $value }} times in an hour.
-          runbook_url: docs/metrics.md#cmqbrokerrestarting
+          runbook_url: docs/runbooks.md#cmqbrokerrestarting
 
       - alert: CmqDataDamaged
         expr: cmq_storage_damaged > 0
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} serves with damaged data.
           description: The broker {{ $labels.instance }} ({{ $labels.job }}) has met damaged data, and may end at any time.
-          runbook_url: docs/metrics.md#cmqdatadamaged
+          runbook_url: docs/runbooks.md#cmqdatadamaged
 
       - alert: CmqDataGivenUp
         expr: cmq_data_given_up_timestamp_seconds > 0 and time() - cmq_data_given_up_timestamp_seconds < 86400
@@ -58,7 +58,7 @@ groups:
           summary: Broker {{ $labels.instance }} could not trust its data.
           description: >-
             The broker {{ $labels.instance }} ({{ $labels.job }}) found its data damaged or incomplete, and asked the others for theirs.
-          runbook_url: docs/metrics.md#cmqdatagivenup
+          runbook_url: docs/runbooks.md#cmqdatagivenup
 
       - alert: CmqShardWithoutLeader
         expr: sum by (namespace, job, shard) (cmq_shard_leader) == 0
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: Shard {{ $labels.shard }} of {{ $labels.job }} has no leader.
           description: No broker has answered for shard {{ $labels.shard }} of {{ $labels.job }} for 1 minute.
-          runbook_url: docs/metrics.md#cmqshardwithoutleader
+          runbook_url: docs/runbooks.md#cmqshardwithoutleader
 
       # What a broker knows that has left, or is cut off, may be old.
       - alert: CmqMembersNotSettled
@@ -79,7 +79,7 @@ groups:
         annotations:
           summary: The members of {{ $labels.job }} are not as ordered.
           description: A change of the members of {{ $labels.job }} has not ended for 1 hour.
-          runbook_url: docs/metrics.md#cmqmembersnotsettled
+          runbook_url: docs/runbooks.md#cmqmembersnotsettled
 
       - alert: CmqReplicasDiverged
         expr: max by (namespace, job, shard) (cmq_shard_diverged) == 1
@@ -88,7 +88,7 @@ groups:
         annotations:
           summary: Replicas of shard {{ $labels.shard }} of {{ $labels.job }} differed.
           description: Two replicas of shard {{ $labels.shard }} of {{ $labels.job }} had different states after the same entry.
-          runbook_url: docs/metrics.md#cmqreplicasdiverged
+          runbook_url: docs/runbooks.md#cmqreplicasdiverged
 
       # Messages are meant to lie in dead-letter queues: names that end like theirs are left out.
       - alert: CmqQueueOldestMessage
@@ -107,7 +107,7 @@ groups:
           description: >-
             The oldest message of queue {{ $labels.queue }} ({{ $labels.job }}) was sent
             {{ $value | humanizeDuration }} ago and is not finished.
-          runbook_url: docs/metrics.md#cmqqueueoldestmessage
+          runbook_url: docs/runbooks.md#cmqqueueoldestmessage
 
       # Its lows and its highs must both rise. That holds for a backlog that grows in steps, and not for one large batch.
       - alert: CmqQueueBacklogGrowing
@@ -130,7 +130,7 @@ groups:
           description: >-
             For 20 minutes, queue {{ $labels.queue }} ({{ $labels.job }}) has held at least {{ $value | humanize }} messages that nobody
             has received. That is over 1,000 more than in the 20 minutes before.
-          runbook_url: docs/metrics.md#cmqqueuebackloggrowing
+          runbook_url: docs/runbooks.md#cmqqueuebackloggrowing
 
       - alert: CmqConsumersLate
         expr: |-
@@ -147,7 +147,7 @@ groups:
           description: >-
             Consumers of queue {{ $labels.queue }} ({{ $labels.job }}) need up to {{ $value }} seconds for 99 % of the messages.
             Those that are not deleted in time are delivered again.
-          runbook_url: docs/metrics.md#cmqconsumerslate
+          runbook_url: docs/runbooks.md#cmqconsumerslate
 
       # `increase` misses what was counted before the first scrape, so the whole count is taken in the first 15 minutes of a process.
       # If no queue is found, and some have no series (--metrics-queues), the sum over all queues stands in.
@@ -175,7 +175,7 @@ groups:
           description: >-
             {{ $value | humanize }} messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }}
             ({{ $labels.job }}) moved to a dead-letter queue in 15 minutes.
-          runbook_url: docs/metrics.md#cmqdeadlettergrowing
+          runbook_url: docs/runbooks.md#cmqdeadlettergrowing
 
       # The same form as above.
       - alert: CmqMessagesExpired
@@ -202,7 +202,7 @@ groups:
           description: >-
             {{ $value | humanize }} messages of {{ with $labels.queue }}queue {{ . }}{{ else }}queues without series{{ end }}
             ({{ $labels.job }}) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
-          runbook_url: docs/metrics.md#cmqmessagesexpired
+          runbook_url: docs/runbooks.md#cmqmessagesexpired
 
       - alert: CmqScheduleMissed
         expr: |-
@@ -215,7 +215,7 @@ groups:
           description: >-
             A tick of {{ with $labels.schedule }}schedule {{ . }} of queue {{ $labels.queue }}{{ else }}a schedule{{ end }}
             ({{ $labels.job }}) was not stored before its deadline, and will not be sent.
-          runbook_url: docs/metrics.md#cmqschedulemissed
+          runbook_url: docs/runbooks.md#cmqschedulemissed
 
       - alert: CmqSubscriptionFailing
         expr: |-
@@ -230,7 +230,7 @@ groups:
         annotations:
           summary: Subscription {{ $labels.subscription }} does not deliver.
           description: Deliveries from topic {{ $labels.topic }} ({{ $labels.job }}) have failed for 10 minutes.
-          runbook_url: docs/metrics.md#cmqsubscriptionfailing
+          runbook_url: docs/runbooks.md#cmqsubscriptionfailing
 
       - alert: CmqSubscriptionBacklog
         expr: |-
@@ -245,7 +245,7 @@ groups:
         annotations:
           summary: The backlog of subscription {{ $labels.subscription }} is more than half full.
           description: When it is full, publishes to topic {{ $labels.topic }} ({{ $labels.job }}) can fail.
-          runbook_url: docs/metrics.md#cmqsubscriptionbacklog
+          runbook_url: docs/runbooks.md#cmqsubscriptionbacklog
 
       # In these five, the value of all subscriptions stands in for those without series (--metrics-queues).
       - alert: CmqSubscriptionBacklogFilling
@@ -264,7 +264,7 @@ groups:
           description: >-
             At the bound of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}), publishes fail or messages do not reach it.
-          runbook_url: docs/metrics.md#cmqsubscriptionbacklogfilling
+          runbook_url: docs/runbooks.md#cmqsubscriptionbacklogfilling
 
       - alert: CmqSubscriptionBacklogOld
         expr: |-
@@ -282,7 +282,7 @@ groups:
           description: >-
             Messages for {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) are dead-lettered or dropped after 14 days.
-          runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
+          runbook_url: docs/runbooks.md#cmqsubscriptionbacklogold
 
       - alert: CmqSubscriptionParked
         expr: |-
@@ -300,7 +300,7 @@ groups:
           description: >-
             Messages for {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) wait until somebody redrives or purges them.
-          runbook_url: docs/metrics.md#cmqsubscriptionparked
+          runbook_url: docs/runbooks.md#cmqsubscriptionparked
 
       - alert: CmqSubscriptionParkedAtRisk
         expr: |-
@@ -323,7 +323,7 @@ groups:
           description: >-
             Those of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) have used half of their room or of their 14 days.
-          runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+          runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
 
       - alert: CmqSubscriptionSuspended
         expr: |-
@@ -340,7 +340,7 @@ groups:
           description: >-
             The backlog of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) is full.
-          runbook_url: docs/metrics.md#cmqsubscriptionsuspended
+          runbook_url: docs/runbooks.md#cmqsubscriptionsuspended
 
       - alert: CmqMessagesGivenUp
         expr: |-
@@ -354,7 +354,7 @@ groups:
           summary: Subscriptions give up messages.
           description: >-
             {{ $value | printf "%.0f" }} messages ({{ $labels.job }}) were {{ $labels.outcome }} in 15 minutes: {{ $labels.reason }}.
-          runbook_url: docs/metrics.md#cmqmessagesgivenup
+          runbook_url: docs/runbooks.md#cmqmessagesgivenup
 
       - alert: CmqStorageFillingUp
         # After a purge or a larger volume, the long range takes the step for a trend.
@@ -369,7 +369,7 @@ groups:
           description: >-
             At the pace of the last hours the volume of {{ $labels.instance }} ({{ $labels.job }}) is down to its reserve
             within a day; sends are refused then.
-          runbook_url: docs/metrics.md#cmqstoragefillingup
+          runbook_url: docs/runbooks.md#cmqstoragefillingup
 
       - alert: CmqSendsRefusedForDisk
         expr: cmq_storage_takes_sends == 0
@@ -380,7 +380,7 @@ groups:
           summary: The volume of {{ $labels.instance }} is full. Sends are refused, unless most pods of their shard have room.
           description: >-
             Less than the reserve is free on the volume of {{ $labels.instance }} ({{ $labels.job }}). Receives and deletes go on.
-          runbook_url: docs/metrics.md#cmqsendsrefusedfordisk
+          runbook_url: docs/runbooks.md#cmqsendsrefusedfordisk
 
       - alert: CmqCommitSlow
         expr: >-
@@ -393,7 +393,7 @@ groups:
           summary: The disk of {{ $labels.instance }} is slow.
           description: >-
             One commit in a hundred of {{ $labels.instance }} ({{ $labels.job }}) takes {{ $value | humanizeDuration }} or more.
-          runbook_url: docs/metrics.md#cmqcommitslow
+          runbook_url: docs/runbooks.md#cmqcommitslow
 
       - alert: CmqWritesHeldBack
         expr: sum by (namespace, job, instance) (rate(cmq_storage_commits_held_back_total[5m])) > 0
@@ -404,7 +404,7 @@ groups:
           summary: The tables of {{ $labels.instance }} do not keep up with its log.
           description: >-
             The log of {{ $labels.instance }} ({{ $labels.job }}) is full: commits wait until its oldest rows are moved to the tables.
-          runbook_url: docs/metrics.md#cmqwritesheldback
+          runbook_url: docs/runbooks.md#cmqwritesheldback
 
       - alert: CmqErrorsHigh
         expr: >-
@@ -416,7 +416,7 @@ groups:
         annotations:
           summary: Calls of {{ $labels.job }} fail.
           description: "{{ $value | humanizePercentage }} of the calls of {{ $labels.job }} fail because of the broker. Clients should retry them."
-          runbook_url: docs/metrics.md#cmqerrorshigh
+          runbook_url: docs/runbooks.md#cmqerrorshigh
 
       # Sends are refused from 87.5 % on.
       - alert: CmqStateMemoryHigh
@@ -426,7 +426,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} is running out of memory for delays, groups and deduplication ids."
           description: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of its state memory. From 87.5% on it refuses sends that need more."
-          runbook_url: docs/metrics.md#cmqstatememoryhigh
+          runbook_url: docs/runbooks.md#cmqstatememoryhigh
 
       - alert: CmqOverloaded
         expr: >-
@@ -438,7 +438,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has reached a limit: {{ $labels.reason }}."
           description: "{{ $labels.job }} refuses {{ $value | humanize }} requests a second ({{ $labels.reason }})."
-          runbook_url: docs/metrics.md#cmqoverloaded
+          runbook_url: docs/runbooks.md#cmqoverloaded
 
       - alert: CmqConnectionsRefused
         expr: sum by (namespace, job, instance, port) (rate(cmq_http_connections_refused_total[5m])) > 0
@@ -448,7 +448,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} turns connections away.
           description: The {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) has reached its limit of connections.
-          runbook_url: docs/metrics.md#cmqconnectionsrefused
+          runbook_url: docs/runbooks.md#cmqconnectionsrefused
 
       - alert: CmqPanics
         expr: sum by (namespace, job, instance) (increase(cmq_http_panics_total[15m])) > 0
@@ -457,7 +457,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.instance }} met a bug.
           description: "{{ $value | humanize }} requests made {{ $labels.instance }} ({{ $labels.job }}) panic in 15 minutes."
-          runbook_url: docs/metrics.md#cmqpanics
+          runbook_url: docs/runbooks.md#cmqpanics
 
       - alert: CmqManifestsNotApplied
         expr: cmq_manifests_refused == 1 or cmq_manifests_pending_queues > 0
@@ -469,7 +469,7 @@ groups:
           description: >-
             The manifests of {{ $labels.instance }} ({{ $labels.job }}) changed and were refused, or a queue cannot be made what
             they say.
-          runbook_url: docs/metrics.md#cmqmanifestsnotapplied
+          runbook_url: docs/runbooks.md#cmqmanifestsnotapplied
 
       - alert: CmqManifestsDropMessages
         expr: cmq_manifests_held_changes > 0
@@ -478,7 +478,7 @@ groups:
         annotations:
           summary: A change of the manifests of {{ $labels.instance }} is about to drop messages.
           description: Restore the manifests of {{ $labels.instance }} ({{ $labels.job }}) to cancel it.
-          runbook_url: docs/metrics.md#cmqmanifestsdropmessages
+          runbook_url: docs/runbooks.md#cmqmanifestsdropmessages
 
       - alert: CmqAccessKeysNotApplied
         expr: cmq_access_keys_refused == 1 or cmq_issuer_keys_refused == 1 or cmq_deny_list_refused == 1
@@ -489,7 +489,7 @@ groups:
           description: >-
             A change of the keys, issuer or deny list of {{ $labels.instance }} ({{ $labels.job }}) was refused. The old ones
             stay valid.
-          runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
+          runbook_url: docs/runbooks.md#cmqaccesskeysnotapplied
 
       - alert: CmqBacklogQuotaNearlyFull
         expr: max by (namespace, job, tenant) (cmq_quota_used{resource="backlog_bytes"} / cmq_quota_limit) > 0.9
@@ -499,7 +499,7 @@ groups:
         annotations:
           summary: Namespace {{ $labels.tenant }} uses more than 90 % of its backlog quota.
           description: At the quota, {{ $labels.job }} refuses sends to its queues and topics.
-          runbook_url: docs/metrics.md#cmqbacklogquotanearlyfull
+          runbook_url: docs/runbooks.md#cmqbacklogquotanearlyfull
 
       - alert: CmqCertificateExpiring
         expr: >-
@@ -513,7 +513,7 @@ groups:
           description: >-
             The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) ends at Unix time
             {{ $value | printf "%.0f" }}, and nobody renewed it.
-          runbook_url: docs/metrics.md#cmqcertificateexpiring
+          runbook_url: docs/runbooks.md#cmqcertificateexpiring
 
       - alert: CmqCertificateNotApplied
         expr: cmq_tls_refused == 1
@@ -524,7 +524,7 @@ groups:
           description: >-
             The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) changed and was refused.
             The old one stays in use.
-          runbook_url: docs/metrics.md#cmqcertificatenotapplied
+          runbook_url: docs/runbooks.md#cmqcertificatenotapplied
 
       # A pod without an address is no target of Prometheus. The wait leaves time for a new node to start.
       # In a roll one pod after the other is missing, so the wait begins anew with each step.
@@ -538,7 +538,7 @@ groups:
         annotations:
           summary: Pods of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} do not serve.
           description: For 10 minutes too few pods have served; {{ $value }} missing now. The conditions of the Broker say why.
-          runbook_url: docs/metrics.md#cmqpodsmissing
+          runbook_url: docs/runbooks.md#cmqpodsmissing
 
       - alert: CmqBackupFailing
         expr: max by (broker_namespace, broker) (cmq_operator_backup_failing) == 1
@@ -548,7 +548,7 @@ groups:
         annotations:
           summary: Backups of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} fail.
           description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
-          runbook_url: docs/metrics.md#cmqbackupfailing
+          runbook_url: docs/runbooks.md#cmqbackupfailing
 
       - alert: CmqBackupStale
         expr: max by (broker_namespace, broker) (cmq_operator_backup_stale) == 1
@@ -558,7 +558,7 @@ groups:
         annotations:
           summary: The last backup of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} is too old.
           description: No backup has succeeded within maxAgeSeconds. The condition BackupReady of the Broker says more.
-          runbook_url: docs/metrics.md#cmqbackupstale
+          runbook_url: docs/runbooks.md#cmqbackupstale
 
       - alert: CmqBrokerNotReconciled
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="broker"}) == 1
@@ -568,7 +568,7 @@ groups:
         annotations:
           summary: Broker {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe cbr {{ $labels.name }}` says why, and what to do.
-          runbook_url: docs/metrics.md#cmqbrokernotreconciled
+          runbook_url: docs/runbooks.md#cmqbrokernotreconciled
 
       - alert: CmqQueueNotReconciled
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="queue"}) == 1
@@ -579,7 +579,7 @@ groups:
         annotations:
           summary: Queue {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe cq {{ $labels.name }}` says why, and what to do.
-          runbook_url: docs/metrics.md#cmqqueuenotreconciled
+          runbook_url: docs/runbooks.md#cmqqueuenotreconciled
 
       - alert: CmqTopicNotReconciled
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="topic"}) == 1
@@ -590,7 +590,7 @@ groups:
         annotations:
           summary: Topic {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe ctopic {{ $labels.name }}` says why, and what to do.
-          runbook_url: docs/metrics.md#cmqtopicnotreconciled
+          runbook_url: docs/runbooks.md#cmqtopicnotreconciled
 
       - alert: CmqSubscriptionNotReconciled
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="subscription"}) == 1
@@ -601,7 +601,7 @@ groups:
         annotations:
           summary: Subscription {{ $labels.object_namespace }}/{{ $labels.name }} is not ready, or its spec is not in force.
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe csub {{ $labels.name }}` says why, and what to do.
-          runbook_url: docs/metrics.md#cmqsubscriptionnotreconciled
+          runbook_url: docs/runbooks.md#cmqsubscriptionnotreconciled
 
       - alert: CmqAuthorityMissing
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="broker", reason="AuthorityMissing"}) == 1
@@ -611,7 +611,7 @@ groups:
         annotations:
           summary: The CA of Broker {{ $labels.object_namespace }}/{{ $labels.name }} is lost.
           description: Restore its Secret, or rotate with overlap by the annotation cmq.dev/rotate-certificates. Until then no change reaches its queues.
-          runbook_url: docs/metrics.md#cmqauthoritymissing
+          runbook_url: docs/runbooks.md#cmqauthoritymissing
 
       - alert: CmqOperatorWithoutLeader
         expr: >-
@@ -623,4 +623,4 @@ groups:
         annotations:
           summary: No operator in {{ $labels.namespace }} leads.
           description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
-          runbook_url: docs/metrics.md#cmqoperatorwithoutleader
+          runbook_url: docs/runbooks.md#cmqoperatorwithoutleader

@@ -22,7 +22,7 @@ tests:
             exp_annotations:
               summary: Broker a does not answer.
               description: The metrics page of a (cmq) could not be read for 2 minutes.
-              runbook_url: docs/metrics.md#cmqbrokerdown
+              runbook_url: docs/runbooks.md#cmqbrokerdown
 
   - name: a pod that comes back with another address, and never starts
     interval: 1m
@@ -41,7 +41,7 @@ tests:
             exp_annotations:
               summary: Broker b does not answer.
               description: The metrics page of b (cmq) could not be read for 2 minutes.
-              runbook_url: docs/metrics.md#cmqbrokerdown
+              runbook_url: docs/runbooks.md#cmqbrokerdown
 
   - name: a broker that is down for days, also at a new address, and one that is removed on purpose
     interval: 5m
@@ -83,7 +83,7 @@ tests:
             exp_annotations:
               summary: Broker b is not ready.
               description: The broker b (cmq) runs and has taken no clients for 5 minutes.
-              runbook_url: docs/metrics.md#cmqbrokernotready
+              runbook_url: docs/runbooks.md#cmqbrokernotready
 
   - name: one leader among the pods is enough
     interval: 1m
@@ -104,7 +104,7 @@ tests:
             exp_annotations:
               summary: Shard 2 of cmq has no leader.
               description: No broker has answered for shard 2 of cmq for 1 minute.
-              runbook_url: docs/metrics.md#cmqshardwithoutleader
+              runbook_url: docs/runbooks.md#cmqshardwithoutleader
 
   - name: a change that does not end, and replicas that differ
     interval: 1m
@@ -130,7 +130,7 @@ tests:
             exp_annotations:
               summary: The members of cmq are not as ordered.
               description: A change of the members of cmq has not ended for 1 hour.
-              runbook_url: docs/metrics.md#cmqmembersnotsettled
+              runbook_url: docs/runbooks.md#cmqmembersnotsettled
       - {eval_time: 1m, alertname: CmqReplicasDiverged, exp_alerts: []}
       - eval_time: 2m
         alertname: CmqReplicasDiverged
@@ -139,7 +139,7 @@ tests:
             exp_annotations:
               summary: Replicas of shard 1 of cmq differed.
               description: Two replicas of shard 1 of cmq had different states after the same entry.
-              runbook_url: docs/metrics.md#cmqreplicasdiverged
+              runbook_url: docs/runbooks.md#cmqreplicasdiverged
 
   - name: old messages, except for those that are kept aside
     interval: 1m
@@ -159,7 +159,7 @@ tests:
             exp_annotations:
               summary: Messages wait long in queue orders.
               description: The oldest message of queue orders (cmq) was sent 1h 5m 20s ago and is not finished.
-              runbook_url: docs/metrics.md#cmqqueueoldestmessage
+              runbook_url: docs/runbooks.md#cmqqueueoldestmessage
 
   - name: a broker that is dead and not ready by turns, one that is restarted twice, and another program
     interval: 1m
@@ -182,7 +182,7 @@ tests:
             exp_annotations:
               summary: Broker a restarts again and again.
               description: The broker a (cmq) has restarted 4 times in an hour.
-              runbook_url: docs/metrics.md#cmqbrokerrestarting
+              runbook_url: docs/runbooks.md#cmqbrokerrestarting
       - {eval_time: 65m, alertname: CmqBrokerRestarting, exp_alerts: []}
 
   - name: data that was given up, for a day
@@ -201,7 +201,7 @@ tests:
             exp_annotations:
               summary: Broker b serves with damaged data.
               description: The broker b (cmq) has met damaged data, and may end at any time.
-              runbook_url: docs/metrics.md#cmqdatadamaged
+              runbook_url: docs/runbooks.md#cmqdatadamaged
       - {eval_time: 8m, alertname: CmqDataGivenUp, exp_alerts: []}
       - eval_time: 23h
         alertname: CmqDataGivenUp
@@ -210,7 +210,7 @@ tests:
             exp_annotations:
               summary: Broker a could not trust its data.
               description: The broker a (cmq) found its data damaged or incomplete, and asked the others for theirs.
-              runbook_url: docs/metrics.md#cmqdatagivenup
+              runbook_url: docs/runbooks.md#cmqdatagivenup
       - {eval_time: 24h20m, alertname: CmqDataGivenUp, exp_alerts: []}
 
   - name: backlogs that grow, evenly over two pods or in steps; one that does not, one that is small, and one batch
@@ -238,14 +238,14 @@ tests:
               description: >-
                 For 20 minutes, queue even (cmq) has held at least 10M messages that nobody has received. That is over 1,000 more
                 than in the 20 minutes before.
-              runbook_url: docs/metrics.md#cmqqueuebackloggrowing
+              runbook_url: docs/runbooks.md#cmqqueuebackloggrowing
           - exp_labels: {severity: warning, namespace: n, job: cmq, queue: steps}
             exp_annotations:
               summary: The backlog of queue steps grows.
               description: >-
                 For 20 minutes, queue steps (cmq) has held at least 150k messages that nobody has received. That is over 1,000 more
                 than in the 20 minutes before.
-              runbook_url: docs/metrics.md#cmqqueuebackloggrowing
+              runbook_url: docs/runbooks.md#cmqqueuebackloggrowing
     promql_expr_test:
       - expr: max_over_time(ALERTS{alertstate="firing", queue=~"steady|small|batch"}[90m])
         eval_time: 90m
@@ -269,7 +269,7 @@ tests:
               description: >-
                 Consumers of queue orders (cmq) need up to 300 seconds for 99 % of the messages. Those that are not deleted in time
                 are delivered again.
-              runbook_url: docs/metrics.md#cmqconsumerslate
+              runbook_url: docs/runbooks.md#cmqconsumerslate
       - {eval_time: 45m, alertname: CmqConsumersLate, exp_alerts: []}
 
   - name: dead letters, expiry and panics, each for a quarter of an hour
@@ -290,7 +290,7 @@ tests:
             exp_annotations:
               summary: Messages of queue orders are dead-lettered.
               description: 4 messages of queue orders (cmq) moved to a dead-letter queue in 15 minutes.
-              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+              runbook_url: docs/runbooks.md#cmqdeadlettergrowing
       - eval_time: 15m
         alertname: CmqMessagesExpired
         exp_alerts:
@@ -299,7 +299,7 @@ tests:
               summary: Messages of queue orders expire.
               description: >-
                 4 messages of queue orders (cmq) were dropped in 15 minutes. Nobody deleted them before their retention time ended.
-              runbook_url: docs/metrics.md#cmqmessagesexpired
+              runbook_url: docs/runbooks.md#cmqmessagesexpired
       - eval_time: 15m
         alertname: CmqPanics
         exp_alerts:
@@ -307,7 +307,7 @@ tests:
             exp_annotations:
               summary: Broker a met a bug.
               description: 4 requests made a (cmq) panic in 15 minutes.
-              runbook_url: docs/metrics.md#cmqpanics
+              runbook_url: docs/runbooks.md#cmqpanics
       - {eval_time: 40m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqMessagesExpired, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqPanics, exp_alerts: []}
@@ -341,7 +341,7 @@ tests:
             exp_annotations:
               summary: Messages of queue orders are dead-lettered.
               description: 50 messages of queue orders (cmq) moved to a dead-letter queue in 15 minutes.
-              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+              runbook_url: docs/runbooks.md#cmqdeadlettergrowing
       - eval_time: 20m
         alertname: CmqMessagesExpired
         exp_alerts:
@@ -351,7 +351,7 @@ tests:
               description: >-
                 50 messages of queue orders (cmq) were dropped in 15 minutes.
                 Nobody deleted them before their retention time ended.
-              runbook_url: docs/metrics.md#cmqmessagesexpired
+              runbook_url: docs/runbooks.md#cmqmessagesexpired
       - {eval_time: 35m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 35m, alertname: CmqMessagesExpired, exp_alerts: []}
 
@@ -382,7 +382,7 @@ tests:
             exp_annotations:
               summary: Messages of queues without series are dead-lettered.
               description: 4 messages of queues without series (cmq) moved to a dead-letter queue in 15 minutes.
-              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+              runbook_url: docs/runbooks.md#cmqdeadlettergrowing
       - eval_time: 15m
         alertname: CmqMessagesExpired
         exp_alerts:
@@ -392,7 +392,7 @@ tests:
               description: >-
                 4 messages of queues without series (cmq) were dropped in 15 minutes.
                 Nobody deleted them before their retention time ended.
-              runbook_url: docs/metrics.md#cmqmessagesexpired
+              runbook_url: docs/runbooks.md#cmqmessagesexpired
       - {eval_time: 30m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 30m, alertname: CmqMessagesExpired, exp_alerts: []}
       - eval_time: 60m
@@ -402,7 +402,7 @@ tests:
             exp_annotations:
               summary: Messages of queues without series are dead-lettered.
               description: 7 messages of queues without series (cmq) moved to a dead-letter queue in 15 minutes.
-              runbook_url: docs/metrics.md#cmqdeadlettergrowing
+              runbook_url: docs/runbooks.md#cmqdeadlettergrowing
       - eval_time: 60m
         alertname: CmqMessagesExpired
         exp_alerts:
@@ -412,7 +412,7 @@ tests:
               description: >-
                 7 messages of queues without series (cmq) were dropped in 15 minutes.
                 Nobody deleted them before their retention time ended.
-              runbook_url: docs/metrics.md#cmqmessagesexpired
+              runbook_url: docs/runbooks.md#cmqmessagesexpired
       - {eval_time: 75m, alertname: CmqDeadLetterGrowing, exp_alerts: []}
       - {eval_time: 75m, alertname: CmqMessagesExpired, exp_alerts: []}
 
@@ -482,7 +482,7 @@ tests:
             exp_annotations:
               summary: Subscription s does not deliver.
               description: Deliveries from topic t (cmq) have failed for 10 minutes.
-              runbook_url: docs/metrics.md#cmqsubscriptionfailing
+              runbook_url: docs/runbooks.md#cmqsubscriptionfailing
       - eval_time: 15m
         alertname: CmqSubscriptionBacklog
         exp_alerts:
@@ -490,7 +490,7 @@ tests:
             exp_annotations:
               summary: The backlog of subscription s is more than half full.
               description: When it is full, publishes to topic t (cmq) can fail.
-              runbook_url: docs/metrics.md#cmqsubscriptionbacklog
+              runbook_url: docs/runbooks.md#cmqsubscriptionbacklog
       - eval_time: 15m
         alertname: CmqMessagesGivenUp
         exp_alerts:
@@ -498,7 +498,7 @@ tests:
             exp_annotations:
               summary: Subscriptions give up messages.
               description: "4 messages (cmq) were dropped in 15 minutes: expired."
-              runbook_url: docs/metrics.md#cmqmessagesgivenup
+              runbook_url: docs/runbooks.md#cmqmessagesgivenup
       - {eval_time: 40m, alertname: CmqSubscriptionFailing, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqSubscriptionBacklog, exp_alerts: []}
       - {eval_time: 40m, alertname: CmqMessagesGivenUp, exp_alerts: []}
@@ -523,12 +523,12 @@ tests:
             exp_annotations:
               summary: A backlog takes more than half of its bound.
               description: At the bound of t/s (cmq), publishes fail or messages do not reach it.
-              runbook_url: docs/metrics.md#cmqsubscriptionbacklogfilling
+              runbook_url: docs/runbooks.md#cmqsubscriptionbacklogfilling
           - exp_labels: {severity: warning, job: large}
             exp_annotations:
               summary: A backlog takes more than half of its bound.
               description: At the bound of a subscription without series (large), publishes fail or messages do not reach it.
-              runbook_url: docs/metrics.md#cmqsubscriptionbacklogfilling
+              runbook_url: docs/runbooks.md#cmqsubscriptionbacklogfilling
       - {eval_time: 22m, alertname: CmqSubscriptionBacklogFilling, exp_alerts: []}
 
   - name: cmq_subscription_oldest_message_age_seconds passes its threshold, with and without series
@@ -551,12 +551,12 @@ tests:
             exp_annotations:
               summary: A backlog is more than 7 days old.
               description: Messages for t/s (cmq) are dead-lettered or dropped after 14 days.
-              runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
+              runbook_url: docs/runbooks.md#cmqsubscriptionbacklogold
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
               summary: A backlog is more than 7 days old.
               description: Messages for a subscription without series (large) are dead-lettered or dropped after 14 days.
-              runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
+              runbook_url: docs/runbooks.md#cmqsubscriptionbacklogold
       - {eval_time: 22m, alertname: CmqSubscriptionBacklogOld, exp_alerts: []}
 
   - name: cmq_subscription_parked_messages passes its threshold, with and without series
@@ -579,12 +579,12 @@ tests:
             exp_annotations:
               summary: A subscription has parked messages.
               description: Messages for t/s (cmq) wait until somebody redrives or purges them.
-              runbook_url: docs/metrics.md#cmqsubscriptionparked
+              runbook_url: docs/runbooks.md#cmqsubscriptionparked
           - exp_labels: {severity: warning, job: large}
             exp_annotations:
               summary: A subscription has parked messages.
               description: Messages for a subscription without series (large) wait until somebody redrives or purges them.
-              runbook_url: docs/metrics.md#cmqsubscriptionparked
+              runbook_url: docs/runbooks.md#cmqsubscriptionparked
       - {eval_time: 22m, alertname: CmqSubscriptionParked, exp_alerts: []}
 
   - name: cmq_subscription_parked_usage_ratio passes its threshold, with and without series
@@ -607,12 +607,12 @@ tests:
             exp_annotations:
               summary: Parked messages may soon be dropped.
               description: Those of t/s (cmq) have used half of their room or of their 14 days.
-              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+              runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
               summary: Parked messages may soon be dropped.
               description: Those of a subscription without series (large) have used half of their room or of their 14 days.
-              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+              runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
       - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
 
   - name: cmq_subscription_oldest_parked_age_seconds passes its threshold, with and without series
@@ -635,12 +635,12 @@ tests:
             exp_annotations:
               summary: Parked messages may soon be dropped.
               description: Those of t/s (cmq) have used half of their room or of their 14 days.
-              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+              runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
               summary: Parked messages may soon be dropped.
               description: Those of a subscription without series (large) have used half of their room or of their 14 days.
-              runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
+              runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
       - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
 
   - name: cmq_subscription_suspended passes its threshold, with and without series
@@ -663,12 +663,12 @@ tests:
             exp_annotations:
               summary: A subscription misses all new messages.
               description: The backlog of t/s (cmq) is full.
-              runbook_url: docs/metrics.md#cmqsubscriptionsuspended
+              runbook_url: docs/runbooks.md#cmqsubscriptionsuspended
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
               summary: A subscription misses all new messages.
               description: The backlog of a subscription without series (large) is full.
-              runbook_url: docs/metrics.md#cmqsubscriptionsuspended
+              runbook_url: docs/runbooks.md#cmqsubscriptionsuspended
       - {eval_time: 22m, alertname: CmqSubscriptionSuspended, exp_alerts: []}
 
   - name: a volume that is full in a day, one that fills more slowly, one that is full
@@ -696,7 +696,7 @@ tests:
               description: >-
                 At the pace of the last hours the volume of fast (cmq) is down to its reserve within a day; sends are refused
                 then.
-              runbook_url: docs/metrics.md#cmqstoragefillingup
+              runbook_url: docs/runbooks.md#cmqstoragefillingup
       - eval_time: 3h
         alertname: CmqSendsRefusedForDisk
         exp_alerts:
@@ -704,7 +704,7 @@ tests:
             exp_annotations:
               summary: The volume of full is full. Sends are refused, unless most pods of their shard have room.
               description: Less than the reserve is free on the volume of full (cmq). Receives and deletes go on.
-              runbook_url: docs/metrics.md#cmqsendsrefusedfordisk
+              runbook_url: docs/runbooks.md#cmqsendsrefusedfordisk
 
   - name: slow commits and tables that do not keep up
     interval: 1m
@@ -731,7 +731,7 @@ tests:
             exp_annotations:
               summary: The disk of slow is slow.
               description: One commit in a hundred of slow (cmq) takes 380ms or more.
-              runbook_url: docs/metrics.md#cmqcommitslow
+              runbook_url: docs/runbooks.md#cmqcommitslow
       - eval_time: 20m
         alertname: CmqWritesHeldBack
         exp_alerts:
@@ -740,7 +740,7 @@ tests:
               summary: The tables of slow do not keep up with its log.
               description: >-
                 The log of slow (cmq) is full: commits wait until its oldest rows are moved to the tables.
-              runbook_url: docs/metrics.md#cmqwritesheldback
+              runbook_url: docs/runbooks.md#cmqwritesheldback
 
   - name: failing calls, refused requests and refused connections
     interval: 1m
@@ -771,7 +771,7 @@ tests:
             exp_annotations:
               summary: Calls of cmq fail.
               description: "5% of the calls of cmq fail because of the broker. Clients should retry them."
-              runbook_url: docs/metrics.md#cmqerrorshigh
+              runbook_url: docs/runbooks.md#cmqerrorshigh
       - eval_time: 20m
         alertname: CmqOverloaded
         exp_alerts:
@@ -779,12 +779,12 @@ tests:
             exp_annotations:
               summary: "cmq has reached a limit: inbox_full."
               description: "cmq refuses 1 requests a second (inbox_full)."
-              runbook_url: docs/metrics.md#cmqoverloaded
+              runbook_url: docs/runbooks.md#cmqoverloaded
           - exp_labels: {severity: warning, namespace: n, job: cmq, reason: heap_full}
             exp_annotations:
               summary: "cmq has reached a limit: heap_full."
               description: "cmq refuses 2 requests a second (heap_full)."
-              runbook_url: docs/metrics.md#cmqoverloaded
+              runbook_url: docs/runbooks.md#cmqoverloaded
       - eval_time: 20m
         alertname: CmqConnectionsRefused
         exp_alerts:
@@ -792,7 +792,7 @@ tests:
             exp_annotations:
               summary: Broker a turns connections away.
               description: The client port of a (cmq) has reached its limit of connections.
-              runbook_url: docs/metrics.md#cmqconnectionsrefused
+              runbook_url: docs/runbooks.md#cmqconnectionsrefused
 
   - name: state memory fills up
     interval: 1m
@@ -811,7 +811,7 @@ tests:
             exp_annotations:
               summary: cmq is running out of memory for delays, groups and deduplication ids.
               description: cmq uses 75% of its state memory. From 87.5% on it refuses sends that need more.
-              runbook_url: docs/metrics.md#cmqstatememoryhigh
+              runbook_url: docs/runbooks.md#cmqstatememoryhigh
 
   - name: files that were refused, and a queue that cannot be made what its manifest says
     interval: 1m
@@ -835,7 +835,7 @@ tests:
             exp_annotations:
               summary: New access keys of a were refused.
               description: A change of the keys, issuer or deny list of a (cmq) was refused. The old ones stay valid.
-              runbook_url: docs/metrics.md#cmqaccesskeysnotapplied
+              runbook_url: docs/runbooks.md#cmqaccesskeysnotapplied
       - eval_time: 100m
         alertname: CmqManifestsNotApplied
         exp_alerts:
@@ -844,13 +844,13 @@ tests:
               summary: Queues of a are not what its manifests say.
               description: >-
                 The manifests of a (cmq) changed and were refused, or a queue cannot be made what they say.
-              runbook_url: docs/metrics.md#cmqmanifestsnotapplied
+              runbook_url: docs/runbooks.md#cmqmanifestsnotapplied
           - exp_labels: {severity: warning, job: cmq, instance: b}
             exp_annotations:
               summary: Queues of b are not what its manifests say.
               description: >-
                 The manifests of b (cmq) changed and were refused, or a queue cannot be made what they say.
-              runbook_url: docs/metrics.md#cmqmanifestsnotapplied
+              runbook_url: docs/runbooks.md#cmqmanifestsnotapplied
 
   - name: a change of manifests that would drop messages
     interval: 1m
@@ -868,7 +868,7 @@ tests:
             exp_annotations:
               summary: A change of the manifests of a is about to drop messages.
               description: Restore the manifests of a (cmq) to cancel it.
-              runbook_url: docs/metrics.md#cmqmanifestsdropmessages
+              runbook_url: docs/runbooks.md#cmqmanifestsdropmessages
 
   - name: certificates that end soon
     interval: 1m
@@ -891,7 +891,7 @@ tests:
             exp_annotations:
               summary: The certificate of the admin port of a ends soon.
               description: The certificate of the admin port of a (cmq) ends at Unix time 1296000, and nobody renewed it.
-              runbook_url: docs/metrics.md#cmqcertificateexpiring
+              runbook_url: docs/runbooks.md#cmqcertificateexpiring
 
   - name: a certificate that was refused
     interval: 1m
@@ -909,7 +909,7 @@ tests:
             exp_annotations:
               summary: A new certificate of a was refused.
               description: The certificate of the admin port of a (cmq) changed and was refused. The old one stays in use.
-              runbook_url: docs/metrics.md#cmqcertificatenotapplied
+              runbook_url: docs/runbooks.md#cmqcertificatenotapplied
 
   - name: a pod that finds no node while another operator takes over, and pods that restart one by one
     interval: 1m
@@ -929,7 +929,7 @@ tests:
             exp_annotations:
               summary: Pods of Broker shop/orders do not serve.
               description: For 10 minutes too few pods have served; 1 missing now. The conditions of the Broker say why.
-              runbook_url: docs/metrics.md#cmqpodsmissing
+              runbook_url: docs/runbooks.md#cmqpodsmissing
       - {eval_time: 16m, alertname: CmqPodsMissing, exp_alerts: []}
 
   - name: a long roll in which no scrape sees all pods serve, and whose last pod does not come
@@ -948,7 +948,7 @@ tests:
             exp_annotations:
               summary: Pods of Broker shop/orders do not serve.
               description: For 10 minutes too few pods have served; 1 missing now. The conditions of the Broker say why.
-              runbook_url: docs/metrics.md#cmqpodsmissing
+              runbook_url: docs/runbooks.md#cmqpodsmissing
 
   - name: backups that fail while another operator takes over, and one that succeeds at its next attempt
     interval: 1m
@@ -967,7 +967,7 @@ tests:
             exp_annotations:
               summary: Backups of Broker shop/orders fail.
               description: The last backup failed, or none can start. The condition BackupReady of the Broker says why.
-              runbook_url: docs/metrics.md#cmqbackupfailing
+              runbook_url: docs/runbooks.md#cmqbackupfailing
 
   - name: backups that are stale, and one that is a moment late
     interval: 1m
@@ -984,7 +984,7 @@ tests:
             exp_annotations:
               summary: The last backup of Broker shop/orders is too old.
               description: No backup has succeeded within maxAgeSeconds. The condition BackupReady of the Broker says more.
-              runbook_url: docs/metrics.md#cmqbackupstale
+              runbook_url: docs/runbooks.md#cmqbackupstale
 
   - name: objects in trouble, one with a reason that changes, and one that only starts
     interval: 1m
@@ -1009,7 +1009,7 @@ tests:
             exp_annotations:
               summary: Broker shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe cbr orders` says why, and what to do.
-              runbook_url: docs/metrics.md#cmqbrokernotreconciled
+              runbook_url: docs/runbooks.md#cmqbrokernotreconciled
       - eval_time: 16m
         alertname: CmqQueueNotReconciled
         exp_alerts:
@@ -1017,7 +1017,7 @@ tests:
             exp_annotations:
               summary: Queue shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe cq orders` says why, and what to do.
-              runbook_url: docs/metrics.md#cmqqueuenotreconciled
+              runbook_url: docs/runbooks.md#cmqqueuenotreconciled
       - eval_time: 16m
         alertname: CmqTopicNotReconciled
         exp_alerts:
@@ -1025,7 +1025,7 @@ tests:
             exp_annotations:
               summary: Topic shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe ctopic orders` says why, and what to do.
-              runbook_url: docs/metrics.md#cmqtopicnotreconciled
+              runbook_url: docs/runbooks.md#cmqtopicnotreconciled
       - eval_time: 16m
         alertname: CmqSubscriptionNotReconciled
         exp_alerts:
@@ -1033,7 +1033,7 @@ tests:
             exp_annotations:
               summary: Subscription shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe csub orders` says why, and what to do.
-              runbook_url: docs/metrics.md#cmqsubscriptionnotreconciled
+              runbook_url: docs/runbooks.md#cmqsubscriptionnotreconciled
       - eval_time: 2m
         alertname: CmqAuthorityMissing
         exp_alerts:
@@ -1041,7 +1041,7 @@ tests:
             exp_annotations:
               summary: The CA of Broker shop/orders is lost.
               description: Restore its Secret, or rotate with overlap by the annotation cmq.dev/rotate-certificates. Until then no change reaches its queues.
-              runbook_url: docs/metrics.md#cmqauthoritymissing
+              runbook_url: docs/runbooks.md#cmqauthoritymissing
 
   - name: operators that never lead, one that is gone, and one that takes over
     interval: 1m
@@ -1063,12 +1063,12 @@ tests:
             exp_annotations:
               summary: No operator in idle leads.
               description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
-              runbook_url: docs/metrics.md#cmqoperatorwithoutleader
+              runbook_url: docs/runbooks.md#cmqoperatorwithoutleader
           - exp_labels: {severity: warning, namespace: gone, job: operator}
             exp_annotations:
               summary: No operator in gone leads.
               description: For 5 minutes nobody has applied changes of Brokers and Queues, or written their status.
-              runbook_url: docs/metrics.md#cmqoperatorwithoutleader
+              runbook_url: docs/runbooks.md#cmqoperatorwithoutleader
 
   - name: a namespace approaches its backlog quota
     interval: 1m
@@ -1086,7 +1086,7 @@ tests:
             exp_annotations:
               summary: Namespace shop uses more than 90 % of its backlog quota.
               description: At the quota, cmq refuses sends to its queues and topics.
-              runbook_url: docs/metrics.md#cmqbacklogquotanearlyfull
+              runbook_url: docs/runbooks.md#cmqbacklogquotanearlyfull
 
   - name: a volume that is enlarged, and goes on filling as fast
     interval: 1m

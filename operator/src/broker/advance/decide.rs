@@ -65,7 +65,7 @@ pub(super) fn must_stop(
 /// What a refusal says about such a stop.
 pub(super) fn stop_note(model: &Model<'_>) -> &'static str {
     if model.is_at_risk {
-        "; pods that have no keys serve on, for messages would go with a claim that is being deleted"
+        "; pods that have no keys keep serving, because stopping them would lose the messages on a claim that is being deleted"
     } else {
         "; pods that have no keys are stopped"
     }

@@ -122,5 +122,5 @@ fn brokers_that_are_not_there_or_do_not_consent() {
         (Reason::BrokerNotFound.into(), crate::verdict::Kind::Waiting)
     );
     world.broker_in_scope = false;
-    assert!(validate(&queues[0], &world).unwrap_err().detail.contains("does not look after"));
+    assert!(validate(&queues[0], &world).unwrap_err().detail.contains("does not watch"));
 }

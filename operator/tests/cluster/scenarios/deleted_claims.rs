@@ -164,7 +164,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             is_backed_up(world);
             assert_eq!(condition(world, "Broker", "bus", "Ready"), "False CallsNotChecked");
             let status = get(world, "Broker", "bus")["status"].to_string();
-            assert!(status.contains("pods that have no keys serve on"), "{status}");
+            assert!(status.contains("pods that have no keys keep serving"), "{status}");
             set(world, "Broker", "bus", "/spec/stopped", json!(true));
         }],
         is_backed_up,

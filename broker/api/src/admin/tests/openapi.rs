@@ -78,7 +78,7 @@ async fn the_committed_document_is_the_served_one() {
     let broker = Broker::start(1, true).await;
     let mut served = broker.get("openapi.json").await;
     broker.end().await;
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/openapi.json");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/openapi.json");
     if std::env::var_os("CMQ_UPDATE").is_some() {
         served.sort_all_objects();
         std::fs::write(path, format!("{served:#}\n")).unwrap();
@@ -86,6 +86,6 @@ async fn the_committed_document_is_the_served_one() {
     let committed: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
     assert!(
         committed == served,
-        "docs/openapi.json is out of date: CMQ_UPDATE=1 cargo test -p cmq-api openapi"
+        "docs/reference/openapi.json is out of date: CMQ_UPDATE=1 cargo test -p cmq-api openapi"
     );
 }

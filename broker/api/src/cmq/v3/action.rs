@@ -60,7 +60,7 @@ impl Action {
             let stem = name.replace("Cmq", "").replace("DeadLetterSourceQueues", "QueueDetail");
             let remedy = match ACTIONS.iter().find(|action| action.name.replace("Cmq", "") == stem) {
                 Some(successor) => format!("call {} of tdmq, version {TDMQ}", successor.name),
-                None => "docs/api3.md lists the actions".into(),
+                None => "docs/cmq.md#api-30 lists the actions".into(),
             };
             Code::InvalidAction
                 .error(format!("action {name:.64} of version {version} is not served; {remedy}"))

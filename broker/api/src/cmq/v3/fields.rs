@@ -12,6 +12,8 @@ use crate::cmq::parameters::PARAMETERS_MAX;
 use crate::percent;
 
 /// Bytes of a flat name at most. Every level adds to it, so it bounds the depth too.
+///
+/// Beyond it: the caller gets `InvalidParameter`.
 pub(super) const NAME_BYTES_MAX: usize = 96;
 
 /// Fields with their names in version 2. A message uses the first field of a name, unless [`field_of`] knows better.

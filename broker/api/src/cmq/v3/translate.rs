@@ -106,7 +106,7 @@ fn warn_of_ignored_retention(action: Action, fields: &Parameters<'_>) {
         }
         Action::CreateTopic | Action::SetTopicAttributes => (
             "msgRetentionSeconds",
-            "a client sets the retention of a topic, which has no effect: see docs/guarantees.md",
+            "a client sets the retention of a topic, which has no effect: see docs/cmq.md#differences-from-the-hosted-service",
         ),
         _ => return,
     };

@@ -95,13 +95,13 @@ pub(super) fn warn_if_ignored(context: &Context, name: &str, value: &str) {
             }
             if !context.service.signer().has_key() {
                 warn_once(
-                    "a client sets SignatureVersion, but nothing is signed: set --sns-signing-key (docs/sns.md)",
+                    "a client sets SignatureVersion, but nothing is signed: set --sns-signing-key (docs/sqs.md#message-signatures)",
                 );
             }
         }
         _ if name.ends_with("FeedbackRoleArn") || (name, value) == ("TracingConfig", "Active") => {
             warn_once(
-                "a client asks for delivery logs or X-Ray, which only AWS has: use the trace (docs/trace.md)",
+                "a client asks for delivery logs or X-Ray, which only AWS has: use the trace (docs/on-call.md#trace)",
             );
         }
         _ => {}

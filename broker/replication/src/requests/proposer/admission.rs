@@ -15,8 +15,12 @@ use crate::{GroupId, NodeId, Token};
 
 /// Milliseconds for which a forwarded receive may wait for its entry. Its node gives up after [`CALL_WITHIN_MS`], and needs the rest
 /// to get and apply the entry. Messages that are handed out later are hidden and counted, and nobody sees them.
+///
+/// Beyond it: the caller gets a retryable error, and no message is delivered.
 const RECEIVE_WAIT_MS: u64 = CALL_WITHIN_MS / 3;
 /// Milliseconds for which a forwarded send may wait. One that is stored after its client gave up is usually sent again.
+///
+/// Beyond it: the caller gets a retryable error, and nothing is stored. A send of the leader's own client may wait twice as long.
 const SEND_WAIT_MS: u64 = CALL_WITHIN_MS / 2;
 
 /// A forwarded request whose sender knew a newer catalogue than this node.
