@@ -1,8 +1,9 @@
 # shellcheck shell=bash
 # Checks the local links and anchors of every page, the pages that error messages, alerts and comments name, and the book's redirects.
+# A statement in the manual can name its test in a comment, and that test must exist.
 
 step_links() {
-    local pages page
+    local pages page name
     for page in docs/*.md docs/reference/*.md; do
         [[ $page == docs/SUMMARY.md ]] || grep -qF "](${page#docs/})" docs/SUMMARY.md || fail "add $page to docs/SUMMARY.md"
     done
@@ -12,6 +13,9 @@ step_links() {
         sed -nE 's|^"/docs/.*" = "(.*)\.html(#.*)?"$|docs/\1.md\2|p' .ci/release/book.toml
     } | sort -u | sed 's|.*|[&](/&)|' >"$SCRATCH/named-in-sources.md"
     check_links --root-dir "$PWD" "${pages[@]}" "$SCRATCH/named-in-sources.md"
+    grep -ohP '<!-- test: \K\w+' "${pages[@]}" | while read -r name; do
+        git grep --untracked -qF "fn $name(" -- '*.rs' || fail "the manual names the test $name, which does not exist"
+    done
 }
 
 # The other pages of the reference need a compiler, so the step `test` checks them.

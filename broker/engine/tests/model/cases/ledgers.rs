@@ -63,6 +63,18 @@ fn expiry_purge_and_discard_are_counted_by_cause() {
 }
 
 #[test]
+fn a_lowered_retention_expires_older_messages_and_counts_them() {
+    let mut world = World::with_ledgers();
+    world.put(PLAIN, |attributes| attributes.retention_seconds = 3_600);
+    world.send_plain(PLAIN, 3);
+    world.wait(60_000);
+    world.send_plain(PLAIN, 1);
+    world.put_plain(PLAIN);
+    world.quiesce();
+    assert_eq!(world.removed(PLAIN, RemovalCause::Expired), (3, world.now_ms));
+}
+
+#[test]
 fn a_ledger_opens_with_what_an_older_version_stored() {
     let mut world = World::new();
     world.run(&Op::RaiseToPacking);
