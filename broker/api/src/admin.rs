@@ -28,6 +28,7 @@ mod messages;
 mod openapi;
 mod operations;
 mod port;
+mod problems;
 mod query;
 mod queues;
 mod quotas;

@@ -11,6 +11,7 @@ mod families;
 mod files;
 pub mod node;
 pub mod owners;
+pub mod problems;
 mod process;
 pub mod queues;
 pub mod quotas;

@@ -58,12 +58,20 @@ pub struct NodeReport {
     pub owners: Owners,
     /// The progress of its schedules.
     pub schedules: crate::schedules::ScheduleFigures,
+    /// Its problems, its removal counts, and when messages expire.
+    pub problems: crate::problems::ProblemFigures,
 }
 
 impl NodeReport {
     /// The report with these parts.
     pub fn new(figures: NodeFigures, delivery: DeliveryFigures) -> Self {
-        Self { figures, delivery, owners: Owners::default(), schedules: Default::default() }
+        Self {
+            figures,
+            delivery,
+            owners: Owners::default(),
+            schedules: Default::default(),
+            problems: Default::default(),
+        }
     }
 }
 
@@ -115,7 +123,7 @@ impl Collector for NodeMetrics {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let latest = self.shared.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(NodeReport { figures, delivery, owners, schedules }) = latest.as_deref() else {
+        let Some(NodeReport { figures, delivery, owners, schedules, problems }) = latest.as_deref() else {
             return Vec::new();
         };
         let families = [
@@ -124,6 +132,7 @@ impl Collector for NodeMetrics {
             delivery.families(),
             owners.families(),
             schedules.families(),
+            problems.families(),
             quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),
             storage::families(figures),

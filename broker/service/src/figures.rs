@@ -100,6 +100,11 @@ impl Service {
         if let Ok(Ok(schedules)) = timeout(HANGS_AFTER, self.schedule_figures(queues_max)).await {
             report.schedules = schedules;
         }
+        if let Ok(Ok(problems)) =
+            timeout(HANGS_AFTER, self.problem_figures(&report.figures, queues_max)).await
+        {
+            report.problems = problems;
+        }
         Some(report)
     }
 }

@@ -30,6 +30,7 @@ pub mod names;
 pub mod node;
 pub mod operator;
 mod place;
+pub mod problems;
 mod queues;
 pub mod quotas;
 mod rates;
@@ -154,6 +155,7 @@ struct Inner {
     is_leaving: AtomicBool,
     topics: topics::Shared,
     schedules: schedules::Shared,
+    problems: problems::Shared,
     recorder: Arc<trace::Recorder>,
 }
 
@@ -179,6 +181,7 @@ impl Service {
             is_leaving,
             topics: topics::Shared::default(),
             schedules: schedules::Shared::default(),
+            problems: problems::Shared::default(),
         };
         Self {
             inner: Arc::new(inner),

@@ -23,6 +23,7 @@ mod sieve;
 mod stored;
 mod walk;
 
+pub(crate) use blocked::is_stuck;
 pub use browse::MessageOrder;
 pub use dead_letters::GROUPED_LOOKS_MAX;
 pub use decode::{DECODED_BYTES_MAX, DECODED_DEPTH_MAX};

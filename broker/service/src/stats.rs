@@ -20,6 +20,7 @@ use cmq_engine::shard::Counts;
 use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::time::{interval, sleep};
 
+use crate::problems::RemovalLog;
 use crate::types::ServiceError;
 use crate::{Service, view};
 use history::{Reading, Recorder, Sample};
@@ -112,8 +113,16 @@ impl Monitor {
         Self { service, latest: Arc::default(), recorder: self.recorder.clone() }
     }
 
-    /// Samples all queues every minute. Missed samples are made up for, so the history stays aligned with the clock.
+    /// Samples all queues every minute, and logs their removals.
     pub async fn record(&self) -> Infallible {
+        tokio::select! {
+            never = self.record_history() => never,
+            never = RemovalLog::default().run(&self.service) => never,
+        }
+    }
+
+    /// Missed samples are made up for, so the history stays aligned with the clock.
+    async fn record_history(&self) -> Infallible {
         let mut ticks = interval(history::STEP);
         loop {
             ticks.tick().await;

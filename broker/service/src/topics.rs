@@ -55,6 +55,7 @@ mod manage;
 mod matches;
 mod memory;
 mod outbox;
+mod overview;
 mod parked;
 mod policy;
 mod publication;

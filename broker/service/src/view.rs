@@ -2,12 +2,14 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use cmq_admin::removals::{self, RemovalCount};
 use cmq_admin::settings::{GroupLimits, RetryBackoff};
 use cmq_admin::{self as admin, Body, QueueSettings};
 use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::{ObjectRef, Realm};
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
+use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_engine::message::DeadLetterReason;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
@@ -32,6 +34,23 @@ pub fn counts(counts: &Counts, now_ms: u64) -> admin::MessageCounts {
 pub fn counters(totals: &Totals) -> admin::Counters {
     let Totals { sent, received, deleted, dead_lettered, expired, .. } = *totals;
     admin::Counters { sent, received, deleted, dead_lettered, expired }
+}
+
+/// A count for each cause, also where it is 0.
+pub(crate) fn removals(removals: &Removals) -> impl Iterator<Item = RemovalCount> {
+    RemovalCause::ALL.iter().map(|cause| {
+        let shown = match cause {
+            RemovalCause::Expired => removals::RemovalCause::Expired,
+            RemovalCause::Purged => removals::RemovalCause::Purged,
+            RemovalCause::Removed => removals::RemovalCause::Removed,
+            RemovalCause::QueueDeleted => removals::RemovalCause::QueueDeleted,
+            RemovalCause::Corrupted => removals::RemovalCause::Corrupted,
+            RemovalCause::HistoryDropped => removals::RemovalCause::HistoryDropped,
+            _ => removals::RemovalCause::Other,
+        };
+        let tally = removals.of(*cause);
+        RemovalCount::new(shown, tally.messages, tally.latest_ms)
+    })
 }
 
 /// How a queue orders messages.

@@ -1,5 +1,6 @@
 //! Listing, describing and creating queues.
 
+use cmq_admin::removals::RemovalCount;
 use cmq_admin::triage::MarkedHistory;
 use cmq_admin::{QueueDetails, QueueList, QueueSettings, ShardCounts, Totals};
 use cmq_base::wall_clock;
@@ -79,6 +80,8 @@ pub(super) struct Details {
     base: QueueDetails,
     /// Whether a client has asked for server-side encryption, which the broker does not do.
     asks_for_encryption: bool,
+    /// The messages that went although no consumer had deleted them, for each cause that has occurred.
+    removals: Vec<RemovalCount>,
 }
 
 pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
@@ -112,7 +115,7 @@ pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
         waiting_here: stats.waiting,
         at_ms: wall_clock::now_ms(),
     };
-    Ok(Details { base, asks_for_encryption })
+    Ok(Details { base, asks_for_encryption, removals: service.removal_counts(entry.id).await? })
 }
 
 pub(super) async fn create(call: Call) -> Result<Details, ApiError> {

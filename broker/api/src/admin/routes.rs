@@ -16,7 +16,7 @@ use super::route::Route;
 use super::topics::manage;
 use super::{
     access, apply, backup, broker, clock, copies, declare, declare_topics, handover, members, messages,
-    openapi, operations, queues, quotas, schedules, topics, trace, traffic, triage, upgrade,
+    openapi, operations, problems, queues, quotas, schedules, topics, trace, traffic, triage, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -322,6 +322,13 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("GET /broker", "getBroker", Read, broker::status)
             .for_teams()
             .about("Describe this broker."),
+        Route::new("GET /problems", "listProblems", Read, problems::list)
+            .for_teams()
+            .query(problems::LIST)
+            .about(
+                "List what needs attention, with remedies. The list needs no quorum. With more than 256 \
+                 queues and subscriptions, it is up to five seconds old.",
+            ),
         Route::new("GET /cluster", "getCluster", Read, broker::cluster)
             .for_teams()
             .about("Get the reachability, leadership and disk space of all members."),

@@ -63,7 +63,7 @@ impl Service {
     }
 }
 
-fn is_stuck(blockage: &Blockage, now_ms: u64) -> bool {
+pub(crate) fn is_stuck(blockage: &Blockage, now_ms: u64) -> bool {
     blockage.failures > 0 || blockage.leased_ms.is_some_and(|since_ms| since_ms + STUCK_AFTER_MS < now_ms)
 }
 

@@ -34,7 +34,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
     stopRedrive listMessages sendMessages receiveMessages acknowledgeMessages getMessage deleteMessage returnMessage redriveMessage \
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
     listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters changeVisibility \
-    purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster \
+    purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster listProblems \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
 /// A broker with an open admin port for the operator, and a second one that takes the key and tokens.
@@ -189,9 +189,38 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
     }
     assert_eq!(teams.dead_letter("bank").await, reference);
     assert_eq!(teams.as_shop("GET totals", "").await.1["queues"], 2);
+    assert_eq!(teams.as_shop("GET problems?namespace=bank", "").await.1["problems"], json!([]));
     assert_eq!(
         each(&teams.as_shop("GET queues?sort=age&dead_letters=true", "").await.1["queues"], "/name"),
         ["shop-dead"]
+    );
+    teams.end().await;
+}
+
+#[tokio::test]
+async fn a_team_sees_only_its_own_problems() {
+    let teams = Teams::start(false).await;
+    let subjects = |list: &Value, kind: &str| {
+        let of_kind = list["problems"].as_array().unwrap().iter().filter(|problem| problem["kind"] == kind);
+        Vec::from_iter(of_kind.map(|problem| problem["subject"].clone()))
+    };
+    let all = teams.broker.get("problems?limit=1").await;
+    assert!(
+        all["omitted"].as_array().unwrap().contains(&json!({"kind": "dead_letters", "count": 1})),
+        "{all}"
+    );
+    // The limit applies after the scope, so another team's problems take no place.
+    let own = teams.as_shop("GET problems?limit=1", "").await.1;
+    assert_eq!(subjects(&own, "dead_letters"), [json!({"namespace": "shop", "queue": "shop-dead"})]);
+    assert_eq!(
+        subjects(&own, "parked"),
+        [json!({"namespace": "shop", "topic": "shop", "subscription": "shop.shop"})]
+    );
+    assert!(own["omitted"] == json!([]) && !own.to_string().contains("bank"), "{own}");
+    assert_eq!(teams.as_shop("GET problems?queue=bank-dead", "").await.1["problems"], json!([]));
+    assert_eq!(
+        each(&teams.broker.get("problems?queue=bank-dead").await["problems"], "/kind"),
+        ["dead_letters"]
     );
     teams.end().await;
 }

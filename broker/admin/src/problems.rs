@@ -1,0 +1,247 @@
+//! `GET /api/v1/problems`: what needs attention. `cmq status`, the console and the alerts all show this list.
+
+mod cluster;
+
+use std::fmt::{self, Display};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub use cluster::{of_cluster, staleness};
+
+/// What needs attention, the most urgent first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ProblemList {
+    /// Sorted by kind. Each kind that occurs has at least one entry.
+    pub problems: Vec<ListedProblem>,
+    /// The kinds that have more problems than are listed.
+    pub omitted: Vec<OmittedProblems>,
+    /// Whether this broker has no current state. Only problems of the cluster are listed then.
+    pub stale: bool,
+    /// Ready messages that wait behind another of their FIFO group. With thousands of groups, it is a lower bound.
+    pub blocked_messages: u64,
+}
+
+impl ProblemList {
+    /// The first `limit` of each kind. `problems` must be sorted by kind.
+    pub fn new(problems: &[&ListedProblem], limit: usize) -> Self {
+        let mut list = Self::default();
+        for same in problems.chunk_by(|a, b| a.kind == b.kind) {
+            list.problems.extend(same.iter().take(limit).copied().cloned());
+            if same.len() > limit {
+                list.omitted.push(OmittedProblems { kind: same[0].kind, count: (same.len() - limit) as u64 });
+            }
+        }
+        list.stale = problems.iter().any(|problem| problem.kind.makes_stale());
+        list
+    }
+
+    /// How many problems of a kind are not listed.
+    pub fn omitted_of(&self, kind: ProblemKind) -> u64 {
+        self.omitted.iter().find(|omitted| omitted.kind == kind).map_or(0, |omitted| omitted.count)
+    }
+}
+
+/// Problems that a list leaves out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct OmittedProblems {
+    /// Their kind.
+    pub kind: ProblemKind,
+    /// How many they are.
+    pub count: u64,
+}
+
+/// One problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ListedProblem {
+    /// What is wrong, for programs.
+    pub kind: ProblemKind,
+    /// How urgent its kind is.
+    pub severity: Severity,
+    /// What it is about.
+    pub subject: Subject,
+    /// What is wrong, for people. It names the subject.
+    pub summary: String,
+    /// What to do, for people. Commands stand in backticks.
+    pub remedy: String,
+}
+
+impl ListedProblem {
+    /// A problem with the severity of its kind.
+    pub fn new(kind: ProblemKind, subject: Subject, summary: String, remedy: impl Into<String>) -> Self {
+        Self { kind, severity: kind.severity(), subject, summary, remedy: remedy.into() }
+    }
+}
+
+impl Display for ListedProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.summary, self.remedy)
+    }
+}
+
+/// What a problem is about, by the names that the other calls take. Without any field it is the whole broker.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "ProblemSubject")]
+#[non_exhaustive]
+pub struct Subject {
+    /// The namespace that owns the subject, or whose quota it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// A queue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue: Option<String>,
+    /// A schedule of `queue`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<String>,
+    /// A topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
+    /// A subscription of `topic`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subscription: Option<String>,
+    /// A member of the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
+}
+
+impl Subject {
+    /// A namespace; None for what no namespace owns.
+    pub fn namespace(namespace: Option<&str>) -> Self {
+        Self { namespace: namespace.map(Into::into), ..Self::default() }
+    }
+
+    /// A queue.
+    pub fn queue(namespace: Option<&str>, name: &str) -> Self {
+        Self { queue: Some(name.into()), ..Self::namespace(namespace) }
+    }
+
+    /// A topic, or one of its subscriptions.
+    pub fn topic(namespace: Option<&str>, name: &str, subscription: Option<&str>) -> Self {
+        Self {
+            topic: Some(name.into()),
+            subscription: subscription.map(Into::into),
+            ..Self::namespace(namespace)
+        }
+    }
+}
+
+/// The name as `cmq` takes it, such as `orders` or `events/mailer`.
+impl Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = [&self.queue, &self.topic, &self.member, &self.namespace].into_iter().flatten().next();
+        f.write_str(name.map_or("the broker", String::as_str))?;
+        self.subscription.as_ref().map_or(Ok(()), |subscription| write!(f, "/{subscription}"))
+    }
+}
+
+/// How urgent a problem is. All but a note fail `cmq status --strict`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "ProblemSeverity")]
+#[non_exhaustive]
+pub enum Severity {
+    /// Messages are lost, refused or held up, or soon will be.
+    Error,
+    /// Somebody should look.
+    Warning,
+    /// It may be intended.
+    Note,
+    /// A severity that a newer broker knows.
+    #[serde(other)]
+    Other,
+}
+
+/// Kinds of problems, in the order of a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ProblemKind {
+    /// The catalogue or a shard has no leader that this broker can reach.
+    NoLeader,
+    /// The responding broker is far behind the others.
+    BrokerBehind,
+    /// A member is unreachable.
+    MemberUnreachable,
+    /// A member has found corrupt data.
+    MemberCorrupt,
+    /// The volume of a member is full.
+    MemberDiskFull,
+    /// Another member is far behind.
+    MemberLagging,
+    /// The oldest message of a queue, topic or subscription is in the last quarter of its retention.
+    Expiring,
+    /// Messages expired, or a repair gave them up, within the last week.
+    Lost,
+    /// A subscription misses new messages, because its backlog is full.
+    SubscriptionSuspended,
+    /// A quota refuses the sends of a namespace.
+    QuotaExceeded,
+    /// Groups of a FIFO queue wait for a message that fails, or that a consumer does not finish.
+    StuckGroups,
+    /// A subscription does not deliver.
+    SubscriptionFailing,
+    /// A subscription has parked copies.
+    Parked,
+    /// A dead-letter queue holds messages.
+    DeadLetters,
+    /// The broker runs with `--push-paused`, and has HTTP subscriptions.
+    PushesPaused,
+    /// A schedule cannot send its tick.
+    ScheduleFailing,
+    /// A schedule missed a tick within the last day.
+    ScheduleMissed,
+    /// Messages have waited for more than an hour.
+    OldBacklog,
+    /// Consumers need longer than the visibility timeout.
+    LateConsumers,
+    /// A queue or subscription is paused by its settings.
+    Paused,
+    /// A filter has left out every message so far.
+    FilterMatchesNothing,
+    /// A queue, topic or subscription was deleted with messages in it, within the last week.
+    DeletedWithMessages,
+    /// A kind that a newer broker knows.
+    #[serde(other)]
+    Other,
+}
+
+impl ProblemKind {
+    /// Whether it is about the health of the brokers, and not about what they hold.
+    pub fn is_of_cluster(self) -> bool {
+        self <= Self::MemberLagging
+    }
+
+    fn makes_stale(self) -> bool {
+        matches!(self, Self::NoLeader | Self::BrokerBehind)
+    }
+
+    fn severity(self) -> Severity {
+        match self {
+            Self::NoLeader
+            | Self::BrokerBehind
+            | Self::MemberUnreachable
+            | Self::MemberCorrupt
+            | Self::MemberDiskFull
+            | Self::MemberLagging
+            | Self::Expiring
+            | Self::Lost
+            | Self::SubscriptionSuspended
+            | Self::QuotaExceeded
+            | Self::StuckGroups
+            | Self::SubscriptionFailing
+            | Self::Parked
+            | Self::DeadLetters => Severity::Error,
+            Self::PushesPaused
+            | Self::ScheduleFailing
+            | Self::ScheduleMissed
+            | Self::OldBacklog
+            | Self::LateConsumers
+            | Self::Other => Severity::Warning,
+            Self::Paused | Self::FilterMatchesNothing | Self::DeletedWithMessages => Severity::Note,
+        }
+    }
+}

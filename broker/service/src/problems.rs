@@ -1,0 +1,98 @@
+//! The one list of what needs attention, for `cmq status`, the console and the alerts.
+//!
+//! It is computed from this broker's replicas, so it needs no quorum. A [`Survey`] reads all queues and subscriptions, and each caller
+//! gets the part that its scope may see. The rules and their sentences are in `rules`.
+
+mod figures;
+mod log;
+mod quotas;
+mod readings;
+mod rules;
+mod survey;
+#[cfg(test)]
+mod tests;
+
+use std::sync::{Arc, Mutex};
+
+use cmq_admin::problems::{ProblemList, of_cluster, staleness};
+use cmq_admin::removals::RemovalCount;
+use cmq_engine::attributes::QueueId;
+
+use crate::types::ServiceError;
+use crate::{Service, view};
+use survey::Survey;
+
+pub(crate) use log::RemovalLog;
+
+/// Which problems are listed. Those of the cluster always are.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ProblemQuery {
+    /// Only those of this namespace.
+    pub namespace: Option<String>,
+    /// Only those of the queue with this stored name.
+    pub queue: Option<String>,
+    /// Problems of each kind at most.
+    pub limit: usize,
+}
+
+/// What all handles of a service share for problems.
+#[derive(Debug, Default)]
+pub(crate) struct Shared {
+    /// Locked while a survey is taken, so that callers do not add up to more load on the driver.
+    latest: tokio::sync::Mutex<Option<Arc<Survey>>>,
+    refusals: Mutex<quotas::Refusals>,
+}
+
+impl Service {
+    /// The problems in the caller's scope. `broker_name` is for a broker that has no peer address.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn problems(
+        &self,
+        broker_name: String,
+        query: &ProblemQuery,
+    ) -> Result<ProblemList, ServiceError> {
+        let cluster = self.cluster(broker_name).await?;
+        let of_cluster = of_cluster(&cluster);
+        let mut problems = Vec::from_iter(&of_cluster);
+        // A replica that stands still would show backlogs that the others have long consumed.
+        if staleness(&cluster).is_some() {
+            return Ok(ProblemList::new(&problems, query.limit));
+        }
+        let survey = self.problem_survey().await?;
+        let is_wanted = |namespace: &Option<String>, queue: &Option<String>| {
+            let is_own = |own: &String| Some(own) == namespace.as_ref();
+            self.directory.scope().is_none_or(|scope| scope.namespaces().iter().any(is_own))
+                && query.namespace.as_ref().is_none_or(is_own)
+                && (query.queue.is_none() || query.queue == *queue)
+        };
+        problems.extend(
+            survey.problems().iter().filter(|it| is_wanted(&it.subject.namespace, &it.subject.queue)),
+        );
+        let mut list = ProblemList::new(&problems, query.limit);
+        let holders =
+            survey.holders().iter().filter(|it| is_wanted(&it.subject.namespace, &it.subject.queue));
+        list.blocked_messages = holders.map(|holder| holder.blocked_messages).sum();
+        Ok(list)
+    }
+
+    /// The removals of a queue on all shards, for each cause that has some.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn removal_counts(&self, queue: QueueId) -> Result<Vec<RemovalCount>, ServiceError> {
+        let removals = self.inner.node.query(move |driver| readings::removals(driver, queue)).await?;
+        Ok(view::removals(&removals).filter(|count| count.messages > 0).collect())
+    }
+
+    async fn problem_survey(&self) -> Result<Arc<Survey>, ServiceError> {
+        let mut latest = self.inner.problems.latest.lock().await;
+        if let Some(survey) = latest.as_ref().filter(|survey| survey.is_reusable()) {
+            return Ok(survey.clone());
+        }
+        let unscoped = Self { directory: self.directory.unscoped(), ..self.clone() };
+        Ok(latest.insert(Arc::new(Survey::take(&unscoped).await?)).clone())
+    }
+}

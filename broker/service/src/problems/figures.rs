@@ -1,0 +1,40 @@
+//! What the metrics show of problems, removals and the time to expiry.
+
+use std::collections::HashSet;
+
+use cmq_admin::problems::{ProblemList, of_cluster, staleness};
+use cmq_metrics::node::NodeFigures;
+use cmq_metrics::problems::ProblemFigures;
+
+use crate::types::ServiceError;
+use crate::{Service, view};
+
+impl Service {
+    /// The queues and subscriptions that have series in `shown` get these too. Of each kind, `shown_max` problems are named.
+    pub(crate) async fn problem_figures(
+        &self,
+        shown: &NodeFigures,
+        shown_max: usize,
+    ) -> Result<ProblemFigures, ServiceError> {
+        let (cluster, survey) = (self.cluster(String::new()).await?, self.problem_survey().await?);
+        let of_cluster = of_cluster(&cluster);
+        let of_survey = if staleness(&cluster).is_some() { &[] } else { survey.problems() };
+        let list = ProblemList::new(&Vec::from_iter(of_cluster.iter().chain(of_survey)), shown_max);
+        let mut figures = ProblemFigures::new(&list, view::removals(survey.removals()));
+
+        let queues: HashSet<&str> = shown.queues.shown.iter().map(|queue| &*queue.name).collect();
+        let subscriptions: HashSet<_> =
+            shown.topics.shown.iter().map(|one| (&one.row.topic, &one.row.name)).collect();
+        for holder in survey.holders() {
+            let (subject, removals) = (&holder.subject, view::removals(&holder.removals));
+            if let Some(queue) = subject.queue.as_deref().filter(|queue| queues.contains(queue)) {
+                figures.add_queue(queue, removals, holder.time_to_expiry_ms);
+            } else if let Some((topic, name)) = subject.topic.as_ref().zip(subject.subscription.as_ref())
+                && subscriptions.contains(&(topic, name))
+            {
+                figures.add_subscription(topic, name, removals, holder.time_to_expiry_ms);
+            }
+        }
+        Ok(figures)
+    }
+}

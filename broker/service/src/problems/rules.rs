@@ -1,0 +1,300 @@
+//! What counts as a problem, and what is said about it. No I/O and no clock.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use cmq_admin::problems::{ListedProblem, ProblemKind, Subject};
+use cmq_admin::schedules::QueueSchedules;
+use cmq_admin::topics::SubscriptionStatus;
+use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::ledger::{RemovalCause, Removals};
+use cmq_metrics::quotas::{QuotaStats, Resource};
+
+use super::readings::{Deleted, Groups, Reading};
+use crate::stats::backlog;
+
+const MINUTE_MS: u64 = 60_000;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+const DAY_MS: u64 = 24 * HOUR_MS;
+/// The age from which a backlog is a problem. The alert `CmqQueueOldestMessage` has the same threshold.
+const BACKLOG_AGE_MAX_MS: u64 = HOUR_MS;
+/// A loss stays listed for a week, so that one in a holiday is seen after it.
+const LOSS_SHOWN_MS: u64 = 7 * DAY_MS;
+/// A missed tick stays listed for a day, so that one at night is seen in the morning.
+const MISS_SHOWN_MS: u64 = DAY_MS;
+
+/// The problems found so far, each with a weight that orders it within its kind.
+pub(super) struct Findings {
+    now_ms: u64,
+    found: Vec<(u64, ListedProblem)>,
+}
+
+impl Findings {
+    pub(super) fn new(now_ms: u64) -> Self {
+        Self { now_ms, found: Vec::new() }
+    }
+
+    pub(super) fn now_ms(&self) -> u64 {
+        self.now_ms
+    }
+
+    /// Sorted by kind, and within a kind the heaviest first.
+    pub(super) fn into_sorted(mut self) -> Vec<ListedProblem> {
+        self.found.sort_by_cached_key(|(weight, problem)| (problem.kind, Reverse(*weight)));
+        self.found.into_iter().map(|(_, problem)| problem).collect()
+    }
+
+    pub(super) fn check_queue(
+        &mut self,
+        queue: &Subject,
+        attributes: &QueueAttributes,
+        reading: &Reading,
+        groups: Groups,
+        is_dead_letter_queue: bool,
+    ) {
+        let held = backlog(&reading.counts);
+        let rescue = if is_dead_letter_queue {
+            format!("Run `cmq redrive {queue}`, or raise its retention.")
+        } else {
+            format!(
+                "Start its consumers, raise its retention, or save the messages with `cmq export {queue}`."
+            )
+        };
+        self.check_retention(queue, std::slice::from_ref(reading), &rescue);
+        if groups.stuck > 0 {
+            let bound = if groups.is_partial { "at least " } else { "" };
+            let summary = format!("{queue} has {bound}{}.", count(groups.stuck, "stuck group"));
+            let remedy = format!("See why with `cmq blocked {queue}`.");
+            self.add(ProblemKind::StuckGroups, queue, groups.blocked_messages, summary, remedy);
+        }
+        if is_dead_letter_queue && held > 0 {
+            let summary = format!("{queue} has {}.", count(held, "dead letter"));
+            let remedy = format!("See why with `cmq dead-letters {queue}`, then run `cmq redrive {queue}`.");
+            self.add(ProblemKind::DeadLetters, queue, held, summary, remedy);
+        }
+        // Dead letters and stuck groups already explain why messages are old.
+        if !is_dead_letter_queue && groups.stuck == 0 {
+            self.check_backlog(queue, attributes, reading);
+        }
+        if let Some(seconds) = reading.counts.late_work_s {
+            let time = duration(u64::from(seconds) * 1_000);
+            let summary = format!(
+                "Consumers of {queue} take up to {time}, so messages are delivered again while they work."
+            );
+            self.add(
+                ProblemKind::LateConsumers,
+                queue,
+                seconds.into(),
+                summary,
+                "Raise the visibility timeout.",
+            );
+        }
+        if attributes.paused {
+            let summary = format!("{queue} is paused: it accepts sends, but delivers nothing.");
+            self.add(ProblemKind::Paused, queue, held, summary, "Resume it before its messages expire.");
+        }
+    }
+
+    fn check_backlog(
+        &mut self,
+        queue: &Subject,
+        attributes: &QueueAttributes,
+        Reading { counts, .. }: &Reading,
+    ) {
+        let age_ms = counts.oldest_ms.map_or(0, |sent_ms| self.since(sent_ms));
+        let waited_ms = age_ms.saturating_sub(u64::from(attributes.delay_seconds) * 1_000);
+        // The oldest message may be a delayed one, so its age says nothing against consumers that are at work.
+        let may_be_delay = counts.delayed > 0 && counts.in_flight > 0;
+        if counts.active == 0 || waited_ms < BACKLOG_AGE_MAX_MS || may_be_delay {
+            return;
+        }
+        let (cause, remedy) = match counts.in_flight {
+            _ if attributes.paused => ("the queue is paused", "Resume it."),
+            0 => ("nothing is in flight", "Start its consumers."),
+            _ => ("consumers are behind", "Add consumers, or find the slow ones."),
+        };
+        self.add_old_backlog(queue, counts.active, age_ms, cause, remedy);
+    }
+
+    /// `parts` are its outbox and its parked copies.
+    pub(super) fn check_subscription(
+        &mut self,
+        name: &Subject,
+        status: &SubscriptionStatus,
+        parts: &[Reading],
+    ) {
+        let row = &status.row;
+        let rescue =
+            format!("Let its target take the backlog, and send parked messages with `cmq redrive {name}`.");
+        self.check_retention(name, parts, &rescue);
+        if status.suspended_since_ms.is_some() {
+            let missed = count(status.missed, "message");
+            let summary = format!("{name} is suspended, and misses new messages. It has missed {missed}.");
+            let remedy = "Let its target take the backlog, and redrive or purge its parked messages.";
+            self.add(ProblemKind::SubscriptionSuspended, name, status.missed, summary, remedy);
+        }
+        if let Some(failure) = &row.failure {
+            let summary = format!("{name} is failing: {}.", failure.last_error);
+            let remedy = format!("Fix its target; see `cmq topics {}`.", row.topic);
+            self.add(ProblemKind::SubscriptionFailing, name, row.backlog, summary, remedy);
+        } else if let Some(age_ms @ BACKLOG_AGE_MAX_MS..) = row.oldest_age_ms {
+            let (cause, remedy) = if row.paused {
+                ("the subscription is paused", "Resume it.")
+            } else {
+                ("its target is behind", "Let its target take messages faster.")
+            };
+            self.add_old_backlog(name, row.backlog, age_ms, cause, remedy);
+        }
+        if status.parked > 0 {
+            let summary = format!("{name} has {}.", count(status.parked, "parked message"));
+            let remedy = format!("See why with `cmq peek {name}`, then run `cmq redrive {name}`.");
+            self.add(ProblemKind::Parked, name, status.parked, summary, remedy);
+        }
+        if row.paused && !status.paused_by_broker {
+            let summary = format!("{name} is paused, with {} waiting.", count(row.backlog, "message"));
+            self.add(
+                ProblemKind::Paused,
+                name,
+                row.backlog,
+                summary,
+                "Resume it before its messages expire.",
+            );
+        }
+        if status.matched == 0 && status.filtered > 0 {
+            let summary = format!("The filter of {name} matched 0 of {}.", count(status.filtered, "message"));
+            let remedy = format!("Try one with `cmq test-filter {name}`.");
+            self.add(ProblemKind::FilterMatchesNothing, name, status.filtered, summary, remedy);
+        }
+    }
+
+    /// Adds one problem for each namespace whose pushes the broker holds, so that each team learns of the pause.
+    pub(super) fn check_pushes<'a>(&mut self, subscriptions: impl Iterator<Item = &'a SubscriptionStatus>) {
+        let mut paused = BTreeMap::<_, u64>::new();
+        for status in subscriptions.filter(|status| status.paused_by_broker) {
+            *paused.entry(status.tenant.as_deref()).or_default() += 1;
+        }
+        for (namespace, number) in paused {
+            let owner = namespace.map(|namespace| format!(" of namespace {namespace}")).unwrap_or_default();
+            let summary =
+                format!("The broker has paused the pushes to {}{owner}.", count(number, "subscription"));
+            let remedy =
+                "When the endpoints may get their messages, start the brokers without `--push-paused`.";
+            self.add(ProblemKind::PushesPaused, &Subject::namespace(namespace), number, summary, remedy);
+        }
+    }
+
+    /// Finds what is about to expire in `parts`, and what they have lost. `rescue` says how to keep their messages.
+    pub(super) fn check_retention(&mut self, subject: &Subject, parts: &[Reading], rescue: &str) {
+        let expiries = parts.iter().filter(|part| backlog(&part.counts) > 0).filter_map(|part| part.expiry);
+        let times = expiries.map(|expiry| (expiry.at_ms.saturating_sub(self.now_ms), expiry.retention_ms));
+        if let Some((left_ms, _)) = times.filter(|(left_ms, retention_ms)| *left_ms <= retention_ms / 4).min()
+        {
+            let summary = format!("The oldest message of {subject} expires in {}.", duration(left_ms));
+            self.add(ProblemKind::Expiring, subject, u64::MAX - left_ms, summary, rescue);
+        }
+        let removals = parts.iter().fold(Removals::default(), |sum, part| sum.plus(&part.removals));
+        // Somebody asked for the other removals, or they took only what was consumed.
+        for (cause, word) in [(RemovalCause::Expired, "expiry"), (RemovalCause::Corrupted, "corruption")] {
+            let tally = removals.of(cause);
+            if tally.messages > 0 && self.since(tally.latest_ms) < LOSS_SHOWN_MS {
+                let (messages, ago) =
+                    (count(tally.messages, "message"), duration(self.since(tally.latest_ms)));
+                let summary =
+                    format!("{subject} has lost {messages} to {word} in all, the latest {ago} ago.");
+                let remedy =
+                    "Send them again if they are needed. This is listed for a week after the latest loss.";
+                self.add(ProblemKind::Lost, subject, tally.latest_ms, summary, remedy);
+            }
+        }
+    }
+
+    pub(super) fn check_schedules(&mut self, list: &QueueSchedules) {
+        let queue = &list.queue;
+        for status in &list.schedules {
+            let name = &status.schedule.name;
+            let mut subject = Subject::queue(list.declared_by.as_ref().map(|owner| &*owner.namespace), queue);
+            subject.schedule = Some(name.clone());
+            if let Some(cause) = &status.problem {
+                let summary = format!("Schedule {name} of {queue} cannot send its tick: {cause}.");
+                self.add(
+                    ProblemKind::ScheduleFailing,
+                    &subject,
+                    0,
+                    summary,
+                    "Remove the cause before the deadline.",
+                );
+            } else if let Some(miss_ms) =
+                status.last_miss_ms.filter(|at_ms| self.since(*at_ms) < MISS_SHOWN_MS)
+            {
+                let summary = format!(
+                    "Schedule {name} of {queue} missed a tick {} ago.",
+                    duration(self.since(miss_ms))
+                );
+                let remedy = format!("If it is still needed, use `cmq send {queue}`.");
+                self.add(ProblemKind::ScheduleMissed, &subject, miss_ms, summary, remedy);
+            }
+        }
+    }
+
+    pub(super) fn check_deleted<'a>(&mut self, all: impl Iterator<Item = &'a Deleted>) {
+        for Deleted { subject, messages, at_ms } in all {
+            if self.since(*at_ms) < LOSS_SHOWN_MS {
+                let (ago, messages) = (duration(self.since(*at_ms)), count(*messages, "message"));
+                let summary = format!("{subject} was deleted {ago} ago, with {messages} in it.");
+                let remedy = "If that was a mistake, restore them from a backup.";
+                self.add(ProblemKind::DeletedWithMessages, subject, *at_ms, summary, remedy);
+            }
+        }
+    }
+
+    /// Adds a quota that refuses sends.
+    pub(super) fn add_quota(&mut self, QuotaStats { namespace, resource, limit, refusals, .. }: &QuotaStats) {
+        let (reason, remedy) = if *resource == Resource::SendRate {
+            (format!("exceeds its quota of {} a second", count(*limit, "message")), "Send less")
+        } else {
+            (format!("has reached its backlog quota of {}", count(*limit, "byte")), "Consume its messages")
+        };
+        let summary = format!("Sends are refused, because namespace {namespace} {reason}.");
+        let remedy = format!("{remedy}, or have the quota raised.");
+        self.add(
+            ProblemKind::QuotaExceeded,
+            &Subject::namespace(Some(namespace)),
+            *refusals,
+            summary,
+            remedy,
+        );
+    }
+
+    fn add_old_backlog(&mut self, subject: &Subject, messages: u64, age_ms: u64, cause: &str, remedy: &str) {
+        let (messages, age) = (count(messages, "message"), duration(age_ms));
+        let summary = format!("{subject} has {messages} waiting for up to {age}; {cause}.");
+        self.add(ProblemKind::OldBacklog, subject, age_ms, summary, remedy);
+    }
+
+    fn add(
+        &mut self,
+        kind: ProblemKind,
+        subject: &Subject,
+        weight: u64,
+        summary: String,
+        remedy: impl Into<String>,
+    ) {
+        self.found.push((weight, ListedProblem::new(kind, subject.clone(), summary, remedy)));
+    }
+
+    fn since(&self, stamp_ms: u64) -> u64 {
+        self.now_ms.saturating_sub(stamp_ms)
+    }
+}
+
+fn count(number: u64, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// In the largest unit of which it has at least two, rounded down.
+fn duration(milliseconds: u64) -> String {
+    let units = [(DAY_MS, "day"), (HOUR_MS, "hour"), (MINUTE_MS, "minute")];
+    let (length, unit) =
+        units.into_iter().find(|(length, _)| milliseconds >= 2 * length).unwrap_or((1_000, "second"));
+    count(milliseconds / length, unit)
+}

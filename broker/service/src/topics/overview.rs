@@ -1,0 +1,45 @@
+//! All subscriptions as this broker's replicas have them, for the list of problems, which must not wait for a quorum.
+
+use std::sync::Arc;
+
+use cmq_admin::topics::SubscriptionStatus;
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::QueueEntry;
+use tokio::task::coop::consume_budget;
+
+use crate::Service;
+use crate::types::ServiceError;
+
+/// The status of a subscription, and its hidden queues.
+#[derive(Debug)]
+pub(crate) struct SubscriptionOverview {
+    pub(crate) status: SubscriptionStatus,
+    pub(crate) outbox: Arc<QueueEntry>,
+    parked: Option<QueueId>,
+}
+
+impl SubscriptionOverview {
+    /// Its outbox, and the queue of its parked copies.
+    pub(crate) fn queues(&self) -> impl Iterator<Item = QueueId> + use<> {
+        [self.outbox.id].into_iter().chain(self.parked)
+    }
+}
+
+impl Service {
+    /// Those of all topics, whatever the caller's scope.
+    pub(crate) async fn subscription_overviews(&self) -> Result<Vec<SubscriptionOverview>, ServiceError> {
+        let subscriptions = self.index().subscriptions();
+        let queues = Vec::from_iter(subscriptions.iter().flat_map(|one| one.queues()));
+        let backlogs = self.local_backlogs(&queues).await?;
+        let mut overviews = Vec::with_capacity(subscriptions.len());
+        for one in &subscriptions {
+            consume_budget().await;
+            overviews.push(SubscriptionOverview {
+                status: self.subscription_status(one, &backlogs),
+                outbox: one.entry.clone(),
+                parked: one.parked_queue().map(|parked| parked.id),
+            });
+        }
+        Ok(overviews)
+    }
+}
