@@ -48,5 +48,6 @@ def test_the_rest_works(old):
     old.cmq("load", "copy.fifo", "--group=a", stdin=old.cmq("export", "dead", "--contains=two").stdout)
     assert "region (String): eu\n  | two" in old.cmq("peek", "copy.fifo").stdout
     assert old.cmq("status", "--strict").stderr == old.cmq("queues").stderr == ""
+    assert "are not checked" in old.cmq("status").stdout and "removals" not in old.json("queues", "dead")[0]
     old.cmq("redrive", "dead", "--id", old.json("peek", "dead")[0]["id"])
     assert old.bodies("work") == ["one"]

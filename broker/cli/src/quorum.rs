@@ -9,28 +9,7 @@ use crate::terminal::note;
 
 /// Why the responding broker has no current state, with the remedy.
 pub(crate) fn problem(cluster: &Cluster) -> Option<String> {
-    if cluster.catalogue_has_leader && cluster.leaderless_shards.is_empty() {
-        let own = cluster.members.iter().find(|member| member.answering)?;
-        return own.health?.lags.then(|| {
-            format!(
-                "{} is behind the other members. Ask another one, and check its disk and network.",
-                own.name
-            )
-        });
-    }
-    let unreachable = cluster.members.iter().filter(|member| !member.reachable);
-    let names = Vec::from_iter(unreachable.map(|member| member.name.as_str()));
-    Some(if names.is_empty() {
-        "A leader is being elected. If that lasts, check the disks, and the network in both directions."
-            .into()
-    } else {
-        // With most members in reach, an election may still succeed.
-        let lack = if 2 * names.len() < cluster.members.len() { "leader" } else { "quorum" };
-        format!(
-            "No {lack}: this broker cannot reach {}. Start them, or repair the network. If their volumes are lost, see docs/quorum.md.",
-            names.join(", ")
-        )
-    })
+    cmq_admin::problems::staleness(cluster).map(|problem| problem.to_string())
 }
 
 /// Whether what a broker has just listed may be out of date.

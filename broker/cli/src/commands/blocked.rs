@@ -1,4 +1,4 @@
-//! `cmq blocked`, and the same check of many queues for `cmq status` and `cmq queues`.
+//! `cmq blocked`, and the same check of many queues for `cmq queues`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use cmq_admin::removals::RemovalCount;
 use cmq_admin::triage::BlockedGroups;
 use cmq_admin::{QueueDetails, QueueList, QueueSummary};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{Outcome, blocked};
 use crate::client::Path;
@@ -44,11 +45,20 @@ struct QueueEntry {
     blocked: Option<BlockedGroups>,
 }
 
+#[derive(Serialize, Deserialize)]
+struct Details {
+    #[serde(flatten)]
+    queue: QueueDetails,
+    /// None: the broker is older than 0.4, and counts none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removals: Option<Vec<RemovalCount>>,
+}
+
 impl Queues {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         if let Some(queue) = &mut self.queue {
             let client = target.connect_to_queue(queue).await?;
-            let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
+            let details: Details = client.get(&Path::new(["queues", queue])).await?;
             terminal.show(&details, serde_saphyr::to_string(&details)?.lines())?;
             return Ok(Outcome::Success);
         }

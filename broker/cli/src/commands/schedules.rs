@@ -5,14 +5,11 @@ use clap::Args;
 use cmq_admin::schedules::{QueueSchedules, SchedulePage, ScheduleStatus};
 
 use super::Outcome;
-use crate::client::{Client, Path, UnknownCall};
+use crate::client::{Client, Path};
 use crate::quorum::Freshness;
 use crate::target::Target;
-use crate::terminal::format::{age, cell, labels, time};
+use crate::terminal::format::{cell, labels, time};
 use crate::terminal::{Terminal, note, table};
-
-/// A miss stays a problem for a day, so that one at night is seen in the morning.
-const MISS_SHOWN_MS: u64 = 24 * 3_600_000;
 
 #[derive(Args)]
 pub(crate) struct Schedules {
@@ -42,26 +39,6 @@ impl Schedules {
     }
 }
 
-/// The lines of `cmq status`.
-pub(super) async fn problems(client: &Client, now_ms: u64) -> Vec<String> {
-    match list(client).await {
-        Ok(queues) => each(&queues).filter_map(|(queue, status)| problem(queue, status, now_ms)).collect(),
-        Err(error) if error.is::<UnknownCall>() => Vec::new(),
-        Err(error) => vec![format!("Schedules are not checked: {error:#}")],
-    }
-}
-
-fn problem(queue: &str, status: &ScheduleStatus, now_ms: u64) -> Option<String> {
-    let subject = format!("Schedule {} of {queue}", status.schedule.name);
-    if let Some(cause) = &status.problem {
-        return Some(format!(
-            "{subject} cannot send its tick: {cause}. Remove the cause before the deadline."
-        ));
-    }
-    let ago = Some(now_ms.saturating_sub(status.last_miss_ms?)).filter(|ago| *ago < MISS_SHOWN_MS)?;
-    Some(format!("{subject} missed a tick {} ago. If it is still needed, use `cmq send {queue}`.", age(ago)))
-}
-
 async fn list(client: &Client) -> Result<Vec<QueueSchedules>> {
     let mut queues =
         client.list(Path::new(["schedules"]), |page: SchedulePage| (page.queues, page.cursor)).await?;
@@ -86,21 +63,4 @@ fn row(queue: &str, status: &ScheduleStatus, freshness: Freshness) -> [String; 8
         status.missed.to_string(),
         labels([freshness.label(), (schedule.suspend, "suspended"), refusal]).unwrap_or_default(),
     ]
-}
-
-#[cfg(test)]
-mod tests {
-    use cmq_admin::schedules::Schedule;
-
-    use super::*;
-
-    #[test]
-    fn a_miss_is_a_problem_for_a_day_and_a_refusal_while_it_lasts() {
-        let mut status = ScheduleStatus::from(Schedule::new("nightly", "@daily", "report"));
-        status.last_miss_ms = Some(1);
-        assert!(problem("jobs", &status, MISS_SHOWN_MS).unwrap().contains("missed a tick 23h ago"));
-        assert_eq!(problem("jobs", &status, MISS_SHOWN_MS + 1), None);
-        status.problem = Some("the queue is full".into());
-        assert!(problem("jobs", &status, u64::MAX).unwrap().contains("the queue is full"));
-    }
 }

@@ -1,29 +1,30 @@
 //! `cmq status`.
 
-use std::collections::BTreeMap;
+use std::fmt::Display;
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use clap::Args;
-use cmq_admin::topics::SubscriptionStatus;
-use cmq_admin::triage::BlockedGroups;
-use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QueueList, Totals};
+use cmq_admin::problems::{ListedProblem, OmittedProblems, ProblemList, Severity, of_cluster};
+use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QUEUES_PAGE_MAX, Totals};
 use indicatif::HumanBytes;
 use serde::Serialize;
 
-use super::{Outcome, blocked, schedules};
-use crate::client::{Client, Path};
-use crate::kubernetes;
+use super::Outcome;
+use crate::client::{Path, UnknownCall};
+use crate::kubernetes::{self, Namespace};
 use crate::target::Target;
 use crate::terminal::format::{age, cell, count, labels};
 use crate::terminal::{Terminal, note, table};
-use crate::{quorum, subscription};
 
-/// JSON has all problems.
-const PROBLEMS_SHOWN_MAX: usize = 20;
+/// Problems of one kind in the text. JSON has as many as the broker lists.
+const SHOWN_OF_A_KIND: usize = 5;
+const OBJECTS_SHOWN_MAX: usize = 20;
+const OLD_BROKER: &str = "Queues and subscriptions are not checked, because this broker is older than 0.4. \
+                          Upgrade it, or use `cmq` of its release.";
 
 #[derive(Args)]
 pub(crate) struct Status {
-    /// Also exit with 3 if the brokers are healthy, but a FIFO group, a schedule, a subscription or a Kubernetes object needs attention
+    /// Also exit with 3 if the brokers are healthy, but there is another problem, such as dead letters. Notes do not count
     #[arg(long)]
     strict: bool,
 }
@@ -36,16 +37,26 @@ impl Status {
             Vec::new()
         };
         // When no broker responds, the objects are all that can tell why.
-        let mut report =
-            Report::fetch(target).await.inspect_err(|_| labelled("Problem:", &objects).for_each(note))?;
-        report.problems.extend(objects);
-        terminal.show(&report, report.lines())?;
+        let found = Findings::fetch(target).await.inspect_err(|_| object_lines(&objects).for_each(note))?;
+        let report = found.report(&objects);
+        terminal.show(&report, found.lines(&objects))?;
         Ok(Outcome::success_if(report.healthy && (!self.strict || report.problems.is_empty())))
     }
 }
 
+/// What the broker says.
+struct Findings {
+    broker: BrokerStatus,
+    cluster: Cluster,
+    totals: Totals,
+    list: ProblemList,
+    /// Whether the broker has no list, so that `list` has only the problems of the cluster.
+    is_old: bool,
+}
+
+/// The output as JSON.
 #[derive(Serialize)]
-struct Report {
+struct Report<'a> {
     /// Of the brokers alone: scripts wait for it between restarts, which one team's endpoint must not hold up.
     healthy: bool,
     stale: bool,
@@ -53,53 +64,76 @@ struct Report {
     problems: Vec<String>,
     /// What may be intended.
     notes: Vec<String>,
-    broker: BrokerStatus,
-    cluster: Cluster,
-    totals: Totals,
+    /// The broker's problems and notes, with kind and subject.
+    details: &'a [ListedProblem],
+    omitted: &'a [OmittedProblems],
+    broker: &'a BrokerStatus,
+    cluster: &'a Cluster,
+    totals: &'a Totals,
     /// The ready messages that wait behind another of their FIFO group.
     blocked: u64,
 }
 
-impl Report {
+impl Findings {
     async fn fetch(target: &Target) -> Result<Self> {
         let client = target.connect().await?;
-        // This list needs a quorum, and may wait for one. The cluster is read after it, in case the quorum was lost just now.
-        let subscriptions = match quorum::problem(&client.cluster().await?) {
-            None => subscription::list(&client, Path::new(["subscriptions"])).await,
-            Some(_) => Err(anyhow!("the cluster has only just recovered; run the command again")),
-        };
         let (broker, cluster) = (client.broker().await?, client.cluster().await?);
         let totals = client.get(&Path::new(["totals"])).await?;
-        let mut problems = Vec::from_iter(quorum::problem(&cluster));
-        let (healthy, stale) = (cluster_problems(&broker, &cluster).is_none(), !problems.is_empty());
-        let notes = subscriptions.iter().flatten().filter_map(filter_note).collect();
-        let mut blocked = 0;
-        if !stale {
-            problems.extend(cluster.members.iter().filter_map(member_remedy));
-            match subscriptions {
-                Ok(all) => problems.extend(all.iter().flat_map(subscription_problems)),
-                Err(error) => problems.push(format!("Subscriptions are not checked: {error:#}")),
+        let namespace = client.namespace().and_then(Namespace::confinement);
+        let path =
+            Path::new(["problems"]).with("limit", QUEUES_PAGE_MAX).with_optional("namespace", namespace);
+        let (list, is_old) = match client.get(&path).await {
+            Err(error) if error.is::<UnknownCall>() => {
+                (ProblemList::new(&Vec::from_iter(&of_cluster(&cluster)), QUEUES_PAGE_MAX), true)
             }
-            problems.extend(schedules::problems(&client, broker.now_ms).await);
-            match blocked_queues(&client).await {
-                Ok(queues) => {
-                    blocked = queues.values().map(|groups| groups.blocked_messages).sum();
-                    problems.extend(queues.iter().filter_map(|(name, groups)| stuck_problem(name, groups)));
-                }
-                Err(error) => problems.push(format!("FIFO groups are not checked: {error:#}")),
-            }
-        }
-        Ok(Self { healthy, stale, problems, notes, broker, cluster, totals, blocked })
+            list => (list?, false),
+        };
+        Ok(Self { broker, cluster, totals, list, is_old })
     }
 
-    fn lines(&self) -> Vec<String> {
-        let Self { broker, cluster, totals, problems, .. } = self;
-        let health = cluster_problems(broker, cluster).unwrap_or_else(|| match problems.len() {
+    fn is_healthy(&self) -> bool {
+        self.broker.info.ready && !self.list.problems.iter().any(|problem| problem.kind.is_of_cluster())
+    }
+
+    fn report(&self, objects: &[String]) -> Report<'_> {
+        let Self { broker, cluster, totals, list, is_old } = self;
+        let texts =
+            |notes| list.problems.iter().filter(move |it| is_note(it) == notes).map(ToString::to_string);
+        Report {
+            healthy: self.is_healthy(),
+            stale: list.stale,
+            problems: texts(false).chain(objects.iter().cloned()).collect(),
+            notes: texts(true).chain(is_old.then(|| OLD_BROKER.into())).collect(),
+            details: &list.problems,
+            omitted: &list.omitted,
+            broker,
+            cluster,
+            totals,
+            blocked: list.blocked_messages,
+        }
+    }
+
+    /// The listed problems or notes of each kind, with the number of all of that kind.
+    fn kinds(&self, notes: bool) -> impl Iterator<Item = (&[ListedProblem], u64)> {
+        let kinds = self.list.problems.chunk_by(|a, b| (a.kind, a.severity) == (b.kind, b.severity));
+        kinds
+            .filter(move |same| is_note(&same[0]) == notes)
+            .map(|same| (same, same.len() as u64 + self.list.omitted_of(same[0].kind)))
+    }
+
+    fn lines(&self, objects: &[String]) -> Vec<String> {
+        let Self { broker, cluster, totals, list, .. } = self;
+        let health = match self.kinds(false).map(|(_, number)| number).sum::<u64>() + objects.len() as u64 {
+            _ if !broker.info.ready => "not ready".into(),
             0 => "ok".into(),
-            number => format!("serving, with {}", count(number as u64, "problem")),
-        });
-        let (counts, stale) = (&totals.counts, if self.stale { " (stale)" } else { "" });
-        let blocked = if self.blocked > 0 { format!(" ({} blocked)", self.blocked) } else { String::new() };
+            number if self.is_healthy() => format!("serving, with {}", count(number, "problem")),
+            number => format!("degraded, with {}", count(number, "problem")),
+        };
+        let (counts, stale) = (&totals.counts, if list.stale { " (stale)" } else { "" });
+        let blocked = match list.blocked_messages {
+            0 => String::new(),
+            messages => format!(" ({messages} blocked)"),
+        };
         let mut lines = vec![
             format!("Broker:    {}, version {}", broker.name, broker.info.version),
             format!("Health:    {health}"),
@@ -114,7 +148,12 @@ impl Report {
             0 => format!("Upgrade:   finishes in {}, or with `cmq upgrade finish`", age(wait.left_ms)),
             members => format!("Upgrade:   waits for {}", count(members as u64, "member")),
         }));
-        lines.extend(labelled("Problem:", problems).chain(labelled("Note:", &self.notes)));
+        lines.extend(
+            self.kinds(false).flat_map(|(same, all)| labelled("Problem:", same, SHOWN_OF_A_KIND, all)),
+        );
+        lines.extend(object_lines(objects));
+        lines.extend(self.kinds(true).flat_map(|(same, all)| labelled("Note:", same, SHOWN_OF_A_KIND, all)));
+        lines.extend(self.is_old.then(|| format!("Note:      {OLD_BROKER}")));
         lines.push(String::new());
         lines.extend(table(
             ["MEMBER", "ZONE", "LEADS", "DISK FREE", "STATE"],
@@ -124,69 +163,27 @@ impl Report {
     }
 }
 
-fn labelled(label: &str, findings: &[String]) -> impl Iterator<Item = String> {
-    let hidden = findings.len().saturating_sub(PROBLEMS_SHOWN_MAX);
-    let shown = findings.iter().take(PROBLEMS_SHOWN_MAX).map(move |finding| format!("{label:11}{finding}"));
+fn is_note(problem: &ListedProblem) -> bool {
+    problem.severity == Severity::Note
+}
+
+fn object_lines(objects: &[String]) -> impl Iterator<Item = String> {
+    labelled("Problem:", objects, OBJECTS_SHOWN_MAX, objects.len() as u64)
+}
+
+/// The first `shown_max` of `findings`, and how many of `all` that leaves out.
+fn labelled(
+    label: &str,
+    findings: &[impl Display],
+    shown_max: usize,
+    all: u64,
+) -> impl Iterator<Item = String> {
+    let hidden = all - findings.len().min(shown_max) as u64;
+    let shown = findings.iter().take(shown_max).map(move |finding| format!("{label:11}{finding}"));
     shown.chain((hidden > 0).then(|| format!("           and {hidden} more")))
 }
 
-async fn blocked_queues(client: &Client) -> Result<BTreeMap<String, BlockedGroups>> {
-    let queues = client.list(Path::new(["queues"]), |page: QueueList| (page.queues, page.cursor)).await?;
-    blocked::survey(client, &queues).await
-}
-
-/// A busy queue always has blocked groups, so only those that are stuck are a problem.
-fn stuck_problem(queue: &str, groups: &BlockedGroups) -> Option<String> {
-    (groups.stuck_groups > 0)
-        .then(|| format!("{queue} has {}. See why with `cmq blocked {queue}`.", blocked::summary(groups)))
-}
-
-fn subscription_problems(status: &SubscriptionStatus) -> impl Iterator<Item = String> {
-    let (topic, name) = (&status.row.topic, format!("{}/{}", status.row.topic, status.row.name));
-    let failing = status.row.failure.as_ref().map(|failure| {
-        format!("{name} is failing: {}. Fix its target; see `cmq topics {topic}`.", failure.last_error)
-    });
-    let suspended = status.suspended_since_ms.map(|_| {
-        format!("{name} is suspended, and misses new messages. Let its target take the backlog, or delete the subscription.")
-    });
-    let parked = (status.parked > 0).then(|| {
-        let messages = count(status.parked, "parked message");
-        format!("{name} has {messages}. See why with `cmq peek {name}`, then run `cmq redrive {name}`.")
-    });
-    [failing, suspended, parked].into_iter().flatten()
-}
-
-/// A correct filter for rare events matches nothing too, so this is no problem.
-fn filter_note(status: &SubscriptionStatus) -> Option<String> {
-    subscription::matches_nothing(status).then(|| {
-        let name = format!("{}/{}", status.row.topic, status.row.name);
-        let messages = count(status.filtered, "message");
-        format!("The filter of {name} matched 0 of {messages}. Try one with `cmq test-filter {name}`.")
-    })
-}
-
-fn member_remedy(member: &ClusterMember) -> Option<String> {
-    let remedy = match member.health {
-        None => "Start it, or repair the network",
-        Some(health) if health.damaged => "See docs/corruption.md",
-        Some(health) if !health.takes_sends => "Consume or purge messages, or grow its volume",
-        Some(_) => "If that lasts, check its disk and network",
-    };
-    Some(format!("{}: {}. {remedy}.", member.name, member_problems(member)?))
-}
-
-fn cluster_problems(broker: &BrokerStatus, cluster: &Cluster) -> Option<String> {
-    let leaderless = cluster.leaderless_shards.len() as u64;
-    let unhealthy = cluster.members.iter().filter_map(member_problems).count() as u64;
-    labels([
-        (!broker.info.ready, "not ready"),
-        (!cluster.catalogue_has_leader, "the catalogue has no leader"),
-        (leaderless > 0, &format!("{} without a leader", count(leaderless, "shard"))),
-        (unhealthy > 0, &count(unhealthy, "unhealthy member")),
-    ])
-}
-
-fn member_problems(member: &ClusterMember) -> Option<String> {
+fn member_state(member: &ClusterMember) -> Option<String> {
     match (&member.health, member.silent_ms) {
         (Some(health), _) => labels([
             (!health.takes_sends, "disk full"),
@@ -205,20 +202,6 @@ fn row(member: &ClusterMember) -> [String; 5] {
         cell(Some(&member.zone).filter(|zone| !zone.is_empty())),
         count(member.leads_shards.len() as u64, "shard"),
         cell(disk.map(|(free, size)| format!("{} of {}", HumanBytes(free), HumanBytes(size)))),
-        member_problems(member).unwrap_or_else(|| if member.fills > 0 { "backfilling" } else { "ok" }.into()),
+        member_state(member).unwrap_or_else(|| if member.fills > 0 { "backfilling" } else { "ok" }.into()),
     ]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_suspension_is_a_problem_and_a_pause_is_none() {
-        let mut status = SubscriptionStatus::default();
-        status.row.paused = true;
-        assert_eq!(subscription_problems(&status).count(), 0);
-        status.suspended_since_ms = Some(0);
-        assert!(String::from_iter(subscription_problems(&status)).contains("misses new messages"));
-    }
 }

@@ -39,6 +39,11 @@ impl Namespace {
         &self.broker
     }
 
+    /// The namespace to which lists are confined. None: the user speaks for the whole Broker.
+    pub(crate) fn confinement(&self) -> Option<&str> {
+        (self.role != Role::Platform).then_some(self.name.as_str())
+    }
+
     /// Whether lists have something of this owner.
     pub(crate) fn lists(&self, owner: Option<&DeclaredBy>) -> bool {
         self.role == Role::Platform || team(owner) == Some(&self.name)
