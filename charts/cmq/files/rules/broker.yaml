@@ -281,7 +281,7 @@ groups:
           summary: A backlog is more than 7 days old.
           description: >-
             Messages for {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
-            ({{ $labels.job }}) are dead-lettered or dropped after 14 days.
+            ({{ $labels.job }}) are dead-lettered after 14 days. Without a dead-letter queue they expire after 28.
           runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
 
       - alert: CmqSubscriptionParked
@@ -319,7 +319,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Parked messages may soon be dropped.
+          summary: Parked messages may soon expire, or suspend their subscription.
           description: >-
             Those of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) have used half of their room or of their 14 days.
@@ -355,6 +355,111 @@ groups:
           description: >-
             {{ $value | printf "%.0f" }} messages ({{ $labels.job }}) were {{ $labels.outcome }} in 15 minutes: {{ $labels.reason }}.
           runbook_url: docs/metrics.md#cmqmessagesgivenup
+
+      # The next alerts read the list of `cmq status`, and cover the kinds of problems that no other alert does. Every pod shows the whole
+      # list. A series without a subject stands for the problems beyond --metrics-queues.
+      - alert: CmqMessagesExpiringSoon
+        expr: max by (namespace, job, tenant, queue, topic, subscription) (cmq_problems{kind="expiring"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Messages will soon expire.
+          description: >-
+            The oldest message of {{ or $labels.queue $labels.topic "a queue without series" }}{{ with $labels.subscription }}/{{ . }}{{ end }}
+            ({{ $labels.job }}) is in the last quarter of its retention.
+          runbook_url: docs/runbooks.md#cmqmessagesexpiringsoon
+
+      - alert: CmqMessagesLost
+        expr: max by (namespace, job, tenant, queue, topic, subscription) (cmq_problems{kind="lost"}) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Messages were lost within the last week.
+          description: >-
+            Messages of {{ or $labels.queue $labels.topic "a queue without series" }}{{ with $labels.subscription }}/{{ . }}{{ end }}
+            ({{ $labels.job }}) have expired, or a repair gave them up. `cmq status` says how many, and when.
+          runbook_url: docs/runbooks.md#cmqmessageslost
+
+      - alert: CmqDeadLettersWaiting
+        expr: max by (namespace, job, tenant, queue) (cmq_problems{kind="dead_letters"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A dead-letter queue holds messages.
+          description: >-
+            The dead letters in {{ with $labels.queue }}queue {{ . }}{{ else }}a queue without series{{ end }} ({{ $labels.job }})
+            expire unless somebody redrives them.
+          runbook_url: docs/runbooks.md#cmqdeadletterswaiting
+
+      - alert: CmqGroupsStuck
+        expr: max by (namespace, job, tenant, queue) (cmq_problems{kind="stuck_groups"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Groups of a FIFO queue are stuck.
+          description: >-
+            For 15 minutes, groups of {{ with $labels.queue }}queue {{ . }}{{ else }}a queue without series{{ end }} ({{ $labels.job }})
+            have waited for a message that fails, or that its consumer does not finish.
+          runbook_url: docs/runbooks.md#cmqgroupsstuck
+
+      - alert: CmqSubscriptionBehind
+        expr: max by (namespace, job, tenant, topic, subscription) (cmq_problems{kind="old_backlog", subscription!=""}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Messages wait long for a subscription.
+          description: >-
+            Messages have waited for {{ $labels.topic }}/{{ $labels.subscription }} ({{ $labels.job }}) for more than an hour.
+          runbook_url: docs/runbooks.md#cmqsubscriptionbehind
+
+      - alert: CmqQuotaRefusesSends
+        expr: max by (namespace, job, tenant) (cmq_problems{kind="quota_exceeded"}) > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: A quota refuses sends.
+          description: >-
+            For 10 minutes, {{ $labels.job }} has refused sends of {{ with $labels.tenant }}namespace {{ . }}{{ else }}a namespace{{ end }}.
+          runbook_url: docs/runbooks.md#cmqquotarefusessends
+
+      - alert: CmqPushesPaused
+        expr: max by (namespace, job, tenant) (cmq_problems{kind="pushes_paused"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A broker pushes nothing to HTTP endpoints.
+          description: >-
+            A broker of {{ $labels.job }} runs with --push-paused, so the backlogs of its HTTP subscriptions grow.
+          runbook_url: docs/runbooks.md#cmqpushespaused
+
+      - alert: CmqScheduleFailing
+        expr: max by (namespace, job, tenant, queue) (cmq_problems{kind="schedule_failing"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A schedule cannot send its tick.
+          description: >-
+            A schedule of {{ with $labels.queue }}queue {{ . }}{{ else }}a queue without series{{ end }} ({{ $labels.job }})
+            will miss its tick at the deadline. `cmq schedules` says why.
+          runbook_url: docs/runbooks.md#cmqschedulefailing
+
+      - alert: CmqMemberUnhealthy
+        expr: max by (namespace, job) (cmq_problems{kind=~"member_unreachable|member_lagging|broker_behind"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member of the cluster is unreachable or far behind.
+          description: >-
+            For 15 minutes, a member of {{ $labels.job }} has not kept up with the others. `cmq status` names it.
+          runbook_url: docs/runbooks.md#cmqmemberunhealthy
 
       - alert: CmqStorageFillingUp
         # After a purge or a larger volume, the long range takes the step for a trend.

@@ -550,12 +550,12 @@ tests:
           - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
             exp_annotations:
               summary: A backlog is more than 7 days old.
-              description: Messages for t/s (cmq) are dead-lettered or dropped after 14 days.
+              description: Messages for t/s (cmq) are dead-lettered after 14 days. Without a dead-letter queue they expire after 28.
               runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
               summary: A backlog is more than 7 days old.
-              description: Messages for a subscription without series (large) are dead-lettered or dropped after 14 days.
+              description: Messages for a subscription without series (large) are dead-lettered after 14 days. Without a dead-letter queue they expire after 28.
               runbook_url: docs/metrics.md#cmqsubscriptionbacklogold
       - {eval_time: 22m, alertname: CmqSubscriptionBacklogOld, exp_alerts: []}
 
@@ -605,12 +605,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
             exp_annotations:
-              summary: Parked messages may soon be dropped.
+              summary: Parked messages may soon expire, or suspend their subscription.
               description: Those of t/s (cmq) have used half of their room or of their 14 days.
               runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
-              summary: Parked messages may soon be dropped.
+              summary: Parked messages may soon expire, or suspend their subscription.
               description: Those of a subscription without series (large) have used half of their room or of their 14 days.
               runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
       - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
@@ -633,12 +633,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
             exp_annotations:
-              summary: Parked messages may soon be dropped.
+              summary: Parked messages may soon expire, or suspend their subscription.
               description: Those of t/s (cmq) have used half of their room or of their 14 days.
               runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
-              summary: Parked messages may soon be dropped.
+              summary: Parked messages may soon expire, or suspend their subscription.
               description: Those of a subscription without series (large) have used half of their room or of their 14 days.
               runbook_url: docs/metrics.md#cmqsubscriptionparkedatrisk
       - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
@@ -1187,3 +1187,137 @@ tests:
         exp_samples:
           - {labels: '{job="cmq", schedule="nightly", tenant="shop"}', value: 1}
           - {labels: '{job="without-series"}', value: 1}
+
+  - name: each problem of the list alerts its owner once, and a note alerts nobody
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="expiring", tenant="shop", queue="orders"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="b", kind="expiring", tenant="shop", queue="orders"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="expiring", tenant="shop", topic="events", subscription="hook"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="without-series", instance="a", kind="expiring"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="lost", tenant="shop", queue="orders"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="lost"}
+        values: 0x50
+      - series: cmq_problems{job="cmq", instance="a", kind="dead_letters", tenant="shop", queue="dead"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="stuck_groups", queue="jobs.fifo"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="stuck_groups", queue="brief.fifo"}
+        values: 0x9 1x5 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="old_backlog", tenant="shop", topic="events", subscription="hook"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="old_backlog", queue="orders"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="quota_exceeded", tenant="shop"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="pushes_paused", tenant="shop"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="schedule_failing", queue="reports"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="member_unreachable"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="b", kind="member_lagging"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="paused", queue="orders"}
+        values: 0x9 1x30 stale
+      - series: cmq_problems{job="cmq", instance="a", kind="deleted_with_messages", queue="gone"}
+        values: 0x9 1x30 stale
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: CmqMessagesExpiringSoon
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, tenant: shop, queue: orders}
+            exp_annotations:
+              summary: Messages will soon expire.
+              description: The oldest message of orders (cmq) is in the last quarter of its retention.
+              runbook_url: docs/runbooks.md#cmqmessagesexpiringsoon
+          - exp_labels: {severity: critical, job: cmq, tenant: shop, topic: events, subscription: hook}
+            exp_annotations:
+              summary: Messages will soon expire.
+              description: The oldest message of events/hook (cmq) is in the last quarter of its retention.
+              runbook_url: docs/runbooks.md#cmqmessagesexpiringsoon
+          - exp_labels: {severity: critical, job: without-series}
+            exp_annotations:
+              summary: Messages will soon expire.
+              description: The oldest message of a queue without series (without-series) is in the last quarter of its retention.
+              runbook_url: docs/runbooks.md#cmqmessagesexpiringsoon
+      - eval_time: 30m
+        alertname: CmqMessagesLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: orders}
+            exp_annotations:
+              summary: Messages were lost within the last week.
+              description: Messages of orders (cmq) have expired, or a repair gave them up. `cmq status` says how many, and when.
+              runbook_url: docs/runbooks.md#cmqmessageslost
+      - eval_time: 30m
+        alertname: CmqDeadLettersWaiting
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: dead}
+            exp_annotations:
+              summary: A dead-letter queue holds messages.
+              description: The dead letters in queue dead (cmq) expire unless somebody redrives them.
+              runbook_url: docs/runbooks.md#cmqdeadletterswaiting
+      - eval_time: 30m
+        alertname: CmqGroupsStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, queue: jobs.fifo}
+            exp_annotations:
+              summary: Groups of a FIFO queue are stuck.
+              description: For 15 minutes, groups of queue jobs.fifo (cmq) have waited for a message that fails, or that its consumer does not finish.
+              runbook_url: docs/runbooks.md#cmqgroupsstuck
+      - eval_time: 30m
+        alertname: CmqSubscriptionBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, topic: events, subscription: hook}
+            exp_annotations:
+              summary: Messages wait long for a subscription.
+              description: Messages have waited for events/hook (cmq) for more than an hour.
+              runbook_url: docs/runbooks.md#cmqsubscriptionbehind
+      - eval_time: 30m
+        alertname: CmqQuotaRefusesSends
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, tenant: shop}
+            exp_annotations:
+              summary: A quota refuses sends.
+              description: For 10 minutes, cmq has refused sends of namespace shop.
+              runbook_url: docs/runbooks.md#cmqquotarefusessends
+      - eval_time: 30m
+        alertname: CmqPushesPaused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop}
+            exp_annotations:
+              summary: A broker pushes nothing to HTTP endpoints.
+              description: A broker of cmq runs with --push-paused, so the backlogs of its HTTP subscriptions grow.
+              runbook_url: docs/runbooks.md#cmqpushespaused
+      - eval_time: 30m
+        alertname: CmqScheduleFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, queue: reports}
+            exp_annotations:
+              summary: A schedule cannot send its tick.
+              description: A schedule of queue reports (cmq) will miss its tick at the deadline. `cmq schedules` says why.
+              runbook_url: docs/runbooks.md#cmqschedulefailing
+      - eval_time: 30m
+        alertname: CmqMemberUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq}
+            exp_annotations:
+              summary: A member of the cluster is unreachable or far behind.
+              description: For 15 minutes, a member of cmq has not kept up with the others. `cmq status` names it.
+              runbook_url: docs/runbooks.md#cmqmemberunhealthy
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="CmqMessagesLost"}', value: 1}
+      - expr: count(ALERTS)
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{}', value: 11}
+      - {expr: ALERTS, eval_time: 42m, exp_samples: []}
