@@ -100,7 +100,7 @@ def test_why_is_a_fifo_queue_stuck(members, issuer, console):
         worker.receive(visibility_s)
     wait_for(last, "queues/jobs.fifo/blocked-groups", '"receiveCount": 3')
     console.open(last)
-    console.follow("1 group stuck")
+    console.follow("1 stuck group")
     console.shows("0 ready · 59 blocked")
     stuck = console.region("Stuck groups")
     expect(stuck.get_by_role("cell")).to_contain_text(["account-7", "Held by billing/worker, pod worker-7f2a"])

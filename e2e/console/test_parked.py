@@ -73,8 +73,11 @@ def test_a_suspended_subscription_needs_attention(start, console):
     # A real suspension takes a million messages, so the test changes the broker's response.
     page = broker.call("GET", "subscriptions")
     page["subscriptions"][0] |= {"suspendedSinceMs": broker.call("GET", "broker")["nowMs"], "missed": 7}
-    for pattern in ["**/subscriptions*suspended=true*", "**/topics/news/subscriptions*"]:
-        console.page.route(pattern, lambda route: route.fulfill(json=page))
+    console.page.route("**/topics/news/subscriptions*", lambda route: route.fulfill(json=page))
+    problem = {"kind": "subscription_suspended", "severity": "error", "summary": "news/shop.mail is suspended."}
+    problem |= {"subject": {"topic": "news", "subscription": "shop.mail"}, "remedy": "Let its target take the backlog."}
+    problems = broker.call("GET", "problems") | {"problems": [problem]}
+    console.page.route("**/problems", lambda route: route.fulfill(json=problems))
     console.open(broker)
     console.follow("shop.mail is suspended")
     expect(console.rows.first).to_contain_text("Suspended for")

@@ -94,7 +94,7 @@ def test_a_failing_group_that_is_all_in_flight_needs_attention(broker, console):
     for visibility_s in [0, 0, 600]:
         broker.receive("jobs.fifo", max=10, waitSeconds=20, visibilitySeconds=visibility_s)
     console.open(broker)
-    console.follow("1 group stuck")
+    console.follow("1 stuck group")
     expect(console.region("Stuck groups")).to_contain_text("All in flight")
 
 

@@ -12,7 +12,7 @@ def test_schedules_follow_the_brokers_clock(start, console):
     broker.apply(resource("Queue", "reports", schedules=SCHEDULES))
     broker.call("POST", "clock?advance=101h")
     console.open(broker)
-    console.follow("Schedule hourly missed a tick")
+    console.follow("Schedule hourly of reports missed a tick")
     rows = console.region("Schedules").locator("tbody tr")
     expect(rows.first.locator("td")).to_contain_text(["hourly", "0 * * * *", " ago", "in ", "100"])
     expect(rows.last).to_contain_text("Suspended")

@@ -63,7 +63,7 @@ def test_ages_follow_the_brokers_clock(servers, console):
     broker.send("orders", "stuck")
     broker.call("POST", "clock?advance=2h")
     console.open(broker)
-    console.shows("1 message waiting for up to 2 h; nothing is in flight")
+    console.shows("1 message waiting for up to 2 hours; nothing is in flight")
 
 
 def test_charts_join_history_and_polls(broker, console):
@@ -138,7 +138,7 @@ def test_cluster_loses_a_member_and_then_its_quorum(servers, console):
     members[1].kill()
     expect(console.rows.filter(has_text=members[1].address("peer"))).to_contain_text("Unreachable")
     members[2].kill()
-    console.shows("No leader for shards 1, 2, 3: counts and lists may be out of date")
+    console.shows("3 shards are without a leader. No quorum")
 
 
 def test_below_the_path_of_a_proxy(broker, servers, console):

@@ -26,4 +26,4 @@ def test_publish_and_find_the_failing_subscription(start, servers, console):
     expect(console.dialog).to_contain_text("cheaper")
     console.open(broker)
     expect(console.region("Needs attention").get_by_role("link")).to_have_count(1)
-    console.shows("Delivery to shop.mailer fails")
+    console.shows("prices/shop.mailer is failing")

@@ -45,23 +45,6 @@ export const clusterPage = {
   },
 };
 
-/**
- * Sentences about what is wrong, which every page shows.
- * @param {Cluster} cluster
- */
-export function clusterProblems({ catalogueHasLeader, leaderlessShards, members }) {
-  const problems = [];
-  if (!catalogueHasLeader) problems.push("The catalogue has no leader: queues and topics cannot be changed.");
-  if (leaderlessShards.length)
-    problems.push(`No leader for ${shardList(leaderlessShards)}: counts and lists may be out of date.`);
-  for (const { name, reachable, health } of members) {
-    if (!reachable) problems.push(`${name} is unreachable.`);
-    if (health?.damaged) problems.push(`${name} has found corrupt data.`);
-    if (health && !health.takesSends) problems.push(`${name} refuses sends: its disk is nearly full.`);
-  }
-  return problems;
-}
-
 /** @param {number[]} shards */
 function shardList(shards) {
   return `${shards.length === 1 ? "shard" : "shards"} ${shards.join(", ")}`;

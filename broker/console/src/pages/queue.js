@@ -1,6 +1,6 @@
-/** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
+/** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, ProblemList, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
 import { get, getCached, path } from "../core/api.js";
-import { duration, number, plural } from "../core/format.js";
+import { number, plural } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog, Traffic } from "../core/traffic.js";
@@ -14,17 +14,20 @@ import { blockedGroupsCard, stuckGroupsCard } from "../queue/groups.js";
 import { Guide } from "../queue/guide.js";
 import { queueManifest } from "../queue/manifest.js";
 import { RedriveBar } from "../queue/redrive.js";
+import { removalsCard } from "../queue/removals.js";
 import { schedulesView } from "../queue/schedules.js";
 import { LatestEvents } from "../trace/events.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { badge, button, card, codeBlock, notice, pageHeader, queueLink, tabs, when } from "../ui/widgets.js";
+import { problemNotice } from "./attention.js";
 import { grantsCard } from "./grants.js";
 
 /**
  * @typedef {object} Data The optional parts are loaded only if they are shown.
  * @property {Queue} queue
  * @property {MarkedHistory} history
+ * @property {ProblemList} problems
  * @property {Queue} [deadLetterQueue]
  * @property {BlockedGroups} [blocked]
  * @property {Consumers} [consumers]
@@ -79,13 +82,14 @@ export class QueuePage {
     const title = [queue.name, when(queue.kind === "fifo", () => badge("FIFO"))];
     return [
       pageHeader(title, summary(this.#data), this.#actions(broker, queue)),
-      warnings(queue),
+      warnings(this.#data),
       blocked && when(route().params.tab !== "groups", () => stuckGroupsCard(scope, blocked, consumers)),
       this.#guide.view(broker, queue),
       this.#redrive.view(broker, queue),
       when(this.#redrive.isShown, () => this.#causes.view(scope)),
       historyPanel(this.#traffic, history, broker.nowMs),
       scheduled?.schedules.length ? schedulesView(scheduled.schedules, broker.nowMs) : nothing,
+      removalsCard(queue.removals, broker.nowMs),
       tabs("Queue", {
         "": "Messages",
         ...(blocked && { groups: "Blocked groups" }),
@@ -142,9 +146,13 @@ export class QueuePage {
  */
 async function loadData(name, tab) {
   const resource = path`queues/${name}`;
-  const [queue, history] = await Promise.all([get(resource), loadHistory(name)]);
+  const [queue, history, problems] = await Promise.all([
+    get(resource),
+    loadHistory(name),
+    get("problems", { queue: name }),
+  ]);
   /** @type {Data} */
-  const data = { queue, history };
+  const data = { queue, history, problems };
   const target = data.queue.deadLetter?.queue;
   if (target) data.deadLetterQueue = await getCached(10, path`queues/${target}`);
   if (data.queue.declaredBy) data.scheduled = await get(`${resource}/schedules`);
@@ -170,19 +178,16 @@ function summary({ queue: { counts, waitingHere }, deadLetterQueue, blocked }) {
   ];
 }
 
-/** @param {Queue} queue */
-function warnings({ attributes, counts, asksForEncryption }) {
+/** @param {Data} data */
+function warnings({ queue, problems: { problems } }) {
+  // Stuck groups and dead letters have cards of their own.
+  const own = problems.filter(
+    ({ kind, subject }) => subject.queue && kind !== "stuck_groups" && kind !== "dead_letters",
+  );
   return [
-    when(attributes.paused, () => notice("warning", "This queue is paused: it accepts sends, but delivers nothing.")),
-    when(asksForEncryption, () =>
+    own.map(problemNotice),
+    when(queue.asksForEncryption, () =>
       notice("warning", "This queue asks for encryption, which the broker does not do. Encrypt volumes and backups."),
-    ),
-    when(counts.lateWorkSeconds, (seconds) =>
-      notice(
-        "warning",
-        html`Consumers take up to ${duration(seconds * 1000)}, so messages are delivered again while they work. Raise
-        the visibility timeout.`,
-      ),
     ),
   ];
 }

@@ -1,6 +1,5 @@
-/** @import { Broker, MarkedHistory, QueueList, QueueSummary, Totals } from "../types.js" */
+/** @import { Broker, Cluster, MarkedHistory, ProblemList, QueueList, QueueSummary, Totals } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
-/** @import { Finding } from "./attention.js" */
 /** @typedef {QueueSummary & { traffic: Traffic }} Row */
 import { get, getCached } from "../core/api.js";
 import { duration, number, plural, rate } from "../core/format.js";
@@ -25,7 +24,7 @@ import {
   segments,
   when,
 } from "../ui/widgets.js";
-import { attention, loadFindings } from "./attention.js";
+import { attention } from "./attention.js";
 
 const PAGE_SIZE = 50;
 
@@ -45,20 +44,18 @@ const COLUMNS = [
 export class QueuesPage {
   title = "Queues";
   #traffic = new Traffic();
-  /** @type {{ totals: Totals, history: MarkedHistory, findings: Finding[], rows: Row[], cursor: string | null } | undefined} */
+  /** @type {{ totals: Totals, history: MarkedHistory, rows: Row[], cursor: string | null } | undefined} */
   #data;
 
-  /** @param {Broker} broker */
-  async load(broker) {
+  async load() {
     const { search, sort, cursor, dead_letters } = route().params;
     const query = { search: search?.trim(), sort, cursor, dead_letters, limit: PAGE_SIZE };
-    /** @type {[Totals, MarkedHistory, QueueList, QueueList, Finding[]]} */
-    const [totals, history, list, histories, findings] = await Promise.all([
+    /** @type {[Totals, MarkedHistory, QueueList, QueueList]} */
+    const [totals, history, list, histories] = await Promise.all([
       get("totals"),
       loadHistory(),
       get("queues", query),
       getCached(60, "queues", { ...query, history: true }),
-      loadFindings(broker.nowMs),
     ]);
     const rows = list.queues.map((queue) => {
       const traffic = this.#data?.rows.find(({ name }) => name === queue.name)?.traffic ?? new Traffic();
@@ -66,20 +63,24 @@ export class QueuesPage {
       return { ...queue, traffic: traffic.record(queue, list.atMs, past) };
     });
     this.#traffic.record(totals, totals.atMs, history);
-    this.#data = { totals, history, findings, rows, cursor: list.cursor };
+    this.#data = { totals, history, rows, cursor: list.cursor };
   }
 
-  /** @param {Broker} broker */
-  view(broker) {
+  /**
+   * @param {Broker} broker
+   * @param {Cluster} _cluster
+   * @param {ProblemList} problems
+   */
+  view(broker, _cluster, problems) {
     if (!this.#data) return nothing;
-    const { totals, history, findings, rows, cursor } = this.#data;
+    const { totals, history, rows, cursor } = this.#data;
     const mayCreate = broker.allowsChanges && broker.createsQueues;
-    if (!totals.queues) return noQueues(mayCreate);
+    if (!totals.queues) return [attention(problems), noQueues(mayCreate)];
     const create = when(mayCreate, () => button([icon("plus"), "Create queue"], openCreate));
     const isUnused = broker.allowsChanges && !totals.counters.sent && !backlog(totals.counts);
     return html`${pageHeader("Queues", `${plural(totals.queues, "queue")} at ${broker.clientUrl}`, create)}
       ${when(isUnused, () => welcome(rows))} ${historyPanel(this.#traffic, history, broker.nowMs)}
-      ${attention(findings)}
+      ${attention(problems)}
       <section class="card" aria-label="Queues">
         <header>${searchBox("Find a queue")}${kindFilter()}</header>
         ${

@@ -2,10 +2,7 @@
 import { duration, NONE, number, timestamp } from "../core/format.js";
 import { html } from "../core/screen.js";
 import { table } from "../ui/table.js";
-import { badge, card, notice } from "../ui/widgets.js";
-
-/** A miss needs attention for a day, so that one at night is seen in the morning. */
-const MISS_SHOWN_MS = 24 * 3_600_000;
+import { badge, card } from "../ui/widgets.js";
 
 /**
  * @param {Schedule[]} schedules
@@ -19,19 +16,7 @@ export function schedulesView(schedules, nowMs) {
     { title: "Next tick", cell: ({ suspend, nextTickMs }) => (suspend ? badge("Suspended") : tick(nextTickMs, nowMs)) },
     { title: "Missed", style: "numeric", cell: ({ missed }) => number(missed) },
   ]);
-  return [scheduleProblems(schedules, nowMs).map((text) => notice("warning", text)), card("Schedules", list)];
-}
-
-/**
- * @param {Schedule[]} schedules
- * @param {number} nowMs
- */
-export function scheduleProblems(schedules, nowMs) {
-  return schedules.flatMap(({ name, problem, lastMissMs }) => {
-    if (problem) return `Schedule ${name} cannot send its tick: ${problem}`;
-    if (lastMissMs === null || nowMs - lastMissMs >= MISS_SHOWN_MS) return [];
-    return `Schedule ${name} missed a tick ${duration(nowMs - lastMissMs)} ago; send it yourself if it is still needed`;
-  });
+  return card("Schedules", list);
 }
 
 /**

@@ -5,7 +5,7 @@ import { errorText, hasStatus } from "../core/api.js";
 import { duration } from "../core/format.js";
 import { route } from "../core/route.js";
 import { html, nothing, repeat } from "../core/screen.js";
-import { clusterProblems } from "../pages/cluster.js";
+import { isOfCluster, problemNotice } from "../pages/attention.js";
 import { openConnect } from "../queue/connect.js";
 import { icon } from "../ui/icons.js";
 import { badge, button, empty, iconButton, notice, when } from "../ui/widgets.js";
@@ -50,7 +50,7 @@ function health({ context, outcome: { error } }) {
   if (error && !hasStatus(error, 400, 404)) return badge("Unavailable", "bad");
   if (!context) return nothing;
   if (!context.broker.ready) return badge("Not ready", "bad");
-  return clusterProblems(context.cluster).length ? badge("Degraded", "warning") : badge("Serving", "good");
+  return context.problems.problems.some(isOfCluster) ? badge("Degraded", "warning") : badge("Serving", "good");
 }
 
 /** @param {Visit} visit */
@@ -59,8 +59,8 @@ function content({ page, context, outcome: { error, loadedMs } }) {
   const age = loadedMs ? `This page is ${duration(Date.now() - loadedMs)} old. ` : "";
   const placeholder = error ? nothing : html`<p class="empty muted">Loading…</p>`;
   return html`${when(error, () => notice("bad", `${errorText(error)}. ${age}Retrying…`))}
-    ${context && clusterProblems(context.cluster).map((problem) => notice("warning", problem))}
+    ${context?.problems.problems.filter(isOfCluster).map(problemNotice)}
     <div class=${error ? "stack stale" : "stack"}>
-      ${context && loadedMs ? page.view(context.broker, context.cluster) : placeholder}
+      ${context && loadedMs ? page.view(context.broker, context.cluster, context.problems) : placeholder}
     </div>`;
 }

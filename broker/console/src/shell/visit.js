@@ -1,4 +1,4 @@
-/** @import { Broker, Cluster, Queue } from "../types.js" */
+/** @import { Broker, Cluster, ProblemList, Queue } from "../types.js" */
 import { get } from "../core/api.js";
 import { Poller } from "../core/poller.js";
 import { redraw } from "../core/screen.js";
@@ -8,7 +8,7 @@ import { redraw } from "../core/screen.js";
  * @property {string} title
  * @property {Queue} [queue] The queue for the Connect panel.
  * @property {(broker: Broker) => Promise<void>} [load] Called at each poll.
- * @property {(broker: Broker, cluster: Cluster) => unknown} view Called once a poll has succeeded.
+ * @property {(broker: Broker, cluster: Cluster, problems: ProblemList) => unknown} view Called once a poll has succeeded.
  */
 
 /** The time for which one page is open: its polls and their outcome. */
@@ -20,7 +20,7 @@ export class Visit {
 
   /**
    * @param {Page} page
-   * @param {{ broker: Broker, cluster: Cluster }} [context]
+   * @param {{ broker: Broker, cluster: Cluster, problems: ProblemList }} [context]
    */
   constructor(page, context) {
     /** @readonly */
@@ -50,9 +50,9 @@ export class Visit {
 
   async #load() {
     try {
-      /** @type {[Broker, Cluster]} */
-      const [broker, cluster] = await Promise.all([get("broker"), get("cluster")]);
-      this.#context = { broker, cluster };
+      /** @type {[Broker, Cluster, ProblemList]} */
+      const [broker, cluster, problems] = await Promise.all([get("broker"), get("cluster"), get("problems")]);
+      this.#context = { broker, cluster, problems };
       await this.page.load?.(broker);
       this.#outcome = { loadedMs: Date.now() };
     } catch (error) {
