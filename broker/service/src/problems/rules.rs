@@ -201,8 +201,7 @@ impl Findings {
                     (count(tally.messages, "message"), duration(self.since(tally.latest_ms)));
                 let summary =
                     format!("{subject} has lost {messages} to {word} in all, the latest {ago} ago.");
-                let remedy =
-                    "Send them again if they are needed. This is listed for a week after the latest loss.";
+                let remedy = "Resend what is still needed. This is listed for a week after the latest loss.";
                 self.add(ProblemKind::Lost, subject, tally.latest_ms, summary, remedy);
             }
         }
