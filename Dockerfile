@@ -1,8 +1,8 @@
 # syntax=docker/dockerfile:1
 # The two images. The cache mounts need BuildKit (Docker's buildx plugin) or buildah:
 #
-#   docker build --target broker   -t cmq-broker:0.3.0 .
-#   docker build --target operator -t cmq-operator:0.3.0 .
+#   docker build --target broker   -t cmq-broker:0.4.0 .
+#   docker build --target operator -t cmq-operator:0.4.0 .
 #
 # Both bases can be others, such as mirrors; the second needs the C library and certificates, nothing else.
 # .ci/release/image replaces a build stage with a program that is built already.

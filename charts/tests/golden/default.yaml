@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -93,8 +93,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -305,8 +305,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -334,8 +334,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -356,8 +356,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 spec:
   replicas: 1
   strategy:
@@ -378,8 +378,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cmq-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cmq-0.4.0
     spec:
       serviceAccountName: cmq-operator
       terminationGracePeriodSeconds: 30
@@ -409,7 +409,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        image: cmq-operator:0.3.0
+        image: cmq-operator:0.4.0
         imagePullPolicy: IfNotPresent
         env:
         - name: CMQ_OPERATOR_NAMESPACE
@@ -429,7 +429,7 @@ spec:
         - name: CMQ_OPERATOR_ADDR
           value: 0.0.0.0:8080
         - name: CMQ_OPERATOR_BROKER_IMAGE
-          value: cmq-broker:0.3.0
+          value: cmq-broker:0.4.0
         - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
           value: IfNotPresent
         ports:
@@ -477,8 +477,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -494,8 +494,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cmq-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cmq-0.4.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -516,7 +516,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: uninstall
-        image: cmq-operator:0.3.0
+        image: cmq-operator:0.4.0
         imagePullPolicy: IfNotPresent
         args:
         - uninstall
@@ -566,8 +566,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 ---
 apiVersion: v1
 kind: Pod
@@ -580,8 +580,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -605,7 +605,7 @@ spec:
       type: RuntimeDefault
   containers:
   - name: preflight
-    image: cmq-operator:0.3.0
+    image: cmq-operator:0.4.0
     imagePullPolicy: IfNotPresent
     args:
     - preflight
@@ -649,8 +649,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -679,8 +679,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -701,8 +701,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -726,5 +726,5 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0

@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -47,8 +47,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 rules:
 - apiGroups:
@@ -95,8 +95,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 rules:
 - apiGroups:
@@ -331,8 +331,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
@@ -361,8 +361,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -384,8 +384,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 spec:
   replicas: 2
@@ -407,8 +407,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cmq-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cmq-0.4.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -514,8 +514,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
   annotations:
     helm.sh/hook: pre-delete
@@ -532,8 +532,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.3.0
-        helm.sh/chart: cmq-0.3.0
+        app.kubernetes.io/version: 0.4.0
+        helm.sh/chart: cmq-0.4.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -613,8 +613,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 ---
 apiVersion: v1
@@ -628,8 +628,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
   annotations:
     example.com/scrape: 'true'
@@ -705,8 +705,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 spec:
   maxUnavailable: 1
@@ -728,8 +728,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 rules:
 - apiGroups:
@@ -759,8 +759,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -782,8 +782,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
 spec:
   clusterIP: None
@@ -808,8 +808,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.3.0
-    helm.sh/chart: cmq-0.3.0
+    app.kubernetes.io/version: 0.4.0
+    helm.sh/chart: cmq-0.4.0
     team: platform
   annotations:
     example.com/role: queues
