@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
 """Has the broker of a release write the archive that broker/tests/releases opens.
 
+    make_fixture.py target/releases/ee530fa4/cmq-broker broker/tests/releases/0.3.0.tar.gz
     make_fixture.py target/releases/8560191c/cmq-broker broker/tests/releases/0.2.0.tar.gz
     make_fixture.py target/releases/1c0bbb34/cmq-broker broker/tests/releases/0.1.0.tar.gz
     make_fixture.py target/releases/4e862080/cmq-broker broker/tests/releases/format-1.tar.gz --format-1
 
 The archive has the volume `killed`, and in `expected.json` what that release itself finds in it. It also has a `backup`
-or, for format 1, the volume `stopped`. So that no message ever expires, the broker runs with a manual clock. The one of
-format 1 has none, and runs in the next century by libfaketime.
+or, for format 1, the volume `stopped`. From 0.3.0 on, it has `backup.age` too, with its key in `backup.key`.
+
+So that no message ever expires, the broker runs with a manual clock. The one of format 1 has none, and runs in the next
+century by libfaketime.
 """
 
 import argparse
@@ -18,30 +21,61 @@ import tempfile
 import time
 from pathlib import Path
 
+import names
+import parked
 import scenario
+import schedules
 import topics
 from process import Broker
+
+# A key pair of age that protects nothing but these archives.
+PUBLIC_KEY = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"
+PRIVATE_KEY = "AGE-SECRET-KEY-1DAHXC7FQVEHHYGR5DPJJQCMVW4EHGETJYP6X2UM5WVAZQCMDWYHQ4WESH3"
 
 
 def expectation(broker):
     return {"clusterId": broker.admin("GET", "/broker")["clusterId"], "queues": scenario.describe(broker)}
 
 
+def switch_naming(broker: Broker, program: str) -> None:
+    """Existing queues keep their names, so those that `scenario.fill_sqs` declares are made first."""
+    for queue in ("paused", "backoff"):
+        scenario.declare(broker, queue)
+    broker.stop()
+    broker.flags.append(names.FLAG)
+    broker.start(program)
+
+
+def write_encrypted_backup(broker: Broker, program: str, out: Path) -> None:
+    flags = [f"--from=http://{broker.address('admin')}", f"--to={out / 'backup.age'}", f"--encrypt-to={PUBLIC_KEY}"]
+    subprocess.run([program, "backup", *flags], check=True)
+    (out / "backup.key").write_text(f"{PRIVATE_KEY}\n")
+
+
 def write_current(program, work, out):
     with Broker(work / "data", "--shards=2", "--clock=manual") as broker:
         broker.start(program)
+        engine = broker.engine_version()
+        if engine >= 3:
+            schedules.fill(broker)
         scenario.fill_backlogs(broker)
         # Each start begins a segment of the log, and from nine segments on the oldest moves to the tables.
         for _ in range(10):
             broker.stop()
             broker.start(program)
         scenario.fill_states(broker)
-        has_topics = broker.admin("GET", "/broker")["engine"]["version"] >= 2
-        if has_topics:
+        if engine >= 2:
             topics.fill_outboxes(broker)
             topics.fill_fan_out(broker)
+        if engine >= 3:
+            parked.fill_standard(broker)
+            parked.declare_fifo(broker)
+            switch_naming(broker, program)
+            names.fill(broker)
         # A checkpoint follows a second after a change. What comes after it is only in the log.
         time.sleep(2)
+        if engine >= 3:
+            parked.fill_fifo(broker)
         handle = scenario.fill_sqs(broker)
         broker.kill()
         assert list(broker.data_dir.glob("db/trees/keyspaces/[1-9]/tables/*")), "no rows are in tables"
@@ -54,7 +88,10 @@ def write_current(program, work, out):
         assert status == 200
         (out / "backup").write_bytes(backup)
         expected = expectation(broker) | {"receiptHandle": handle}
-        if has_topics:
+        if engine >= 3:
+            write_encrypted_backup(broker, program, out)
+            expected |= {"parked": parked.describe(broker), "schedules": broker.admin("GET", "/schedules")["queues"]}
+        if engine >= 2:
             topics.assert_half_done(broker)
             expected |= topics.describe(broker)
             # A later release may resume the fan-out at once. The tests receive these messages instead.

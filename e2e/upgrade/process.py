@@ -20,6 +20,9 @@ def newest_engine_version() -> int:
 
 
 class Broker(BrokerProcess):
+    def engine_version(self) -> int:
+        return int(self.admin("GET", "/broker")["engine"]["version"])
+
     def cmq(self, action, codes=(0,), **parameters):
         form = urllib.parse.urlencode({"Action": action, **parameters})
         headers = {"Content-Type": "application/x-www-form-urlencoded"}

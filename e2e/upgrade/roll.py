@@ -6,19 +6,17 @@ import sys
 import tempfile
 from pathlib import Path
 
+import parked
 import scenario
+import schedules
 import topics
 from ledger import Ledger, verify, wait_for_traffic
 from process import Broker, newest_engine_version, until
 
 
-def engine_version(broker):
-    return broker.admin("GET", "/broker")["engine"]["version"]
-
-
 def roll(brokers, program, ledgers):
     """Restarts one broker after the other. The first is killed, so that each program replays a log of the other."""
-    before = engine_version(brokers[0])
+    before = brokers[0].engine_version()
     for at, broker in enumerate(brokers):
         if at == 0:
             broker.kill()
@@ -26,7 +24,7 @@ def roll(brokers, program, ledgers):
             broker.stop()
         broker.start(program)
         wait_for_traffic(ledgers)
-        assert engine_version(broker) == before
+        assert broker.engine_version() == before
         print(broker.data_dir.name, "runs", broker.admin("GET", "/broker")["version"], flush=True)
 
 
@@ -61,7 +59,13 @@ def main(old, new, stack):
     scenario.fill_states(first)
     scenario.fill_sqs(first)
     at_rest = scenario.describe(first)
-    has_topics, newest = engine_version(first) >= 2, newest_engine_version()
+    has_topics, newest = first.engine_version() >= 2, newest_engine_version()
+    has_engine_3 = first.engine_version() >= 3
+    if has_engine_3:
+        schedules.fill(first)
+        parked.fill(first)
+        given_up = parked.describe(first)
+        at_rest["undelivered"] = scenario.describe(first)["undelivered"]
     if has_topics:
         topics.fill_outboxes(first)
         topics.fill_fan_out(first)
@@ -87,7 +91,7 @@ def main(old, new, stack):
     assert declare_grants(first) == ([] if has_topics else ["engine_waits"])
     roll([last], new, ledgers)
     until("the upgrade finishes", lambda: first.request("admin", "POST", "/api/v1/upgrade/finish")[0] == 200)
-    until("all brokers follow", lambda: all(engine_version(broker) == newest for broker in brokers))
+    until("all brokers follow", lambda: all(broker.engine_version() == newest for broker in brokers))
     wait_for_traffic(ledgers)
     assert last.admin("GET", "/trace?queue=load-0")["events"], "the switch survives a rollback"
     verify(ledgers)
@@ -105,6 +109,10 @@ def main(old, new, stack):
     if has_topics:
         scenario.assert_contains(topics.describe(first), subscribed)
         topics.assert_backlogs_arrive(first)
+    if has_engine_3:
+        scenario.assert_contains(parked.describe(first), given_up)
+        parked.assert_redrives_arrive(first)
+        schedules.assert_each_tick_once(first)
     publish_into_old_queue(brokers)
     assert declare_grants(first) == []
     print("the upgrade is finished, and a topic delivers into a queue of the old release")

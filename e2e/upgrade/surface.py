@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Prints the public surface of a version, one item a line, or checks that it has every item of a release's list.
 
-    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.2.0.txt
-    surface.py SOURCE BROKER OPERATOR CMQ --check surface-0.1.0.txt surface-0.2.0.txt
+    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.3.0.txt
+    surface.py SOURCE BROKER OPERATOR CMQ --check surface-*.txt
 
 Flags and variables come from the programs' help. Routes, response fields and metrics come from a running broker.
 Resource fields and chart values come from their schemas. Annotations, and metrics that need peers or an operator, come
@@ -20,7 +20,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import parked
 import scenario
+import schedules
 import topics
 import yaml
 from process import Broker, until
@@ -223,9 +225,11 @@ def call_topic_routes(broker: Recorder) -> None:
 def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
     with Recorder(work / "cli", "--clock=manual") as broker, Broker(work / "foreign") as foreign:
         broker.start(program)
+        schedules.fill(broker)
         scenario.fill_states(broker)
         scenario.fill_sqs(broker)
         call_topic_routes(broker)
+        parked.fill(broker)
         foreign.start(program)
         foreign_queue = foreign.sqs("CreateQueue", QueueName="moved")["QueueUrl"]
         foreign.send("moved", ["one"])
@@ -236,6 +240,7 @@ def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
             "AWS_REGION": "us-east-1",
             "AWS_EC2_METADATA_DISABLED": "true",
         }
+        dead_letter = broker.messages("undelivered")[0]["id"]
         commands = {
             "status": ["status"],
             "console": ["console"],
@@ -257,6 +262,20 @@ def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
             "upgrade finish": ["upgrade", "finish"],
             "import": ["import", "--from", f"http://{broker.address('client')}"],
             "move": ["move", "--from", foreign_queue, "purged"],
+            "schedules": ["schedules", "reports"],
+            "trace --on": ["trace", "--queue", "purged", "--on"],
+            "trace": ["trace", dead_letter],
+            "consumers": ["consumers", "tagged"],
+            "blocked": ["blocked", "groups.fifo"],
+            "test-filter": ["test-filter", "news", "three"],
+            "dead-letters": ["dead-letters", "undelivered"],
+            "export": ["export", "undelivered"],
+            "export --to": ["export", "undelivered", "--to", work / "export"],
+            "load": ["load", "purged", work / "export"],
+            "edit": ["edit", "undelivered", dead_letter, "--body", "edited", "--to", "purged"],
+            "peek TOPIC/SUBSCRIPTION": ["peek", "invoices/shop.small"],
+            "redrive TOPIC/SUBSCRIPTION": ["redrive", "invoices/shop.rejecting"],
+            "purge TOPIC/SUBSCRIPTION": ["purge", "invoices/shop.small"],
         }
         for label, arguments in commands.items():
             command = [cli, *arguments, "-o", "json", "--yes"]

@@ -1,8 +1,10 @@
 """What 0.2.0 added: topics with deliveries that are under way, and grants."""
 
+import contextlib
 import http.server
 import threading
 import urllib.parse
+from collections.abc import Iterator
 from typing import Any
 
 import scenario
@@ -56,7 +58,7 @@ def wait_for_payments(broker: Broker, queue: str, count: int) -> None:
 
 
 def fill_fan_out(broker: Broker) -> None:
-    """Leaves `ahead.fifo` with a batch of each group that `full.fifo` lacks. In 0.2.0, more wait behind it."""
+    """Leaves `ahead.fifo` with messages of each group that `full.fifo` lacks. In 0.2.0, more wait behind them."""
     declare(broker, "topics", "payments", topicName="payments.fifo", fifo="Queue", contentBasedDeduplication=True)
     for queue in FIFO_TARGETS:
         declare_target(broker, queue)
@@ -74,11 +76,17 @@ def fill_fan_out(broker: Broker) -> None:
     wait_for_failure(broker, "queue_full")
     for first in range(HALF_DELIVERED, PUBLISHED, 10):
         publish_payments(broker, range(first, first + 10))
+    wait_for_payments(broker, "ahead.fifo", delivered_ahead(broker))
+
+
+def delivered_ahead(broker: Broker) -> int:
+    """From engine version 3 on, a full queue does not hold up the other subscribers."""
+    return PUBLISHED if broker.engine_version() >= 3 else HALF_DELIVERED
 
 
 def assert_half_done(broker: Broker) -> None:
     found = [len(broker.messages(queue, "state=ready")) for queue in FIFO_TARGETS]
-    assert found == [HALF_DELIVERED * len(GROUPS), DELIVERED * len(GROUPS)], found
+    assert found == [delivered_ahead(broker) * len(GROUPS), DELIVERED * len(GROUPS)], found
 
 
 def wait_for_failure(broker: Broker, cause: str) -> None:
@@ -98,6 +106,15 @@ class NotFound(http.server.BaseHTTPRequestHandler):
         """The broker reports the failures."""
 
 
+@contextlib.contextmanager
+def failing_endpoint() -> Iterator[str]:
+    """Yields its URL. Pause its subscriptions within the block: afterwards the port may belong to somebody else."""
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), NotFound) as endpoint:
+        threading.Thread(target=endpoint.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{endpoint.server_port}/"
+        endpoint.shutdown()
+
+
 def fill_outboxes(broker: Broker) -> None:
     """Leaves `EVENTS` in the outboxes of a missing queue and of an endpoint. Some pushes have failed."""
     grants = [{"serviceAccount": "web", "rights": ["send"]}]
@@ -109,24 +126,23 @@ def fill_outboxes(broker: Broker) -> None:
     sns(broker, "Subscribe", "news", subscription)
     declare(broker, "subscriptions", "late", topic=in_shop("news"), target={"queue": "late"})
 
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), NotFound) as endpoint:
-        threading.Thread(target=endpoint.serve_forever, daemon=True).start()
-        hook = {"topic": in_shop("news"), "target": {"http": {"url": f"http://127.0.0.1:{endpoint.server_port}/"}}}
+    with failing_endpoint() as url:
+        hook = {"topic": in_shop("news"), "target": {"http": {"url": url}}}
         declare(broker, "subscriptions", "hook", **hook)
         for body in EVENTS[:2]:
             sns(broker, "Publish", "news", {"Message": body})
         wait_for_failure(broker, "endpoint_failing")
         wait_for_failure(broker, "queue_missing")
-        # Whoever opens this volume must not push to a port that belongs to somebody else by then.
         declare(broker, "subscriptions", "hook", **hook, paused=True)
-        endpoint.shutdown()
     for body in EVENTS[2:]:
         sns(broker, "Publish", "news", {"Message": body})
 
 
 def describe(broker: Broker) -> Json:
     """Every topic and subscription, without the state of its deliveries."""
-    changing = {"backlog", "oldestAgeMs", "failure"}
+    changing = {"backlog", "oldestAgeMs", "oldestParkedAgeMs", "failure"}
+    # These are counted in memory, or depend on the size of the volume.
+    changing |= {"matched", "filtered", "lastMatchedMs", "backlogPercent", "parkedPercent"}
     return {
         kind: [
             {name: row[name] for name in row if name not in changing} for row in broker.admin("GET", f"/{kind}")[kind]
