@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, Instant};
 
+use cmq_base::testing::SOON;
 use cmq_harness::blocking::Broker;
 use cmq_harness::process::Program;
 use serde_json::{Value, json};
@@ -29,8 +31,9 @@ impl Fixture {
     /// A restore gives messages new SQS ids (docs/backup.md).
     pub(crate) fn without_sqs_ids(mut self) -> Self {
         let queues = self.expected["queues"].as_object_mut().unwrap().values_mut();
-        for message in queues.filter_map(|queue| queue.get_mut("messages")?.as_array_mut()).flatten() {
-            message.as_object_mut().unwrap().remove("sqsId");
+        queues.filter_map(|queue| queue.get_mut("messages")).for_each(remove_sqs_ids);
+        if let Some(Value::Object(parked)) = self.expected.get_mut("parked") {
+            parked.values_mut().for_each(remove_sqs_ids);
         }
         self
     }
@@ -41,6 +44,30 @@ impl Fixture {
 
     pub(crate) fn expected(&self, field: &str) -> &str {
         self.expected[field].as_str().unwrap()
+    }
+
+    /// The bodies that the release showed in a queue.
+    pub(crate) fn bodies(&self, queue: &str) -> impl Iterator<Item = &str> {
+        let messages = self.expected["queues"][queue]["messages"].as_array().unwrap();
+        messages.iter().map(|message| message["body"]["text"].as_str().unwrap())
+    }
+
+    /// A schedule of the one queue that has any, as the release showed it.
+    pub(crate) fn schedule(&self, name: &str) -> &Value {
+        let schedules = self.expected["schedules"][0]["schedules"].as_array().unwrap();
+        schedules.iter().find(|schedule| schedule["name"] == name).unwrap()
+    }
+
+    /// Compares every parked copy, with its origin, with what the release showed.
+    pub(crate) fn assert_parked_copies_of(&self, broker: &Broker) {
+        for (path, copies) in self.expected["parked"].as_object().unwrap() {
+            assert_contains(&get(broker, &format!("{path}?body=full"))["messages"], copies, path);
+        }
+    }
+
+    /// Compares every schedule, with its last, next and missed ticks, with what the release showed.
+    pub(crate) fn assert_schedules_of(&self, broker: &Broker) {
+        assert_contains(&get(broker, "/schedules")["queues"], &self.expected["schedules"], "schedules");
     }
 
     /// Compares the settings of every topic and subscription with what the release showed.
@@ -81,7 +108,13 @@ impl Fixture {
     }
 }
 
-fn assert_delivers(broker: &Broker, queue: &str, expected: BTreeSet<String>) {
+fn remove_sqs_ids(messages: &mut Value) {
+    for message in messages.as_array_mut().unwrap() {
+        message.as_object_mut().unwrap().remove("sqsId");
+    }
+}
+
+pub(crate) fn assert_delivers(broker: &Broker, queue: &str, expected: BTreeSet<String>) {
     let mut delivered = drain(broker, queue);
     delivered.sort();
     assert_eq!(delivered, Vec::from_iter(expected), "{queue}");
@@ -120,6 +153,30 @@ pub(crate) fn get(broker: &Broker, path: &str) -> Value {
     let (status, response) = broker.admin(&format!("/api/v1{path}"));
     assert_eq!(status, 200, "{path}: {response}");
     serde_json::from_str(&response).unwrap()
+}
+
+pub(crate) fn post(broker: &Broker, path: &str, body: &Value) -> Value {
+    let (status, response) = broker.post(&format!("/api/v1{path}"), &body.to_string());
+    assert_eq!(status, 200, "{path}: {response}");
+    serde_json::from_str(&response).unwrap()
+}
+
+/// Declares a queue of the namespace `shop`, and returns its stored name.
+pub(crate) fn declare_queue(broker: &Broker, name: &str, mut spec: Value) -> String {
+    spec["brokerRef"] = json!({"name": "main"});
+    let response =
+        post(broker, "/declare", &json!({"queues": [{"namespace": "shop", "name": name, "spec": spec}]}));
+    assert_eq!(response["problems"], json!([]));
+    let qualified = response["names"][0]["queueName"].as_str();
+    qualified.or(spec["queueName"].as_str()).unwrap_or(name).to_owned()
+}
+
+pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    let deadline = Instant::now() + SOON;
+    while !condition() {
+        assert!(Instant::now() < deadline, "not in time: {what}");
+        std::thread::sleep(Duration::from_millis(50));
+    }
 }
 
 fn messages(broker: &Broker, queue: &str, state: &str) -> Vec<Value> {

@@ -4,7 +4,10 @@
 
 mod fixture;
 mod format1;
+mod names;
+mod parked;
 mod paths;
+mod schedules;
 mod topics;
 
 use std::path::Path;
@@ -80,24 +83,34 @@ fn a_backup_of_0_1_0_restores_whole() {
     assert_sqs_state(&broker);
 }
 
-/// Checks all of the archive of 0.2.0 at an engine version: 2, or the newest.
-fn assert_whole_0_2_0(fixture: &Fixture, dir: &Path, engine: u32) {
-    let broker = start(dir, &["--clock=manual"]);
-    let version = || get(&broker, "/broker")["engine"]["version"].take();
-    assert_eq!(version(), 2, "a rollback is still possible");
+fn engine_version(broker: &Broker) -> Value {
+    get(broker, "/broker")["engine"]["version"].take()
+}
+
+/// Starts a broker on data of the engine version `stored`, and finishes its upgrade unless that is `wanted`.
+fn start_at(dir: &Path, flags: &[&str], stored: u32, wanted: u32) -> Broker {
+    let broker = start(dir, flags);
+    assert_eq!(engine_version(&broker), stored, "a rollback is still possible");
     let deadline = Instant::now() + SOON;
-    while version() != engine {
+    while engine_version(&broker) != wanted {
         let (_, response) = broker.order("/api/v1/upgrade/finish");
         assert!(Instant::now() < deadline, "the upgrade does not finish: {response}");
         std::thread::sleep(Duration::from_millis(50));
     }
+    broker
+}
+
+/// Checks all of the archive of 0.2.0 at an engine version: 2, or the newest.
+fn assert_whole_0_2_0(fixture: &Fixture, dir: &Path, engine: u32) {
+    let flags = ["--clock=manual"];
+    let broker = start_at(dir, &flags, 2, engine);
     fixture.assert_served_by(&broker);
     fixture.assert_topics_of(&broker);
     topics::assert_backlogs_arrive(&broker);
     assert_sqs_state(&broker);
-    assert_eq!(version(), engine);
+    assert_eq!(engine_version(&broker), engine);
     drop(broker);
-    topics::assert_grants_apply(dir);
+    topics::assert_grants_apply(dir, &flags);
 }
 
 fn open_killed_0_2_0(engine: u32) {
@@ -132,4 +145,66 @@ fn a_backup_of_0_2_0_restores_whole() {
 #[test]
 fn a_backup_of_0_2_0_is_whole_after_the_upgrade() {
     restore_0_2_0(*ENGINE_VERSIONS.end());
+}
+
+/// Checks all of the archive of 0.3.0 at an engine version: 3, or the newest.
+fn assert_whole_0_3_0(fixture: &Fixture, dir: &Path, engine: u32) {
+    let flags = ["--clock=manual", names::FLAG];
+    let broker = start_at(dir, &flags, 3, engine);
+    fixture.assert_served_by(&broker);
+    fixture.assert_topics_of(&broker);
+    fixture.assert_parked_copies_of(&broker);
+    fixture.assert_schedules_of(&broker);
+    topics::assert_backlogs_arrive(&broker);
+    assert_sqs_state(&broker);
+    parked::assert_redrives_arrive(&broker);
+    schedules::assert_each_tick_once(fixture, &broker);
+    assert_eq!(engine_version(&broker), engine);
+    drop(broker);
+    topics::assert_grants_apply(dir, &flags);
+    names::assert_short_names_apply(dir);
+}
+
+fn open_killed_0_3_0(engine: u32) {
+    let fixture = Fixture::unpack("0.3.0");
+    let dir = fixture.path("killed");
+    assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
+    assert_whole_0_3_0(&fixture, &dir, engine);
+}
+
+fn restore_0_3_0(engine: u32) {
+    let fixture = Fixture::unpack("0.3.0").without_sqs_ids();
+    let dir = fixture.path("restored");
+    run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
+    assert_whole_0_3_0(&fixture, &dir, engine);
+}
+
+#[test]
+fn a_killed_volume_of_0_3_0_opens_whole() {
+    open_killed_0_3_0(3);
+}
+
+#[test]
+fn a_killed_volume_of_0_3_0_is_whole_after_the_upgrade() {
+    open_killed_0_3_0(*ENGINE_VERSIONS.end());
+}
+
+#[test]
+fn a_backup_of_0_3_0_restores_whole() {
+    restore_0_3_0(3);
+}
+
+#[test]
+fn a_backup_of_0_3_0_is_whole_after_the_upgrade() {
+    restore_0_3_0(*ENGINE_VERSIONS.end());
+}
+
+#[test]
+fn an_encrypted_backup_of_0_3_0_restores_whole() {
+    let fixture = Fixture::unpack("0.3.0").without_sqs_ids();
+    let [dir, backup, key] = ["restored", "backup.age", "backup.key"].map(|name| fixture.path(name));
+    let restore = ["restore", "--from", backup.to_str().unwrap(), "--decrypt-with", key.to_str().unwrap()];
+    assert!(run(&dir, &restore[..3]).unwrap_err().contains("--decrypt-with"));
+    run(&dir, &restore).unwrap();
+    assert_whole_0_3_0(&fixture, &dir, 3);
 }

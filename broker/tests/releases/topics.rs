@@ -8,10 +8,10 @@ use cmq_base::testing::SOON;
 use cmq_harness::blocking::Broker;
 use cmq_harness::endpoint::Endpoint;
 use futures_util::FutureExt;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::call_sqs;
-use crate::fixture::{drain, get, start};
+use crate::fixture::{declare_queue, drain, get, post, start};
 
 const GROUPS: [&str; 3] = ["a", "b", "c"];
 /// Messages of each group of `payments.fifo`.
@@ -22,10 +22,10 @@ const EVENTS: usize = 5;
 const SECONDS_MAX: u32 = 280;
 
 /// Starts a broker with a key, because one without allows everything.
-pub(crate) fn assert_grants_apply(dir: &Path) {
+pub(crate) fn assert_grants_apply(dir: &Path, flags: &[&str]) {
     let keys = dir.with_extension("keys");
     std::fs::write(&keys, "- { id: AKIDweb, secret: a-long-random-text, serviceAccount: shop/web }").unwrap();
-    let broker = start(dir, &["--clock=manual", "--access-keys", keys.to_str().unwrap()]);
+    let broker = start(dir, &[flags, &["--access-keys", keys.to_str().unwrap()]].concat());
     for (call, grantee) in [("right=send&topic=news", "web"), ("right=receive&queue=filtered", "worker")] {
         for account in ["web", "worker"] {
             let decision = get(&broker, &format!("/can-i?identity=shop/{account}&{call}"));
@@ -39,14 +39,14 @@ pub(crate) fn assert_backlogs_arrive(broker: &Broker) {
     publish_more(broker);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let mut endpoint = runtime.block_on(Endpoint::start()).unwrap();
-    repair_targets(broker, &endpoint);
+    let late = repair_targets(broker, &endpoint);
 
     let mut targets = [("ahead.fifo", Vec::new()), ("full.fifo", Vec::new())];
     let (mut forwarded, mut pushed) = (BTreeSet::new(), BTreeSet::new());
     let (deadline, mut seconds) = (Instant::now() + SOON, 0);
     loop {
         targets.iter_mut().for_each(|(queue, bodies)| drain_fifo(broker, queue, bodies));
-        forwarded.extend(drain(broker, "late"));
+        forwarded.extend(drain(broker, &late));
         while let Some(body) = endpoint.next().now_or_never() {
             pushed.insert(String::from_utf8(body.into()).unwrap());
         }
@@ -90,12 +90,20 @@ fn publish_more(broker: &Broker) {
     );
 }
 
-fn repair_targets(broker: &Broker, endpoint: &Endpoint) {
+/// Returns the stored name of the queue that was missing.
+fn repair_targets(broker: &Broker, endpoint: &Endpoint) -> String {
     let full = json!({"queueName": "full.fifo", "fifo": {}, "visibilityTimeoutSeconds": 43_200});
-    for (name, mut spec) in [("full", full), ("late", json!({}))] {
-        spec["brokerRef"] = json!({"name": "main"});
-        let queue = json!({"namespace": "shop", "name": name, "spec": spec});
-        assert_eq!(post(broker, "/declare", &json!({"queues": [queue]}))["problems"], json!([]));
+    declare_queue(broker, "full", full);
+    let late = declare_queue(broker, "late", json!({}));
+    // With names per namespace the new queue has a qualified name, which its subscription gets with the next declaration.
+    if late != "late" {
+        let subscription = json!({
+            "object": {"namespace": "shop", "name": "late"},
+            "topic": {"namespace": "shop", "name": "news"},
+            "target": {"queue": "late"},
+        });
+        let response = post(broker, "/declare/topics", &json!({"subscriptions": [subscription]}));
+        assert!(response["subscriptions"][0]["done"].is_object(), "{response}");
     }
     let hook = json!({
         "object": {"namespace": "shop", "name": "hook"},
@@ -104,17 +112,12 @@ fn repair_targets(broker: &Broker, endpoint: &Endpoint) {
     });
     let response = post(broker, "/declare/topics", &json!({"subscriptions": [hook]}));
     assert_eq!(response["subscriptions"][0]["done"]["paused"], false, "{response}");
+    late
 }
 
-fn drain_fifo(broker: &Broker, queue: &str, bodies: &mut Vec<String>) {
+pub(crate) fn drain_fifo(broker: &Broker, queue: &str, bodies: &mut Vec<String>) {
     while let Some(message) = call_sqs(broker, "ReceiveMessage", queue, json!({}))["Messages"].get(0) {
         bodies.push(message["Body"].as_str().unwrap().to_owned());
         call_sqs(broker, "DeleteMessage", queue, json!({"ReceiptHandle": message["ReceiptHandle"]}));
     }
-}
-
-fn post(broker: &Broker, path: &str, body: &Value) -> Value {
-    let (status, response) = broker.post(&format!("/api/v1{path}"), &body.to_string());
-    assert_eq!(status, 200, "{path}: {response}");
-    serde_json::from_str(&response).unwrap()
 }
