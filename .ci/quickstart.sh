@@ -6,10 +6,8 @@ CLIENT=http://127.0.0.1:9324
 READY_WITHIN_S=60
 
 step_quickstart() {
-    local port code=0 keys="$SCRATCH/keys.yaml"
-    for port in 9324 9326; do
-        ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
-    done
+    local code=0 keys="$SCRATCH/keys.yaml"
+    need_default_ports
     need_broker
     local -x AWS_ENDPOINT_URL=$CLIENT CMQ_PUSH_LOOPBACK_ONLY=true
     export CMQ_DATA_DIR="$SCRATCH/data"
@@ -62,6 +60,13 @@ step_quickstart() {
     call ListQueue | grep '"code":4'
     stop_broker
     unset CMQ_DATA_DIR
+}
+
+need_default_ports() {
+    local port
+    for port in 9324 9326; do
+        ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
+    done
 }
 
 # The README's command. Its own debug build would compile the dependencies again, without the features of the tests. So `full` adds the

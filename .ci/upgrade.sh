@@ -19,6 +19,59 @@ step_upgrade() {
     done
     .venv/bin/python e2e/upgrade/migrate.py "target/releases/$FORMAT_1_RELEASE/cmq-broker" "$BROKER_PROGRAM"
     test_cli e2e/cli/test_old_broker.py
+    quickstart_on_old_volume "target/releases/$LAST_RELEASE"
+    crash_loops_on_old_volumes "target/releases/$LAST_RELEASE"
+}
+
+# quickstart_on_old_volume FOLDER: the README's first message at that release, after its kill, and after the finished upgrade.
+quickstart_on_old_volume() {
+    local -x CMQ_DATA_DIR="$SCRATCH/old-quickstart" CMQ_PUSH_LOOPBACK_ONLY=true
+    need_default_ports
+    start_broker echo "$1/cmq-broker --manifests $1/source/examples/quickstart.yaml"
+    send_first_message 1
+    kill -KILL "$BROKER"
+    wait "$BROKER" || true
+
+    start_broker readme_serve
+    send_first_message 2
+    curl -sS --fail-with-body -X POST -H 'X-Requested-By: test' "$ADMIN/api/v1/upgrade/finish"
+    send_first_message 3
+    stop_broker
+    expect_newest_engine "$CMQ_DATA_DIR"
+}
+
+# send_first_message COUNT: runs the README's block, after which the queue must hold so many messages.
+send_first_message() {
+    local found
+    readme_block 'first message' | bash -euxo pipefail | grep '<Body>hello</Body>'
+    found="$(curl -sS "$ADMIN/api/v1/queues/orders/messages?state=any&body=full" | grep -o '"text":"hello"' | wc -l)"
+    ((found == $1)) || fail "the queue holds $found of $1 messages"
+}
+
+# crash_loops_on_old_volumes FOLDER: each broker is of that release until its first fault. The upgrade finishes between later faults.
+crash_loops_on_old_volumes() {
+    local -x OLD_BROKER="$1/cmq-broker" NEW_BROKER="$BROKER_PROGRAM" STARTED="$SCRATCH/started"
+    local switching=e2e/upgrade/old-then-new flags=(--topics --broker-arg=--upgrade-wait=0) data=data
+    build_tests
+    if [[ -w /dev/fuse ]]; then
+        flags+=(--forget)
+        data=durable/data
+    else
+        leave_out "loss of power: there is no /dev/fuse"
+    fi
+    target/debug/kill-loop --broker "$switching" "${flags[@]}" --kills 5 --dir "$SCRATCH/old-alone"
+    expect_newest_engine "$SCRATCH/old-alone/$data"
+    BROKER_PROGRAM=$switching cluster_loop "${flags[@]}" --broker-arg=--shards=3 --kills 3 --pauses 1 --stops 1 --outages 2 \
+        --acks 300 --connections 5 --dir "$SCRATCH/old-cluster"
+    expect_newest_engine "$SCRATCH/old-cluster/broker-1/$data"
+}
+
+# expect_newest_engine DATA_DIR: the catalogue and every shard of this volume have finished the upgrade.
+expect_newest_engine() {
+    local found newest
+    newest="$(cd e2e/upgrade && python3 -B -c 'import process; print(process.newest_engine_version())')"
+    found="$("$BROKER_PROGRAM" inspect --data-dir "$1" --output=json | grep -oP '"engineVersion": ?\K\d+' | sort -u)"
+    [[ $found == "$newest" ]] || fail "$1 has the engine versions $found, not $newest"
 }
 
 # upgrade_on_cluster CLUSTER COMMIT: `helm upgrade` from that release under load, on a cluster that is up and empty.
