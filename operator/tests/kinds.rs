@@ -5,6 +5,8 @@
 // Here, because only the tests of the operator see all crates, and a test binary of its own would be one more to link.
 #[path = "releases/written_for_0_2_0.rs"]
 mod written_for_0_2_0;
+#[path = "releases/written_for_0_3_0.rs"]
+mod written_for_0_3_0;
 
 use std::fmt::Debug;
 
