@@ -28,6 +28,7 @@ mod tests {
     use std::path::Path;
 
     use cmq_engine::catalogue::Member;
+    use cmq_engine::version::ENGINE_VERSIONS;
     use cmq_replication::driver::Config;
     use cmq_service::Rules;
     use cmq_service::testing::TestNode;
@@ -70,7 +71,7 @@ mod tests {
     async fn the_call_succeeds_where_no_upgrade_waits() {
         let broker = Broker::start(1, true).await;
         let response = broker.ask("POST", "/api/v1/upgrade/finish", BY).await;
-        assert_eq!(response, (200, json!({ "version": 3, "waitsFor": null })));
+        assert_eq!(response, (200, json!({ "version": ENGINE_VERSIONS.end(), "waitsFor": null })));
         broker.end().await;
     }
 }
