@@ -6,10 +6,8 @@ CLIENT=http://127.0.0.1:9324
 READY_WITHIN_S=60
 
 step_quickstart() {
-    local port keys="$SCRATCH/keys.yaml"
-    for port in 9324 9326; do
-        ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
-    done
+    local keys="$SCRATCH/keys.yaml"
+    need_default_ports
     # Only the build of the tests includes `cmq`.
     build_tests
     need_broker
@@ -102,6 +100,13 @@ run_worker() {
     kill "$worker"
     wait "$worker" || true
     LEFT_RUNNING=("$BROKER")
+}
+
+need_default_ports() {
+    local port
+    for port in 9324 9326; do
+        ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
+    done
 }
 
 # The README's command. Its own debug build would compile the dependencies again, without the features of the tests. So `full` adds the

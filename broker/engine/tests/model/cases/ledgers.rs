@@ -17,7 +17,7 @@ impl World {
     /// The count of a cause and its latest stamp, after a restart.
     fn removed(&mut self, slot: usize, cause: RemovalCause) -> (u64, u64) {
         self.checkpoint_and_crash();
-        let tally = self.replica.shard.ledger(self.queue(slot)).unwrap().removals.of(cause);
+        let tally = self.replica.shard.ledger(self.queue(slot)).expect("a queue that is there").removals.of(cause);
         (tally.messages, tally.latest_ms)
     }
 
@@ -29,7 +29,7 @@ impl World {
 
     /// A source that keeps 14 days, and gives up after one receive. Returns its dead-letter queue, which keeps a minute.
     fn put_long_lived_source(&mut self) -> usize {
-        let dead = dead_letter_slot(SOURCE).unwrap();
+        let dead = dead_letter_slot(SOURCE).expect("a place with one");
         self.put_plain(dead);
         self.put(SOURCE, |attributes| {
             attributes.retention_seconds = 14 * 86_400;
