@@ -35,6 +35,8 @@ pub const MAX_TIME_TO_LIVE_SECONDS: RangeInclusive<u32> = 300..=43_200;
 /// Seconds that a message waits before it is tried again.
 pub const RETRY_BACKOFF_SECONDS: RangeInclusive<u32> = 1..=43_200;
 /// Sources that one dead-letter queue serves at most. A shard looks at all of them when that queue changes.
+///
+/// Beyond it: the broker refuses the call.
 pub const DEAD_LETTER_SOURCES_MAX: u16 = 1_000;
 
 /// Number of a queue, unique in its Broker and never used again.

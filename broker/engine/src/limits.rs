@@ -11,16 +11,24 @@ pub const SEQUENCE_MAX: u64 = 1 << 54;
 /// Bytes that one receive hands out at most, unless a single message is larger: sixteen messages of the largest default size.
 pub const RECEIVE_BYTES_MAX: u32 = 1 << 20;
 /// Shards of a Broker: the shard takes 9 bits of a message id.
+///
+/// Beyond it: the broker does not start, or refuses the membership change.
 pub const SHARDS_MAX: u16 = (1 << 9) - 1;
 /// Changes of the members whose stamps the catalogue keeps. They tell a broker that was away from one of another history.
 pub const MEMBER_CHANGES_MAX: usize = 64;
 /// Messages of one shard that are in flight; in engine version 1, delayed ones count too. They end by themselves. A queue may
 /// have as many as it leaves free, so that a quiet one finds room beside any number of busy ones.
+///
+/// Beyond it: the caller gets a retryable error.
 pub const HIDDEN_MAX: usize = 1_000_000;
 /// So many more may be in flight. Delays can take days, and those of many queues could leave receives no room.
+///
+/// Beyond it: the caller gets a retryable error.
 pub const IN_FLIGHT_RESERVE: usize = HIDDEN_MAX / 10;
 /// Messages of a shard that were removed from the middle of a backlog, and are remembered until receives get there; about
 /// 150 bytes of memory each.
+///
+/// Beyond it: the admin API responds with status 503.
 pub const HOLES_MAX: usize = 250_000;
 /// Messages of a lane that wait in memory after a lease, where a handle still finds them. Those beyond go to disk, as those
 /// whose delay has ended do. Where messages move to a dead-letter queue by age, only [`RECORDS_CROWDED`] limits them.
@@ -31,6 +39,8 @@ pub const RECEIVES_IN_FRONT: u32 = 3;
 /// Messages of a shard that have state in memory and are not delayed, at which a lease that ends adds to it no more.
 pub const RECORDS_CROWDED: usize = HIDDEN_MAX / 2;
 /// Messages of a queue on one shard that are leased or wait for their retry. So one queue alone never makes a shard crowded.
+///
+/// Beyond it: receives wait, as they do at `maxInFlight`.
 pub const OUT_MAX: usize = RECORDS_CROWDED / 2;
 /// Messages of a queue on one shard that have state in memory and are not delayed, at which no more are parked. They may stay parked
 /// as long as a backlog lasts, and must not make the shard crowded.
@@ -40,12 +50,20 @@ pub const OWN_LANES_MAX: usize = 20_000;
 /// Lanes that all further groups of a standard queue share.
 pub const SHARED_LANES: usize = 1_024;
 /// Lanes that a redrive marks at once. Each is a row of the next checkpoint.
+///
+/// Beyond it: the other groups follow, with the messages that they hold by then.
 pub const REDRIVE_LANES_MAX: usize = 4_096;
 /// Message groups of one shard that hold messages, in engine version 1. Shared like [`HIDDEN_MAX`].
+///
+/// Beyond it: a send to a new group gets a retryable error.
 pub const LANES_MAX: usize = 250_000;
 /// Deduplication ids of one shard that are inside their window, in engine version 1. Shared like [`HIDDEN_MAX`].
+///
+/// Beyond it: the caller gets a retryable error.
 pub const DEDUPLICATION_IDS_MAX: usize = 2_000_000;
 /// Deduplication ids of a shard from which on those of messages that follow others are not added: the rest is for clients.
+///
+/// Beyond it: a call with `cmq.completes` succeeds, but its retry gets `ReceiptHandleIsInvalid`.
 pub const FOLLOWER_IDS_MAX: usize = DEDUPLICATION_IDS_MAX / 4;
 /// Receives of a FIFO queue that can be repeated, on one shard. Beyond it, an old one cannot be repeated any more. Each takes
 /// about 100 bytes of memory, and 24 for each message.
@@ -53,6 +71,8 @@ pub const ATTEMPTS_MAX: usize = 1_000;
 /// Schedules of a queue whose watermarks a shard keeps, the removed ones included.
 pub const SCHEDULE_WATERMARKS_MAX: usize = 64;
 /// The highest priority of a message; each has a lane of its own.
+///
+/// Beyond it: the caller gets `InvalidParameterValue`.
 pub const PRIORITY_MAX: u8 = 9;
 /// Milliseconds for which a deduplication id is remembered, and a receive can be repeated.
 pub const DEDUPLICATION_WINDOW_MS: u64 = 300_000;
@@ -81,19 +101,33 @@ pub const KEPT_SEGMENTS_MAX: usize = 64;
 /// Slots over which the message groups of a FIFO queue spread; each has its shard for good.
 pub const HOME_SLOTS: u64 = 1_024;
 /// Queues of a Broker.
+///
+/// Beyond it: the caller gets code 4450, module 10220.
 pub const QUEUES_MAX: usize = 10_000;
 /// Topics of a Broker. Each costs as much as an empty queue.
+///
+/// Beyond it: the caller gets code 4450, or `TopicLimitExceeded`.
 pub const TOPICS_MAX: usize = 10_000;
 /// Subscriptions of a Broker. Each costs an empty queue, and a long poll at every member.
+///
+/// Beyond it: the caller gets code 4500, or `SubscriptionLimitExceeded`.
 pub const SUBSCRIPTIONS_MAX: usize = 10_000;
 /// Subscriptions of one topic: a publish makes a send for each.
+///
+/// Beyond it: the caller gets code 4500, or `SubscriptionLimitExceeded`.
 pub const TOPIC_SUBSCRIPTIONS_MAX: usize = 1_000;
 /// A topic's subscriptions times its message size limit: what one publish may have to store.
+///
+/// Beyond it: the caller gets code 4500, or `SubscriptionLimitExceeded`.
 pub const FAN_OUT_BYTES_MAX: u64 = 256 << 20;
 /// Bytes of the labels of a queue, names and texts together. SQS allows a policy of 8,192 bytes and 50 tags of 384
 /// characters, which are 38,400 bytes where a letter takes two; the rest is for the smaller attributes.
+///
+/// Beyond it: the broker refuses the call.
 pub const LABELS_BYTES_MAX: usize = 48 << 10;
 /// Bytes of the labels of all queues. Every broker keeps them in memory.
+///
+/// Beyond it: the broker refuses the call.
 pub const LABELS_ALL_BYTES_MAX: usize = 32 << 20;
 
 /// How much of a shared `capacity` one of so many `tenants` may hold while all others hold `others`.

@@ -1,11 +1,8 @@
 //! A backup whose messages are past their retention.
 
-use cmq_broker::replication::copy::format::BlockWriter;
 use cmq_harness::blocking::Broker;
 
 use super::*;
-
-const DAY_MS: u64 = 86_400_000;
 
 fn manual(dir: &Path) -> Broker {
     Broker::start(&Program::new(BROKER).with(&["--clock", "manual", "--shards", "2"]), dir)
@@ -21,23 +18,6 @@ fn held(broker: &Broker, queue: &str) -> Value {
     call(broker, &format!("Action=GetQueueAttributes&queueName={queue}"))["activeMsgNum"].take()
 }
 
-/// Makes a backup of a manual clock five days old, by moving the clock that it is restored with.
-fn age(file: &Path) {
-    let bytes = std::fs::read(file).unwrap();
-    let (mut reader, mut writer, mut aged) =
-        (BlockReader::new(&bytes[..]), BlockWriter::default(), Vec::new());
-    loop {
-        let mut block = reader.next_block().unwrap();
-        if let Block::Beginning(beginning) = &mut block {
-            *beginning.clock_ms.as_mut().unwrap() += 5 * DAY_MS;
-        }
-        aged.extend(writer.write(&block));
-        if matches!(block, Block::End { .. }) {
-            return std::fs::write(file, aged).unwrap();
-        }
-    }
-}
-
 #[test]
 fn an_old_backup_warns_of_expiry_or_gives_each_message_a_full_retention() {
     let place = tempfile::tempdir().unwrap();
@@ -50,7 +30,7 @@ fn an_old_backup_warns_of_expiry_or_gives_each_message_a_full_retention() {
     }
     let from = format!("http://{}", old.admin_address());
     assert!(tool(&["backup", "--from", &from, "--to", text(&file)]).status.success());
-    age(&file);
+    aged::age(&file, 5);
     let restore = |name: &str, flags: &[&str]| {
         let dir = place.path().join(name);
         let output = tool(&[&["restore", "--from", text(&file), "--data-dir", text(&dir)], flags].concat());

@@ -18,6 +18,7 @@ use cmq_harness::process::{Ports, Program, Server};
 use serde_json::Value;
 use tokio::task::{LocalSet, spawn_local};
 
+mod aged;
 mod clouds;
 mod encryption;
 mod expired;

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+#[path = "../backup/aged.rs"]
+mod aged;
 mod fixture;
 mod format1;
 mod names;
@@ -197,6 +199,31 @@ fn a_backup_of_0_3_0_restores_whole() {
 #[test]
 fn a_backup_of_0_3_0_is_whole_after_the_upgrade() {
     restore_0_3_0(*ENGINE_VERSIONS.end());
+}
+
+#[test]
+fn an_old_backup_of_0_3_0_keeps_its_messages_or_counts_them() {
+    let fixture = Fixture::unpack("0.3.0");
+    let backup = fixture.path("backup");
+    aged::age(&backup, 60);
+    let restore = |name: &str, flags: &[&str]| {
+        let dir = fixture.path(name);
+        run(&dir, &[&["restore", "--from", backup.to_str().unwrap()], flags].concat()).unwrap();
+        let broker = start(&dir, &["--clock=manual", names::FLAG]);
+        assert_eq!(engine_version(&broker), *ENGINE_VERSIONS.end());
+        assert_eq!(broker.order("/api/v1/clock?advance=1ms").0, 200);
+        broker
+    };
+    let has_losses = |broker: &Broker| {
+        let problems = get(broker, "/problems")["problems"].take();
+        problems.as_array().unwrap().iter().any(|problem| problem["kind"] == "lost")
+    };
+    let plain = restore("plain", &[]);
+    assert!(drain(&plain, "tagged").is_empty() && has_losses(&plain));
+
+    let kept = restore("kept", &["--keep-expired"]);
+    assert!(drain(&kept, "tagged").contains(&"urgent".to_owned()) && !has_losses(&kept));
+    parked::assert_redrives_arrive(&kept);
 }
 
 #[test]

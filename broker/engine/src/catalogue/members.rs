@@ -10,8 +10,12 @@ use crate::faults::{self, Fault};
 use crate::limits::MEMBER_CHANGES_MAX;
 
 /// Members of a Broker at most.
+///
+/// Beyond it: the broker refuses the membership change.
 pub const MEMBERS_MAX: usize = 9;
 /// Bytes of the name of a zone at most, as of a label in Kubernetes.
+///
+/// Beyond it: the broker refuses the membership change.
 pub const ZONE_BYTES_MAX: usize = 63;
 
 /// How many members may store each message. The first is the default.

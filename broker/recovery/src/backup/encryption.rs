@@ -17,10 +17,16 @@ use age_core::format::{FileKey, Stanza};
 use cmq_base::text;
 
 /// Public keys of one backup at most.
+///
+/// Beyond it: the backup fails.
 const RECIPIENTS_MAX: usize = 8;
 /// Bytes of a file of private keys at most.
+///
+/// Beyond it: the restore fails.
 const KEY_FILE_BYTES_MAX: u64 = 1 << 20;
 /// Bytes of an age header at most. The parser has no limit of its own.
+///
+/// Beyond it: the file counts as damaged.
 pub(super) const HEADER_BYTES_MAX: u64 = 16 << 10;
 /// What every age file begins with.
 const MAGIC: &[u8] = b"age-encryption.org/";

@@ -13,6 +13,8 @@ use cmq_storage::options::RESERVE_BYTES;
 use super::{BACKLOG_MESSAGES_MAX, DELIVER_WITHIN, FailureCause, OUTBOX_IN_FLIGHT_MAX};
 
 /// Copies of all outboxes that wait for a retry, each of which takes memory. An outbox may have as many as it leaves free.
+///
+/// Beyond it: the other copies of the subscription wait.
 pub const RETRYING_MAX: u64 = 200_000;
 /// A pool has this part of a volume.
 const POOLS_IN_VOLUME: u64 = 8;

@@ -10,6 +10,8 @@ use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Bytes of one pool: leased messages, and what receives on their way have reserved. Pushes and deliveries to queues have one each.
+///
+/// Beyond it: copies wait on disk. A subscription takes as much as it leaves free.
 pub const DISPATCH_BYTES_MAX: usize = 32 << 20;
 /// What a push counts at least. The pool thereby shares out the 4,096 concurrent requests of a broker too.
 pub(super) const PUSH_BYTES_MIN: usize = 8 << 10;

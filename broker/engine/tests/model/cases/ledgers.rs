@@ -17,7 +17,8 @@ impl World {
     /// The count of a cause and its latest stamp, after a restart.
     fn removed(&mut self, slot: usize, cause: RemovalCause) -> (u64, u64) {
         self.checkpoint_and_crash();
-        let tally = self.replica.shard.ledger(self.queue(slot)).expect("a queue that is there").removals.of(cause);
+        let tally =
+            self.replica.shard.ledger(self.queue(slot)).expect("a queue that is there").removals.of(cause);
         (tally.messages, tally.latest_ms)
     }
 
