@@ -25,11 +25,11 @@ const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The longest pause, well within a lease.
 const PAUSE_MAX: Duration = Duration::from_secs(4);
-/// Pause between two measurements of the backlogs, and between two evictions.
+/// Pause between two measurements of the backlogs, and between two clean-ups.
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// Pause between two reports to the catalogue.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
-/// Pause between two searches for what has expired.
+/// Pause between two searches for pending subscriptions that have expired.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
 /// How long dispatchers have to finish or hand back their messages when the broker stops.
 const STOP_WITHIN: Duration = Duration::from_secs(2);
@@ -121,14 +121,15 @@ async fn measure(service: &Service) {
     }
 }
 
-/// Only the leader of the catalogue evicts, because two brokers would dead-letter the same copies.
+/// Only the leader of the catalogue cleans up, because two brokers would dead-letter the same copies.
 async fn clean_up(service: &Service) {
     loop {
         sleep(MEASURE_EVERY).await;
         if !service.directory.topics().is_empty()
             && service.inner.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
         {
-            service.evict_copies().await;
+            _ = service.drop_excess_history().await;
+            service.dead_letter_overflows().await;
             _ = service.finish_removals().await;
         }
     }
@@ -146,7 +147,6 @@ async fn sweep(service: &Service) {
         sleep(SWEEP_EVERY).await;
         // What fails is left for the next sweep.
         _ = service.expire_pending_subscriptions().await;
-        _ = service.count_expired_backlog().await;
     }
 }
 

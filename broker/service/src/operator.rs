@@ -16,6 +16,7 @@ mod blocked;
 mod browse;
 mod dead_letters;
 pub(crate) mod decode;
+mod moves;
 mod newest;
 mod redrive;
 mod replace;

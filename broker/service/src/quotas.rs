@@ -4,6 +4,7 @@
 //! the rate is divided equally. Only new messages and new queues are refused, so a namespace can always get below its quota again.
 
 mod file;
+mod history;
 mod holdings;
 mod ledger;
 mod policy;
@@ -19,10 +20,13 @@ use cmq_metrics::quotas::QuotaStats;
 use tokio::time::Instant;
 
 use crate::Service;
+use crate::topics::faults::Fault;
 use ledger::Ledger;
 
 pub use file::{QuotaFile, QuotaFileError};
 pub(crate) use holdings::Holdings;
+#[cfg(test)]
+pub(crate) use ledger::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER};
 pub(crate) use policy::Policy;
 pub(crate) use shares::SETTINGS_SHARE_USED;
 
@@ -65,8 +69,16 @@ impl Quotas {
     }
 
     /// How near a namespace is to twice its backlog quota, which bounds what the quota itself does not refuse.
-    pub(crate) fn hard_limit_percent(&self, namespace: &str) -> u32 {
+    fn hard_limit_percent(&self, namespace: &str) -> u32 {
         self.ledger().map_or(0, |ledger| ledger.hard_limit_percent(namespace))
+    }
+
+    /// The same without rewind history, which gives way. At 100, subscriptions to other teams' topics are suspended.
+    pub(crate) fn undeleted_percent(&self, namespace: &str) -> u32 {
+        if Fault::HistorySuspends.is_active() {
+            return self.hard_limit_percent(namespace);
+        }
+        self.ledger().map_or(0, |ledger| ledger.undeleted_percent(namespace))
     }
 
     pub(crate) fn stats(&self) -> Vec<QuotaStats> {

@@ -13,7 +13,8 @@
 //! * **It is acknowledged when every copy has a place**: its queue, or its outbox. Only a full backlog refuses it, before any copy is stored
 //!   (`bounds.rs`).
 //! * **A copy leaves its outbox only after it is stored elsewhere**: in its target, in the dead-letter queue, or among the parked copies
-//!   (`give_up.rs`). `evict.rs` and `removal.rs` have the exceptions, and count them.
+//!   (`give_up.rs`). No bound takes one out. It is lost only at the end of its retention, by a purge or with its subscription, and the
+//!   engine's ledgers count each of these.
 //! * **A FIFO topic** orders and deduplicates in its own queue. From there a message goes to each ordered outbox, and then to the target. Both
 //!   steps are [transfers](cmq_engine::transfer) with a watermark, so a repetition adds nothing, however late it comes.
 //! * **Dispatchers** are consumers. Every broker keeps a long poll on each hidden queue, so nothing is assigned, and the messages of a broker that dies come
@@ -38,7 +39,6 @@ pub(crate) mod declare;
 mod deliver;
 mod entry;
 mod error;
-mod evict;
 #[doc(hidden)]
 pub mod faults;
 mod fence;
@@ -55,6 +55,7 @@ mod manage;
 mod matches;
 mod memory;
 mod outbox;
+mod overflow;
 mod parked;
 mod policy;
 mod publication;
@@ -64,6 +65,7 @@ mod removal;
 mod report;
 mod rights;
 mod settings;
+mod space;
 mod status;
 mod subscribe;
 mod tester;
@@ -139,8 +141,9 @@ pub(super) struct Shared {
     push_memory: memory::Pool,
     queue_memory: memory::Pool,
     peer_tallies: matches::PeerTallies,
-    /// Unset: they follow from the smallest volume.
+    /// Set by tests, which need lower ones.
     bounds: OnceLock<bounds::Bounds>,
+    recent_space: space::RecentSpace,
 }
 
 impl Service {

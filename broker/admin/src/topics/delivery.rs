@@ -45,7 +45,7 @@ pub struct SubscriptionStatus {
     pub oldest_parked_age_ms: Option<u64>,
     /// How much of its bound the backlog takes. At 100 publishes are refused, or the subscription is suspended.
     pub backlog_percent: u32,
-    /// How much of their bound the parked copies take. Beyond 100 the oldest are dropped.
+    /// How much of their bound the parked copies take. At 100 the subscription is suspended.
     pub parked_percent: u32,
     /// Whether its target seems to be gone for good. Its backlog then never fails a publish, and has a bounded share of the volume.
     pub abandoned: bool,

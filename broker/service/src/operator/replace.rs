@@ -8,10 +8,11 @@ use cmq_engine::attributes::QueueKind;
 use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::{Attribute, MessageHead};
-use cmq_replication::Request;
+use cmq_engine::outcome::Handled;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
-use super::{BodyPart, MessageName, MessageQuery, MessageRef, OperatorError, StoredMessage};
+use super::moves::IfInFlight;
+use super::{BodyPart, MessageName, MessageQuery, OperatorError, SeenMessage, StoredMessage};
 use crate::topics::take_origin;
 use crate::types::{Outgoing, ServiceError};
 use crate::{Service, run_to_end, send};
@@ -87,7 +88,7 @@ impl Service {
                 Some(target) => service.replace_in_queue(target, &original, head, body).await?,
                 None => service.replace_copy(&queue, &original, head, body).await?,
             };
-            replaced.warning = service.remove_original(&queue.name, original.seen.reference).await;
+            replaced.warning = service.delete_original(&original.seen).await;
             tracing::info!(
                 queue = &*queue.name,
                 to = replaced.to,
@@ -137,19 +138,20 @@ impl Service {
     ) -> Result<Replaced, OperatorError> {
         let encoded = head.encode();
         send::check(queue, &Outgoing { head: Some(head.into()), ..Outgoing::text(body.clone()) })?;
-        let origin = self.send_edited_copy(queue, original.seen.id, &encoded, body).await?;
+        let origin = self.send_edited_copy(queue, &original.seen, &encoded, body).await?;
         let mut replaced = Replaced::default();
         replaced.to = format!("{}/{}", origin.topic, origin.subscription);
         Ok(replaced)
     }
 
     /// Returns a warning unless it deleted the message. One in flight stays: deleting it would unlock its group while a consumer works.
-    async fn remove_original(&self, queue: &str, original: MessageRef) -> Option<String> {
-        let request = Request::Remove { shard: original.shard, message: original.delivery.if_ready() };
-        Some(match self.operate(queue, request, |_| ()).await.err()? {
-            OperatorError::MessageMissing => ORIGINAL_GONE.into(),
-            OperatorError::WrongState => ORIGINAL_RECEIVED.into(),
-            error => format!("The original may still be there ({error}). Delete it."),
-        })
+    async fn delete_original(&self, original: &SeenMessage) -> Option<String> {
+        let finish = async { self.finish_move(original, IfInFlight::Keep, self.has_ledgers().await?).await };
+        match finish.await {
+            Ok(Handled::Done) => None,
+            Ok(Handled::Missing) => Some(ORIGINAL_GONE.into()),
+            Ok(Handled::Unsuited) => Some(ORIGINAL_RECEIVED.into()),
+            Err(error) => Some(format!("The original may still be there ({error}). Delete it.")),
+        }
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cmq_admin::topics::{CopiesDone, CopyOrigin};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::MessageHead;
-use cmq_engine::message::LaneId;
+use cmq_engine::message::{DeliveryId, LaneId};
 use cmq_engine::outcome::Handled;
 use cmq_replication::browse::LookedUp;
 use cmq_replication::{GroupId, Reply, Request};
@@ -62,18 +62,19 @@ impl Service {
         Ok((page.messages.into_iter().map(|(message, _)| message).collect(), cursor))
     }
 
-    /// Deletes messages whatever their state, and returns how many were still there.
-    pub(crate) async fn remove_all(&self, messages: &[StoredMessage]) -> Result<usize, ServiceError> {
-        let remove = |MessageRef { shard, delivery }| {
-            self.inner.node.request(Request::Remove { shard, message: delivery })
-        };
+    /// Discards messages whatever their state, which their ledger counts as removed. Returns how many were still there.
+    pub(crate) async fn discard_all(&self, messages: &[StoredMessage]) -> Result<usize, ServiceError> {
         let references = Vec::from_iter(messages.iter().map(|message| message.seen.reference));
-        let removed =
-            join_all(references.into_iter().map(remove)).await.into_iter().map(|reply| match reply {
-                Reply::Handled(handled) => Ok(usize::from(handled == Handled::Done)),
-                Reply::Refused(_) => Err(TOO_MANY_HOLES),
-                other => Err(failure(other)),
-            });
-        removed.sum()
+        let remove = |MessageRef { shard, delivery }| self.remove(shard, delivery);
+        let outcomes = join_all(references.into_iter().map(remove)).await;
+        outcomes.into_iter().map(|handled| Ok(usize::from(handled? == Handled::Done))).sum()
+    }
+
+    pub(crate) async fn remove(&self, shard: GroupId, message: DeliveryId) -> Result<Handled, ServiceError> {
+        match self.inner.node.request(Request::Remove { shard, message }).await {
+            Reply::Handled(handled) => Ok(handled),
+            Reply::Refused(_) => Err(TOO_MANY_HOLES),
+            other => Err(failure(other)),
+        }
     }
 }

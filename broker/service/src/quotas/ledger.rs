@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_engine::shard::Counts;
 use cmq_metrics::quotas::{QuotaStats, Resource};
 use tokio::time::Instant;
 
@@ -11,12 +12,46 @@ use super::{Policy, QuotaExceeded};
 
 /// A token bucket holds the messages of this period.
 const BURST: Duration = Duration::from_secs(1);
+/// Measurements in a row, one a second, at twice the backlog quota, after which rewind history is dropped.
+pub(crate) const HISTORY_DROPPED_AFTER: u32 = 10;
+/// Measurements in a row after which an estimate of the undeleted bytes may suspend subscriptions. History has given way by then, and
+/// the estimate is nearly exact.
+pub(crate) const ESTIMATE_TRUSTED_AFTER: u32 = 3 * HISTORY_DROPPED_AFTER;
 
 /// What a namespace stores.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Footprint {
     pub(super) queues: u64,
     pub(super) bytes: u64,
+    /// Whether any of its queues keeps deleted messages for a rewind.
+    pub(super) can_rewind: bool,
+    pub(super) history_messages: u64,
+    /// The part of `bytes` that those take, estimated by the ratio of messages in each queue.
+    pub(super) history_bytes: u64,
+}
+
+impl Footprint {
+    pub(super) fn add(&mut self, queue: &Counts) {
+        let messages = queue.active + queue.in_flight + queue.delayed + queue.rewindable;
+        self.bytes += queue.bytes;
+        self.history_messages += queue.rewindable;
+        self.history_bytes += part_of(queue.bytes, queue.rewindable, messages);
+    }
+
+    /// About how many messages of history can stay if the namespace is to store at most so many bytes.
+    pub(super) fn history_messages_within(&self, bytes: u64) -> u64 {
+        let room = bytes.saturating_sub(self.undeleted_bytes()).min(self.history_bytes);
+        part_of(self.history_messages, room, self.history_bytes)
+    }
+
+    fn undeleted_bytes(&self) -> u64 {
+        self.bytes - self.history_bytes
+    }
+}
+
+/// `part` must be at most `whole`.
+fn part_of(amount: u64, part: u64, whole: u64) -> u64 {
+    (u128::from(amount) * u128::from(part) / u128::from(whole.max(1))) as u64
 }
 
 #[derive(Debug, Default)]
@@ -29,6 +64,10 @@ pub(super) struct Ledger {
 struct Account {
     /// As last measured.
     footprint: Footprint,
+    /// Measurements in a row at twice the backlog quota, since history was last due.
+    times_over: u32,
+    /// Measurements in a row at which the undeleted bytes alone were there.
+    times_undeleted_over: u32,
     /// When the token bucket is full again.
     full_at: Option<Instant>,
     refused_queues: u64,
@@ -51,7 +90,14 @@ impl Ledger {
     pub(super) fn record(&mut self, footprints: &BTreeMap<String, Footprint>) {
         self.accounts.retain(|namespace, _| footprints.contains_key(namespace));
         for (namespace, footprint) in footprints {
-            self.account(namespace).footprint = *footprint;
+            let (hard_limit, account) = (self.hard_limit(namespace), self.account(namespace));
+            let in_a_row = |times: u32, bytes: u64| {
+                if hard_limit.is_some_and(|limit| bytes >= limit) { times.saturating_add(1) } else { 0 }
+            };
+            account.times_over = in_a_row(account.times_over, footprint.bytes);
+            account.times_undeleted_over =
+                in_a_row(account.times_undeleted_over, footprint.undeleted_bytes());
+            account.footprint = *footprint;
         }
     }
 
@@ -76,10 +122,43 @@ impl Ledger {
 
     /// What a namespace stores, in percent of twice its backlog quota. 0: it has no such quota.
     pub(super) fn hard_limit_percent(&self, namespace: &str) -> u32 {
-        let (limit, account) = (self.policy.limits(namespace).backlog_bytes, self.accounts.get(namespace));
-        let percent = limit
-            .zip(account)
-            .map_or(0, |(limit, account)| account.footprint.bytes.saturating_mul(50) / limit);
+        self.accounts.get(namespace).map_or(0, |account| self.percent(namespace, account.footprint.bytes))
+    }
+
+    /// The same without its history. An estimate stays below 100 until it has lasted.
+    pub(super) fn undeleted_percent(&self, namespace: &str) -> u32 {
+        let Some(Account { footprint, times_undeleted_over, .. }) = self.accounts.get(namespace) else {
+            return 0;
+        };
+        let percent = self.percent(namespace, footprint.undeleted_bytes());
+        if footprint.can_rewind && *times_undeleted_over < ESTIMATE_TRUSTED_AFTER {
+            percent.min(99)
+        } else {
+            percent
+        }
+    }
+
+    /// The namespaces whose history must give way, each with twice its backlog quota. They are due again only after as long a wait, in
+    /// which the dropped bytes are freed.
+    pub(super) fn take_history_due(&mut self) -> Vec<(String, u64)> {
+        let mut due = Vec::new();
+        for (namespace, account) in &mut self.accounts {
+            if account.times_over >= HISTORY_DROPPED_AFTER && account.footprint.history_messages > 0 {
+                account.times_over = 0;
+                due.push(namespace.clone());
+            }
+        }
+        due.into_iter()
+            .filter_map(|namespace| self.hard_limit(&namespace).map(|limit| (namespace, limit)))
+            .collect()
+    }
+
+    fn hard_limit(&self, namespace: &str) -> Option<u64> {
+        self.policy.limits(namespace).backlog_bytes.map(|quota| quota.saturating_mul(2))
+    }
+
+    fn percent(&self, namespace: &str, bytes: u64) -> u32 {
+        let percent = self.hard_limit(namespace).map_or(0, |limit| bytes.saturating_mul(100) / limit);
         percent.try_into().unwrap_or(u32::MAX)
     }
 
@@ -107,7 +186,8 @@ impl Ledger {
     pub(super) fn stats(&self) -> Vec<QuotaStats> {
         let mut stats = Vec::new();
         for (namespace, account) in &self.accounts {
-            let (limits, Footprint { queues, bytes }) = (self.policy.limits(namespace), account.footprint);
+            let (limits, Footprint { queues, bytes, .. }) =
+                (self.policy.limits(namespace), account.footprint);
             let rate = limits.sends_per_second.map(|rate| u64::from(rate.get()));
             for (resource, limit, used, refusals) in [
                 (Resource::Queues, limits.queues.map(u64::from), Some(queues), account.refused_queues),

@@ -63,7 +63,7 @@ fn each_broker_admits_its_share_of_the_rate_and_one_burst() {
 fn the_backlog_quota_follows_the_last_measurement() {
     let mut ledger = ledger("[{namespace: '*', backlog: 100}]");
     for (bytes, is_admitted) in [(99, true), (100, false), (0, true)] {
-        ledger.record(&[("shop".to_owned(), Footprint { queues: 1, bytes })].into());
+        ledger.record(&[("shop".to_owned(), Footprint { queues: 1, bytes, ..Footprint::default() })].into());
         assert_eq!(ledger.check_backlog("shop").is_ok(), is_admitted, "{bytes}");
         assert_eq!(ledger.check_backlog("bank"), Ok(()));
     }

@@ -52,11 +52,16 @@ impl Service {
         }
     }
 
-    fn quota_policy(&self) -> Arc<Policy> {
+    /// How many queues one query of the driver may look at, on all shards.
+    pub(super) fn queues_per_query(&self) -> usize {
+        COUNTS_PER_QUERY.div_ceil(self.shards().max(1).into())
+    }
+
+    pub(super) fn quota_policy(&self) -> Arc<Policy> {
         self.inner.quotas.ledger().map(|ledger| ledger.policy()).unwrap_or_default()
     }
 
-    async fn measure(
+    pub(super) async fn measure(
         &self,
         policy: &Policy,
         needs_bytes: impl Fn(&str) -> bool,
@@ -73,7 +78,9 @@ impl Service {
         for queue in self.directory.unscoped().all() {
             consume_budget().await;
             let Some(namespace) = queue.tenant() else { continue };
-            footprints.entry(namespace.to_owned()).or_default().queues += 1;
+            let footprint = footprints.entry(namespace.to_owned()).or_default();
+            footprint.queues += 1;
+            footprint.can_rewind |= queue.attributes.rewind_seconds > 0;
             charge(queue.id, Some(namespace));
         }
         let mut to_measure = Vec::new();
@@ -83,15 +90,13 @@ impl Service {
                 to_measure.extend(ids.iter().map(|id| (*id, namespace)));
             }
         }
-        for page in to_measure.chunks(COUNTS_PER_QUERY.div_ceil(self.shards().max(1).into())) {
+        for page in to_measure.chunks(self.queues_per_query()) {
             let ids = Vec::from_iter(page.iter().map(|(id, _)| *id));
-            let query = self
-                .inner
-                .node
-                .query(move |driver| Vec::from_iter(ids.iter().map(|id| driver.counts(*id).bytes)));
-            let sizes = timeout(HANGS_AFTER, query).await.unwrap_or(Err(QueryError::Hangs))?;
-            for ((_, namespace), bytes) in page.iter().zip(sizes) {
-                footprints.get_mut(*namespace).expect("it was inserted above").bytes += bytes;
+            let query =
+                self.inner.node.query(move |driver| Vec::from_iter(ids.iter().map(|id| driver.counts(*id))));
+            let counted = timeout(HANGS_AFTER, query).await.unwrap_or(Err(QueryError::Hangs))?;
+            for ((_, namespace), counts) in page.iter().zip(counted) {
+                footprints.get_mut(*namespace).expect("it was inserted above").add(&counts);
             }
         }
         Ok(footprints)

@@ -18,6 +18,8 @@ use record::HealthRecord;
 
 /// Characters of an error that the status keeps.
 const ERROR_CHARS_MAX: usize = 300;
+/// Ledgers outlive a restart. Their first reading counts only after an expiry this recent, such as that at the end of an outage.
+const EXPIRY_RECENT_MS: u64 = 60_000;
 /// The catalogue stores a cause as its position here, so new ones go to the end.
 const CAUSES: [FailureCause; 4] = [
     FailureCause::QueueMissing,
@@ -116,8 +118,8 @@ pub(super) struct Activity {
 struct State {
     delivery: HealthRecord,
     suspension: HealthRecord,
-    /// Messages that the engine has dropped from the hidden queues, as far as they are counted.
-    expired: u64,
+    /// What the ledgers of its hidden queues last showed as expired. None: they were not read yet.
+    expired: Option<u64>,
     usage: Usage,
     allowance: Allowance,
     tally: Tally,
@@ -196,9 +198,14 @@ impl Activity {
         self.lock().delivery.local.dropped += messages as u64;
     }
 
-    /// Takes the engine's total of expired messages, and returns by how many it has grown.
-    pub(super) fn newly_expired(&self, total: u64) -> usize {
-        total.saturating_sub(std::mem::replace(&mut self.lock().expired, total)) as usize
+    /// Takes the ledgers' count of expired copies with the time of the latest, and adds its growth to the metrics if it `counts`.
+    pub(super) fn follow_expired(&self, (total, latest_ms): (u64, u64), now_ms: u64, counts: bool) {
+        let is_recent = now_ms.saturating_sub(latest_ms) < EXPIRY_RECENT_MS;
+        let known = self.lock().expired.replace(total).unwrap_or(if is_recent { 0 } else { total });
+        if counts {
+            let grown = total.saturating_sub(known) as usize;
+            self.count(|counters| &counters.dropped[GiveUpReason::Expired as usize], grown);
+        }
     }
 
     pub(super) fn measured(&self, usage: Usage, allowance: Allowance, now_ms: u64) {

@@ -6,21 +6,29 @@ use std::time::Duration;
 
 use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::QueueId;
+use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_engine::shard::Counts;
+use cmq_replication::GroupId;
 use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::task::coop::consume_budget;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::bounds::{Bounds, Intake, Usage, stored};
-use super::{Subscription, Target, Topic};
+use super::{Shared, Subscription, Target, Topic};
 use crate::Service;
 use crate::types::ServiceError;
 
-/// What some hidden queues hold.
-#[derive(Debug)]
-pub(super) struct Backlogs(pub(super) HashMap<QueueId, Counts>);
+/// What some hidden queues hold, and what their ledgers count as removed.
+#[derive(Debug, Default)]
+pub(super) struct Backlogs {
+    counts: HashMap<QueueId, Counts>,
+    removals: HashMap<QueueId, Removals>,
+}
 
 impl Backlogs {
+    pub(super) fn without_removals(counts: HashMap<QueueId, Counts>) -> Self {
+        Self { counts, ..Self::default() }
+    }
+
     pub(super) fn messages(&self, queue: QueueId) -> u64 {
         stored(&self.of(Some(queue)))
     }
@@ -35,7 +43,37 @@ impl Backlogs {
     }
 
     pub(super) fn of(&self, queue: Option<QueueId>) -> Counts {
-        queue.and_then(|queue| self.0.get(&queue)).copied().unwrap_or_default()
+        queue.and_then(|queue| self.counts.get(&queue)).copied().unwrap_or_default()
+    }
+
+    /// Leaves a queue out from now on, and returns its counts.
+    pub(super) fn take(&mut self, queue: QueueId) -> Option<Counts> {
+        self.counts.remove(&queue)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.counts.values().all(|counts| stored(counts) == 0)
+    }
+
+    /// The copies of a subscription that went for a cause, and when the latest did. Those of its FIFO topic count once one has gone in
+    /// the subscription's lifetime.
+    pub(super) fn removed_from(&self, subscription: &Subscription, cause: RemovalCause) -> (u64, u64) {
+        let tallies = subscription.queues().filter_map(|queue| {
+            let tally = self.removals.get(&queue)?.of(cause);
+            (Some(queue) != subscription.fifo_topic() || tally.latest_ms > subscription.created_ms)
+                .then_some(tally)
+        });
+        tallies.fold((0, 0), |(messages, latest_ms), one| {
+            (messages + one.messages, one.latest_ms.max(latest_ms))
+        })
+    }
+
+    /// The copies of a subscription that went although nobody asked for it.
+    pub(super) fn lost_by(&self, subscription: &Subscription) -> u64 {
+        [RemovalCause::Expired, RemovalCause::Corrupted]
+            .map(|cause| self.removed_from(subscription, cause).0)
+            .iter()
+            .sum()
     }
 }
 
@@ -75,16 +113,22 @@ impl Service {
 
     /// The counts, as far as this broker has heard.
     pub(super) async fn local_backlogs(&self, queues: &[QueueId]) -> Result<Backlogs, ServiceError> {
-        let mut counts = HashMap::new();
+        let mut backlogs = Backlogs::default();
         for page in queues.chunks(SURVEY_QUEUES) {
             let page = page.to_vec();
-            let counted = self
-                .inner
-                .node
-                .query(move |driver| Vec::from_iter(page.into_iter().map(|id| (id, driver.counts(id)))));
-            counts.extend(counted.await?);
+            let counted = self.inner.node.query(move |driver| {
+                let removals = |id| {
+                    let ledgers = driver.shard_machines().filter_map(|shard| shard.ledger(id));
+                    ledgers.fold(Removals::default(), |sum, ledger| sum.plus(&ledger.removals))
+                };
+                Vec::from_iter(page.into_iter().map(|id| (id, driver.counts(id), removals(id))))
+            });
+            for (id, counts, removals) in counted.await? {
+                backlogs.counts.insert(id, counts);
+                backlogs.removals.insert(id, removals);
+            }
         }
-        Ok(Backlogs(counts))
+        Ok(backlogs)
     }
 
     /// Gives each subscription its allowance, by what all of them hold now.
@@ -93,18 +137,21 @@ impl Service {
         if subscriptions.is_empty() {
             return Ok(());
         }
-        let bounds = match self.inner.topics.bounds.get() {
-            Some(bounds) => *bounds,
-            None => Bounds::of_volume(self.inner.node.query(|driver| driver.smallest_volume()).await?),
-        };
+        let reported_space = self.reported_space().await?;
+        let leads = self.inner.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
         let mut all = Vec::with_capacity(subscriptions.len());
         for subscription in &subscriptions {
             consume_budget().await;
             all.push(self.usage(subscription, &backlogs));
+            let expired = backlogs.removed_from(subscription, RemovalCause::Expired);
+            // The counters of all brokers add up, so only one of them counts what every ledger shows.
+            subscription.activity.follow_expired(expired, self.clock().0, leads);
         }
-        for ((subscription, usage), allowance) in subscriptions.iter().zip(&all).zip(bounds.allowances(&all))
-        {
+        let Shared { bounds, recent_space, .. } = &self.inner.topics;
+        let space = recent_space.smooth(reported_space, all.iter().map(Usage::pooled_bytes).sum());
+        let allowances = bounds.get().unwrap_or(&Bounds::HIGHEST).allowances(space, &all);
+        for ((subscription, usage), allowance) in subscriptions.iter().zip(&all).zip(allowances) {
             consume_budget().await;
             let (topic, name, intake) =
                 (&subscription.topic_name, &subscription.name, usage.intake(&allowance));
@@ -128,18 +175,17 @@ impl Service {
         let is_pushed = matches!(settings.target, Target::Http(_)) && !self.is_paused(subscription);
         let has_default_retry =
             topic.as_ref().is_some_and(|topic| settings.effective_delivery(&topic.settings).retry.is_none());
-        let tenant = subscription.recipient().or_else(|| topic.as_ref()?.namespace());
         let yields = topic.as_ref().is_some_and(|topic| self.yields_to_publisher(topic, subscription));
         Usage {
-            tenant: tenant.filter(|_| self.has_shares()).map(|namespace| xxh3_64(namespace.as_bytes())),
             policy: if yields {
                 Some(WhenBacklogFull::Suspend)
             } else {
                 topic.as_ref().and_then(|topic| topic.when_backlog_full())
             },
-            quota_percent: tenant
+            quota_percent: subscription
+                .recipient()
                 .filter(|_| yields)
-                .map_or(0, |namespace| self.inner.quotas.hard_limit_percent(namespace)),
+                .map_or(0, |namespace| self.inner.quotas.undeleted_percent(namespace)),
             backlog,
             parked: backlogs.parked_by(subscription),
             age: backlog.oldest_ms.map(since).unwrap_or_default(),
@@ -147,6 +193,7 @@ impl Service {
                 .target_failure(subscription)
                 .map(|failure| (failure.cause, since(failure.failing_since_ms))),
             is_of_sns_client: subscription.is_of_sns_client(),
+            is_charged_to_recipient: self.has_shares(),
             is_fifo: subscription.is_fifo(),
             is_pushed,
             has_longer_retries: is_pushed && subscription.is_of_sns_client() && has_default_retry,

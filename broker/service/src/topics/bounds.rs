@@ -1,22 +1,21 @@
 //! How much a subscription may hold, and what a publish does beyond that. No I/O and no clock.
 //!
 //! Frameworks delete temporary queues and leave their subscriptions behind. Such an *abandoned* backlog, like parked copies, must never
-//! fail a publish or fill a volume. So each of the two kinds has a pool of bytes, which its subscriptions share.
+//! fail a publish or fill a volume. So both kinds share one pool of bytes. A bound only stops intake: it takes no copy out.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::shard::Counts;
-use cmq_storage::options::RESERVE_BYTES;
 
+use super::space::Space;
 use super::{BACKLOG_MESSAGES_MAX, DELIVER_WITHIN, FailureCause, OUTBOX_IN_FLIGHT_MAX};
 
 /// Copies of all outboxes that wait for a retry, each of which takes memory. An outbox may have as many as it leaves free.
 pub const RETRYING_MAX: u64 = 200_000;
-/// A pool has this part of a volume.
-const POOLS_IN_VOLUME: u64 = 8;
-/// An abandoned backlog gets this part of the pool even if older ones have taken the rest.
+/// The pool has this part of a volume.
+const POOLS_IN_VOLUME: u64 = 4;
+/// A subscription gets this part of the pool even if older ones have taken the rest.
 const LEAST_PART: u64 = 256;
 /// For how long the hosted service retries an endpoint that has no delivery policy.
 const SNS_RETRIES: Duration = Duration::from_secs(60);
@@ -24,63 +23,35 @@ const SNS_RETRIES: Duration = Duration::from_secs(60);
 /// What holds for all subscriptions of a broker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
-    /// Of one backlog, and of the parked copies of one subscription.
+    /// Of one backlog.
     pub(super) messages: u64,
     pub(super) pool_bytes: u64,
 }
 
 impl Bounds {
-    pub(super) fn of_volume(bytes: Option<u64>) -> Self {
-        let pool_bytes = bytes.unwrap_or(u64::MAX).saturating_sub(RESERVE_BYTES) / POOLS_IN_VOLUME;
-        Self { messages: BACKLOG_MESSAGES_MAX, pool_bytes }
-    }
+    pub(super) const HIGHEST: Self = Self { messages: BACKLOG_MESSAGES_MAX, pool_bytes: u64::MAX };
 
     /// Divides what is shared among all subscriptions.
-    pub(super) fn allowances(self, all: &[Usage]) -> impl Iterator<Item = Allowance> {
+    pub(super) fn allowances(self, space: Space, all: &[Usage]) -> impl Iterator<Item = Allowance> {
+        let pool_bytes = self.pool_bytes.min(space.volume_bytes / POOLS_IN_VOLUME);
         // A backlog can be large before it is abandoned, and must not take the pool from the others then.
-        let pooled = move |one: &Usage| one.backlog.bytes.min(self.pool_bytes / 2);
-        let backlogs = all.iter().filter(|one| one.is_pooled()).map(pooled);
-        let least =
-            self.pool_bytes / LEAST_PART.max(backlogs.clone().filter(|bytes| *bytes > 0).count() as u64);
-        let backlogs: u64 = backlogs.sum();
-        let mut by_tenant: BTreeMap<_, PoolUse> = BTreeMap::new();
-        for one in all.iter().filter(|one| !one.is_strict()) {
-            by_tenant.entry(one.tenant).or_default().add(one.parked.bytes);
-        }
-        let mut tenants = PoolUse::default();
-        by_tenant.values().for_each(|tenant| tenants.add(tenant.bytes));
+        let counted = move |one: &Usage| one.pooled_bytes().min(pool_bytes / 2);
+        let users = all.iter().filter(|one| one.pooled_bytes() > 0).count() as u64;
+        let (least, all_counted) = (pool_bytes / LEAST_PART.max(users), all.iter().map(counted).sum::<u64>());
+        // A full disk refuses every publish, which its publisher can repeat. A suspension would acknowledge the message and miss it.
+        let pressure_percent = match space.free_bytes {
+            0 => 0,
+            free_bytes => percent(all.iter().map(Usage::pooled_bytes).sum(), free_bytes),
+        };
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
-        let left_by_others = move |all: u64, own: u64| self.pool_bytes.saturating_sub(all - own);
         all.iter().map(move |one| Allowance {
             messages: self.messages,
-            backlog_bytes: one.is_pooled().then(|| (left_by_others(backlogs, pooled(one)) / 2).max(least)),
-            // Tenants come first, or one with many subscriptions would shrink the parts of all others.
-            parked_bytes: by_tenant
-                .get(&one.tenant)
-                .filter(|_| !one.is_strict())
-                .map(|tenant| tenant.part(tenants.part(self.pool_bytes, tenant.bytes), one.parked.bytes)),
+            share_bytes: (!one.is_strict())
+                .then(|| (pool_bytes.saturating_sub(all_counted - counted(one)) / 2).max(least)),
+            pressure_percent,
             may_lease: one.backlog.in_flight
                 < RETRYING_MAX.saturating_sub(retrying).max(OUTBOX_IN_FLIGHT_MAX.into()),
         })
-    }
-}
-
-/// What the users of a pool hold together.
-#[derive(Default)]
-struct PoolUse {
-    users: u64,
-    bytes: u64,
-}
-
-impl PoolUse {
-    fn add(&mut self, bytes: u64) {
-        self.users += u64::from(bytes > 0);
-        self.bytes += bytes;
-    }
-
-    /// What a user that holds `own` may keep. Nothing is dropped until the pool is full, and then only from those above an equal part.
-    fn part(&self, pool_bytes: u64, own: u64) -> u64 {
-        pool_bytes.saturating_sub(self.bytes - own).max(pool_bytes / self.users.max(1))
     }
 }
 
@@ -88,10 +59,10 @@ impl PoolUse {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Allowance {
     pub(super) messages: u64,
-    /// None: it is not in the pool, and its quota bounds it.
-    pub(super) backlog_bytes: Option<u64>,
-    /// Likewise.
-    pub(super) parked_bytes: Option<u64>,
+    /// Its share of the pool. None: it is not in the pool, and its quota bounds it.
+    pub(super) share_bytes: Option<u64>,
+    /// What the whole pool holds, in percent of the free space.
+    pressure_percent: u32,
     /// Whether more of its copies may begin their attempts.
     pub(super) may_lease: bool,
 }
@@ -99,7 +70,7 @@ pub(super) struct Allowance {
 impl Default for Allowance {
     /// What holds until the first measurement.
     fn default() -> Self {
-        Self { messages: BACKLOG_MESSAGES_MAX, backlog_bytes: None, parked_bytes: None, may_lease: true }
+        Self { messages: BACKLOG_MESSAGES_MAX, share_bytes: None, pressure_percent: 0, may_lease: true }
     }
 }
 
@@ -117,10 +88,9 @@ pub(super) enum Intake {
 /// What one subscription holds, and how it is doing.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Usage {
-    /// The hash of the namespace that answers for it. None: there is none, or the broker has no shares.
-    pub(super) tenant: Option<u64>,
     pub(super) policy: Option<WhenBacklogFull>,
-    /// What its namespace stores, in percent of twice its quota. Set only on another team's topic, whose publishes that quota cannot refuse.
+    /// The undeleted messages of its namespace, in percent of twice its quota. Set only on another team's topic, whose publishes that
+    /// quota cannot refuse.
     pub(super) quota_percent: u32,
     pub(super) backlog: Counts,
     pub(super) parked: Counts,
@@ -129,6 +99,8 @@ pub(super) struct Usage {
     /// Why the target does not take copies, and for how long.
     pub(super) failure: Option<(FailureCause, Duration)>,
     pub(super) is_of_sns_client: bool,
+    /// Whether the broker has shares, so that the namespace of its target queue pays for it.
+    pub(super) is_charged_to_recipient: bool,
     pub(super) is_fifo: bool,
     pub(super) is_pushed: bool,
     /// Whether it is an SNS endpoint with default settings, which the hosted service retries for a minute only.
@@ -166,51 +138,53 @@ impl Usage {
     }
 
     /// Whether it holds copies that release 0.2.0 drops. Programs rely on those costing them nothing.
-    fn is_pooled(&self) -> bool {
+    pub(super) fn has_pooled_backlog(&self) -> bool {
         self.is_abandoned() || self.outlasts_sns_retries()
+    }
+
+    /// What it holds of the pool.
+    pub(super) fn pooled_bytes(&self) -> u64 {
+        let backlog = if self.has_pooled_backlog() { self.backlog.bytes } else { 0 };
+        if self.is_strict() { 0 } else { backlog + self.parked.bytes }
+    }
+
+    /// How near the pool is to suspending it. A live subscription keeps its intake beyond its share while the disks have room.
+    fn pool_percent(&self, allowance: &Allowance) -> u32 {
+        let of_share = allowance.share_bytes.map_or(0, |share| percent(self.pooled_bytes(), share));
+        if self.is_abandoned() { of_share } else { of_share.min(allowance.pressure_percent) }
     }
 
     /// For how long a push is retried. Where refused copies pile up they are parked early, so that the others still get through.
     pub(super) fn retry_time(&self, allowance: &Allowance) -> Duration {
         let is_crowded = stored(&self.backlog) >= allowance.messages / 20
-            || allowance.backlog_bytes.is_some_and(|most| self.backlog.bytes >= most);
+            || allowance.share_bytes.is_some_and(|most| self.backlog.bytes >= most);
         if is_crowded && self.outlasts_sns_retries() { SNS_RETRIES } else { DELIVER_WITHIN }
     }
 
     pub(super) fn backlog_percent(&self, allowance: &Allowance) -> u32 {
         let messages = stored(&self.backlog) + if self.is_strict() { stored(&self.parked) } else { 0 };
-        let bytes = allowance.backlog_bytes.filter(|_| self.is_abandoned());
-        percent(messages, allowance.messages)
-            .max(bytes.map_or(0, |most| percent(self.backlog.bytes, most)))
-            .max(self.quota_percent)
+        let of_pool = if self.has_pooled_backlog() { self.pool_percent(allowance) } else { 0 };
+        percent(messages, allowance.messages).max(of_pool).max(self.quota_percent)
     }
 
     pub(super) fn parked_percent(&self, allowance: &Allowance) -> u32 {
-        let Some(most) = allowance.parked_bytes.filter(|_| !self.is_strict()) else { return 0 };
-        percent(stored(&self.parked), allowance.messages).max(percent(self.parked.bytes, most))
+        if stored(&self.parked) > 0 { self.pool_percent(allowance) } else { 0 }
     }
 
     pub(super) fn intake(&self, allowance: &Allowance) -> Intake {
-        if self.backlog_percent(allowance) < 100 {
-            Intake::Open
-        } else if self.policy == Some(WhenBacklogFull::Suspend) || self.is_pooled() {
+        let is_backlog_full = self.backlog_percent(allowance) >= 100;
+        if is_backlog_full && self.policy != Some(WhenBacklogFull::Suspend) && !self.has_pooled_backlog() {
+            Intake::Refused
+        } else if is_backlog_full || self.parked_percent(allowance) >= 100 {
             Intake::Suspended
         } else {
-            Intake::Refused
+            Intake::Open
         }
     }
 
     /// Copies that should go to the dead-letter queue, so that the backlog stays a tenth below its bound.
     pub(super) fn backlog_excess(&self, allowance: &Allowance) -> u64 {
         stored(&self.backlog).saturating_sub(allowance.messages * 9 / 10)
-    }
-
-    /// Parked copies beyond their bound, about.
-    pub(super) fn parked_excess(&self, allowance: &Allowance) -> u64 {
-        let Some(most) = allowance.parked_bytes.filter(|_| !self.is_strict()) else { return 0 };
-        let (messages, bytes) = (stored(&self.parked), self.parked.bytes);
-        let mean_bytes = (bytes / messages.max(1)).max(1);
-        messages.saturating_sub(allowance.messages).max(bytes.saturating_sub(most).div_ceil(mean_bytes))
     }
 }
 
@@ -237,8 +211,17 @@ mod tests {
         Usage { backlog: counts(1, bytes), failure, is_of_sns_client: true, ..Usage::default() }
     }
 
+    fn parked(bytes: u64) -> Usage {
+        Usage { parked: counts(bytes.min(1), bytes), ..Usage::default() }
+    }
+
     fn each<T>(all: &[Usage], ask: fn(&Usage, &Allowance) -> T) -> Vec<T> {
-        all.iter().zip(BOUNDS.allowances(all)).map(|(one, allowance)| ask(one, &allowance)).collect()
+        each_with_free(u64::MAX, all, ask)
+    }
+
+    fn each_with_free<T>(free_bytes: u64, all: &[Usage], ask: fn(&Usage, &Allowance) -> T) -> Vec<T> {
+        let allowances = BOUNDS.allowances(Space { volume_bytes: u64::MAX, free_bytes }, all);
+        all.iter().zip(allowances).map(|(one, allowance)| ask(one, &allowance)).collect()
     }
 
     #[test]
@@ -272,21 +255,31 @@ mod tests {
     }
 
     #[test]
-    fn parked_copies_are_dropped_only_from_a_full_pool_and_from_its_largest_users() {
-        let parked = |count: u64| Usage { parked: counts(count, count * 1_000), ..Usage::default() };
-        assert_eq!(each(&[24, 1].map(parked), Usage::parked_excess), [0, 0]);
-        assert_eq!(each(&[24, 5].map(parked), Usage::parked_excess), [4, 0]);
+    fn parked_copies_suspend_a_live_subscription_only_beyond_its_share_and_the_free_space() {
+        use Intake::{Open, Suspended};
+        let all = [20_000, 1_000, 0].map(parked);
+        assert_eq!(each_with_free(21_001, &all, Usage::intake), [Open, Open, Open]);
+        assert_eq!(each_with_free(20_999, &all, Usage::intake), [Suspended, Open, Open]);
+        assert_eq!(each_with_free(42_000, &all, Usage::parked_percent), [50, 15, 0]);
+        assert_eq!(
+            each_with_free(0, &all, Usage::intake),
+            [Open, Open, Open],
+            "a full disk refuses publishes"
+        );
     }
 
     #[test]
-    fn a_tenant_with_many_subscriptions_evicts_only_its_own_parked_copies() {
-        let parked = |(tenant, count)| Usage {
-            tenant: Some(tenant),
-            parked: counts(count, count * 1_000),
-            ..Usage::default()
-        };
-        let all = [(1, 12), (2, 5), (2, 5), (2, 5), (2, 5)].map(parked);
-        assert_eq!(each(&all, Usage::parked_excess), [0, 2, 2, 2, 2]);
+    fn parked_copies_and_an_abandoned_backlog_count_against_one_share() {
+        let both = |bytes| Usage { parked: counts(1, bytes), ..left_behind(6_400) };
+        assert_eq!(each(&[both(6_399)], Usage::intake), [Intake::Open]);
+        assert_eq!(each(&[both(6_400)], Usage::intake), [Intake::Suspended]);
+    }
+
+    #[test]
+    fn parked_copies_refuse_a_publish_only_if_the_topic_asks_for_that() {
+        let many = |policy| Usage { parked: counts(100, 60_000), policy, ..Usage::default() };
+        let all = [many(None), many(Some(WhenBacklogFull::Refuse))];
+        assert_eq!(each_with_free(1, &all, Usage::intake), [Intake::Suspended, Intake::Refused]);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! One subscription's copy of a message, and its form in a queue and in an outbox.
 
+mod format;
 pub(super) mod origin;
 mod oversize;
 
@@ -23,7 +24,7 @@ pub struct PushMessage {
     pub id: PublishId,
     /// What the body is.
     pub kind: MessageKind,
-    /// In the format that the subscription had at the publish.
+    /// In the format that the subscription had at the publish, or at the redrive.
     pub body: Bytes,
     /// Tags of CMQ, or the one for [`PushMessage::topic_arn`].
     pub tags: Vec<Box<str>>,

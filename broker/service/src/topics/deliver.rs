@@ -170,7 +170,7 @@ impl Service {
             let home = own_home.or(copy.source.map(|source| source.shard()));
             crosses_shards |= copy.source.is_some_and(|source| home != Some(source.shard()));
             let (mut message, body) = send::parts(queue, outgoing);
-            mark(&mut message, copy.source, subscription);
+            mark(&mut message, copy.source, subscription, queue);
             let open = batches.iter().rposition(|batch| batch.home == home);
             let at =
                 open.filter(|at| batches[*at].bytes + body.len() <= SEND_BYTES_MAX).unwrap_or_else(|| {
@@ -195,9 +195,10 @@ impl Service {
     }
 }
 
-/// Tells the engine where a copy comes from, and on a FIFO topic how to recognise a repetition.
-fn mark(message: &mut NewMessage, source: Option<Source>, subscription: &Subscription) {
-    let once = source.filter(|_| subscription.is_fifo());
+/// Tells the engine where a copy comes from, and how to recognise a repetition: on a FIFO topic, and in a redrive. Two redrives can read
+/// the same copy before either deletes it, and the outbox then takes it once.
+fn mark(message: &mut NewMessage, source: Option<Source>, subscription: &Subscription, to: &QueueEntry) {
+    let once = source.filter(|_| subscription.is_fifo() || to.id == subscription.id);
     message.deduplication =
         once.filter(|_| !Fault::CopyWithoutHash.is_active()).map(|source| source.hash(subscription));
     if let Some(source) = source.filter(|_| subscription.has_relays()) {

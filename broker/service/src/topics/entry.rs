@@ -17,9 +17,10 @@ use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, 
 use crate::filter::{Candidate, Filter};
 use crate::grants;
 
-/// Messages that an outbox or a FIFO topic holds at most, and copies that a subscription parks.
+/// Messages that an outbox or a FIFO topic holds at most.
 pub const BACKLOG_MESSAGES_MAX: u64 = 1_000_000;
-/// How long a copy waits in a backlog, and how long it stays parked.
+/// How long a copy stays parked, and how long it waits in a backlog before it goes to the dead-letter queue. Without that queue, the
+/// outbox keeps it for twice as long.
 pub const BACKLOG_RETENTION: Duration = Duration::from_secs(14 * 86_400);
 /// Copies of an outbox that can always be in delivery or wait for their retry. From engine version 3 on it may have more, within
 /// [`super::RETRYING_MAX`].

@@ -23,6 +23,10 @@ pub enum Fault {
     FanOutWaitsForTarget,
     /// A repeated FIFO copy is recognised only by its hash, for five minutes.
     TransferWithoutWatermark,
+    /// Parked copies are discarded to keep them within their bound.
+    ParkedEvicted,
+    /// Rewind history stays, and suspends the subscriptions of its namespace.
+    HistorySuspends,
 }
 
 #[cfg(any(test, feature = "test-support"))]

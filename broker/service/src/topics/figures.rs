@@ -21,7 +21,7 @@ impl Service {
         shown_max: usize,
         owners: &mut Owners,
     ) -> (TopicsFigures, DeliveryFigures) {
-        let backlogs = Backlogs(counts);
+        let backlogs = Backlogs::without_removals(counts);
         let mut topics = self.index().topics();
         topics.sort_unstable_by_key(|topic| topic.id);
         let subscriptions = self.index().subscriptions().into_iter();

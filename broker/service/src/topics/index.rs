@@ -127,7 +127,7 @@ impl Index {
         &self.totals
     }
 
-    /// Each hidden queue, with the namespace that is charged for it. A topic pays for the subscriptions that have none. What a
+    /// Each hidden queue, with the namespace that is charged for it. A topic pays for the subscriptions that have none. What the
     /// pool bounds is charged to nobody.
     pub(crate) async fn for_each_charged_queue(&self, mut charge: impl FnMut(QueueId, Option<&str>)) {
         for topic in self.topics() {
@@ -137,11 +137,15 @@ impl Index {
                 consume_budget().await;
                 let (usage, allowance) = subscription.activity.measurement();
                 // With shares, a team that leaves its queue full must not use up the publisher's quota.
-                let payer =
-                    if usage.tenant.is_some() { subscription.recipient() } else { subscription.tenant() };
+                let payer = if usage.is_charged_to_recipient {
+                    subscription.recipient()
+                } else {
+                    subscription.tenant()
+                };
                 let payer = payer.or(topic.namespace());
-                let outbox = Some(subscription.id).filter(|_| allowance.backlog_bytes.is_none());
-                let parked = subscription.parked_queue().filter(|_| allowance.parked_bytes.is_none());
+                let has_share = allowance.share_bytes.is_some();
+                let outbox = Some(subscription.id).filter(|_| !(has_share && usage.has_pooled_backlog()));
+                let parked = subscription.parked_queue().filter(|_| !has_share);
                 outbox.into_iter().chain(parked.map(|parked| parked.id)).for_each(|id| charge(id, payer));
             }
         }

@@ -14,8 +14,8 @@ use super::copy::{MessageCopy, Source};
 use super::deliver::retryable;
 use super::{Subscription, Target};
 use crate::Service;
-use crate::operator::{BodyPart, MessageOrder, OperatorError, Selection, StoredMessage};
-use crate::types::{MessageId, ServiceError};
+use crate::operator::{BodyPart, MessageOrder, OperatorError, SeenMessage, Selection, StoredMessage};
+use crate::types::ServiceError;
 
 impl Service {
     /// As [`Service::list_messages`], for the parked copies of a subscription.
@@ -33,7 +33,7 @@ impl Service {
         self.browse_entry(parked, selection, order).await
     }
 
-    /// Moves one page of parked copies back to the outbox, where their retries begin anew.
+    /// Moves one page of parked copies back to the outbox, in the current format of the subscription. Their retries begin anew.
     ///
     /// # Errors
     /// A cursor that does not fit, or the broker cannot take the call now. A copy may then be both sent and still parked.
@@ -79,11 +79,11 @@ impl Service {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
         let (page, mut progress) = self.step(parked, selection.into(), BodyPart::None, |_| true).await?;
-        progress.done = self.remove_all(&page).await? as u64;
+        progress.done = self.discard_all(&page).await? as u64;
         Ok(progress)
     }
 
-    /// The ready messages of one page, and where the next step goes on. A FIFO group stays from its first wanted message in flight on.
+    /// The ready messages of one page, and where the next step goes on. A FIFO group stays from its first wanted message that is not ready.
     pub(crate) async fn step(
         &self,
         queue: &QueueEntry,
@@ -102,11 +102,15 @@ impl Service {
         page.retain(is_wanted);
         let mut held = None;
         page.retain(|message| {
-            if matches!(message.seen.view.state, MessageState::InFlight { .. }) {
+            let is_hidden = matches!(
+                message.seen.view.state,
+                MessageState::InFlight { .. } | MessageState::Delayed { .. }
+            );
+            if is_hidden && keeps_order {
                 held = Some(message.lane());
                 message.skip_group(&mut progress);
             }
-            let stays = held == Some(message.lane());
+            let stays = is_hidden || held == Some(message.lane());
             progress.kept += u64::from(stays);
             !stays
         });
@@ -151,24 +155,29 @@ impl Service {
                 progress.kept += copies.len() as u64;
                 continue;
             };
+            let render = |(copy, message): (MessageCopy, &StoredMessage)| {
+                self.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms)
+            };
+            let copies = Vec::from_iter(copies.into_iter().zip(&messages).map(render));
             self.return_to_outbox(&subscription, &copies).await?;
-            progress.done += self.remove_all(&messages).await? as u64;
+            progress.done += self.finish_moves(&messages).await? as u64;
         }
         Ok(progress)
     }
 
-    /// Sends the dead letter `id` to its subscription with another head and body. The original stays.
+    /// Sends a dead letter to its subscription with another head and body. The original stays.
     pub(crate) async fn send_edited_copy(
         &self,
         queue: &QueueEntry,
-        id: MessageId,
+        original: &SeenMessage,
         head: &[u8],
         body: Bytes,
     ) -> Result<CopyOrigin, OperatorError> {
-        let source = Some(Source::edited(queue.id, id, xxh3_64_with_seed(&body, xxh3_64(head))));
+        let source = Some(Source::edited(queue.id, original.id, xxh3_64_with_seed(&body, xxh3_64(head))));
         let (copy, origin) = MessageCopy::from_given_up(head, body).ok_or(OperatorError::CannotGo)?;
         let found = self.visible_subscription(&origin.topic, &origin.subscription);
         let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(OperatorError::CannotGo)?;
+        let copy = self.in_current_format(&subscription, copy, original.view.slot.sent_ms);
         if let Some(target) = self.target_queue(&subscription).filter(|target| !copy.fits(target)) {
             let (size, limit) = (copy.size(), target.attributes.max_message_bytes);
             return Err(ServiceError::MessageTooLarge { size, limit }.into());
@@ -199,7 +208,9 @@ impl Service {
     /// Why its subscription would give up a dead letter again, for people.
     pub(crate) fn copy_obstacle(&self, message: &StoredMessage) -> Option<&'static str> {
         let (copy, origin) = MessageCopy::from_given_up(&message.head, message.body()?)?;
-        self.target_obstacle(&*self.visible_subscription(&origin.topic, &origin.subscription)?, &copy)
+        let subscription = self.visible_subscription(&origin.topic, &origin.subscription)?;
+        let copy = self.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms);
+        self.target_obstacle(&subscription, &copy)
     }
 
     /// Past failures do not count: only the next delivery shows that a subscriber is repaired.

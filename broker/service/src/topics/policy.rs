@@ -105,6 +105,15 @@ impl Service {
             && self.is_foreign(topic, subscription)
     }
 
+    /// Whether a namespace has a subscription that misses messages at twice its backlog quota.
+    pub(crate) fn is_suspended_at_hard_limit(&self, namespace: &str) -> bool {
+        self.index()
+            .subscriptions()
+            .iter()
+            .filter(|one| one.recipient() == Some(namespace))
+            .any(|one| self.index().topic_of(one).is_some_and(|topic| self.yields_to_publisher(&topic, one)))
+    }
+
     /// Whether a subscription is another team's than its topic. With shared names, a topic that nobody declares may be the subscriber's own.
     pub(super) fn is_foreign(&self, topic: &Topic, subscription: &Subscription) -> bool {
         (topic.namespace().is_some() || self.naming() == Naming::PerNamespace)

@@ -173,7 +173,12 @@ impl Original {
         copy.without_envelope(self.message.body_for(&subscription.settings.target), &self.message.attributes)
     }
 
-    fn render(&self, topic: &Topic, subscription: &Subscription, service: &Service) -> MessageCopy {
+    pub(super) fn render(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+        service: &Service,
+    ) -> MessageCopy {
         let (message, settings, format) =
             (&self.message, &subscription.settings, subscription.settings.format);
         let body = message.body_for(&settings.target);

@@ -65,11 +65,11 @@ impl Service {
     async fn delete_if_drained(&self, subscription: &Subscription) -> Result<Removal, TopicError> {
         let mut backlogs = self.holdings(subscription).await?;
         // What a FIFO topic took after the mark is for the other subscribers.
-        let topic = subscription.fifo_topic().and_then(|topic| backlogs.0.remove(&topic));
+        let topic = subscription.fifo_topic().and_then(|topic| backlogs.take(topic));
         let awaits_fan_out = topic
             .and_then(|topic| topic.oldest_ms)
             .is_some_and(|sent_ms| sent_ms <= subscription.modified_ms + CLOCK_ERROR_MS_MAX);
-        if awaits_fan_out || backlogs.0.values().any(|counts| stored(counts) > 0) {
+        if awaits_fan_out || !backlogs.is_empty() {
             return Ok(Removal::Draining);
         }
         self.delete_subscription(subscription, &backlogs).await

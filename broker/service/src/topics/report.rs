@@ -1,19 +1,15 @@
 //! Tells the catalogue what this broker has observed, so that every broker shows the same status, also after a restart.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, Health, TopicCommand};
-use cmq_replication::figures::SurveyCursor;
 use cmq_replication::{Reply, Request};
 use futures_util::{StreamExt, stream};
 use tokio::task::coop::consume_budget;
 
+use super::Subscription;
 use super::activity::Subject;
-use super::{GiveUpReason, Subscription};
 use crate::Service;
-use crate::types::ServiceError;
 
 /// Reports that are on their way at once.
 const REPORTS_AT_ONCE: usize = 256;
@@ -63,29 +59,5 @@ impl Service {
             // Where the outcome is unknown, a loss that is shown twice is better than one that is not shown.
             _ => activity.restore_report(subject, &report),
         }
-    }
-
-    /// Counts as dropped what has reached the end of its retention in hidden queues, on the shards that this broker leads.
-    pub(crate) async fn count_expired_backlog(&self) -> Result<(), ServiceError> {
-        let topics = self.index().topics();
-        let mut expired: HashMap<QueueId, u64> = HashMap::new();
-        let mut next = (!topics.is_empty()).then(SurveyCursor::default);
-        while let Some(cursor) = next {
-            let page = self.inner.node.query(move |driver| driver.survey(cursor)).await?;
-            for (id, _, totals) in page.queues {
-                *expired.entry(id).or_default() += totals.expired;
-            }
-            next = page.next;
-        }
-        let total = |id| expired.get(&id).copied().unwrap_or(0);
-        for topic in topics {
-            let of_topic = topic.activity.newly_expired(total(topic.id));
-            for subscription in self.index().subscriptions_of(&topic) {
-                let parked = subscription.parked_queue().map_or(0, |parked| total(parked.id));
-                let of_outbox = subscription.activity.newly_expired(total(subscription.id) + parked);
-                subscription.activity.dropped(GiveUpReason::Expired, of_topic + of_outbox);
-            }
-        }
-        Ok(())
     }
 }

@@ -210,7 +210,7 @@ impl Service {
             oldest_age_ms: waiting.oldest_ms.map(|sent_ms| self.clock().0.saturating_sub(sent_ms)),
             failure: self.failure_of(subscription, backlogs),
             dead_lettered,
-            dropped,
+            dropped: dropped + backlogs.lost_by(subscription),
         }
     }
 
@@ -240,19 +240,23 @@ impl Service {
         let failure = hold.or_else(|| self.target_failure(subscription));
         let usage = self.usage(subscription, backlogs);
         let is_topic_full = backlogs.messages(topic.id) >= topic.entry.attributes.max_messages;
-        let effect = match usage.intake(&subscription.activity.measurement().1) {
+        let (_, allowance) = subscription.activity.measurement();
+        let trouble = match usage.intake(&allowance) {
             Intake::Open if !is_topic_full => return failure,
             Intake::Suspended if usage.quota_percent >= 100 => {
-                "it is suspended until its namespace stores less than twice its quota"
+                "its backlog is full, so it is suspended until its namespace stores less than twice its quota"
             }
-            Intake::Suspended => "it is suspended",
-            Intake::Open | Intake::Refused => "publishes are refused",
+            Intake::Suspended if usage.backlog_percent(&allowance) < 100 => {
+                "its parked copies fill their share of the volume, so it is suspended until they are redriven or purged"
+            }
+            Intake::Suspended => "its backlog is full, so it is suspended",
+            Intake::Open | Intake::Refused => "its backlog is full, so publishes are refused",
         };
         let why = failure.as_ref().map(|failure| format!(": {}", failure.last_error)).unwrap_or_default();
         Some(Failure {
             cause: FailureCause::BacklogFull,
             failing_since_ms: failure.map_or(subscription.modified_ms, |failure| failure.failing_since_ms),
-            last_error: format!("its backlog is full, so {effect}{why}"),
+            last_error: format!("{trouble}{why}"),
         })
     }
 

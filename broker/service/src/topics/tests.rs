@@ -8,13 +8,16 @@ mod ordering;
 mod outboxes;
 mod parking;
 mod publishing;
+mod redriving;
 mod sharing;
 
 use std::time::Duration;
 
 use cmq_admin::topics::{SubscriptionRow, SubscriptionStatus};
-use cmq_base::testing::{SOON, until};
-use cmq_engine::catalogue::Labels;
+use cmq_base::testing::{SOON, share, until};
+use cmq_engine::catalogue::{Labels, QueueEntry};
+use cmq_engine::ledger::RemovalCause;
+use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_replication::driver::Config;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
@@ -39,8 +42,12 @@ async fn start(shards: u16, name: &str) -> (Service, TestNode) {
 
 /// The same with one shard and a clock that the test turns.
 async fn start_with_clock(name: &str) -> (Service, (TestNode, tempfile::TempDir)) {
+    start_engine_with_clock(name, *ENGINE_VERSIONS.end()).await
+}
+
+async fn start_engine_with_clock(name: &str, engine: u32) -> (Service, (TestNode, tempfile::TempDir)) {
     let dir = tempfile::tempdir().unwrap();
-    let config = Config { is_clock_manual: true, ..Config::standalone(1, (1, [7; 32])) };
+    let config = Config { is_clock_manual: true, engines: 1..=engine, ..Config::standalone(1, (1, [7; 32])) };
     let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
     topic(&node.service, name).await;
     (node.service.clone(), (node, dir))
@@ -90,6 +97,16 @@ async fn until_status(
 
 async fn cause(service: &Service, topic: &str, name: &str) -> Option<FailureCause> {
     status(service, topic, name).await.failure.map(|failure| failure.cause)
+}
+
+/// What the ledgers of all queues count for a cause.
+async fn removed(service: &Service, cause: RemovalCause) -> u64 {
+    service.catch_up().await.unwrap();
+    let count = service
+        .inner
+        .node
+        .query(move |driver| driver.shard_machines().map(|shard| shard.removals().of(cause).messages).sum());
+    count.await.unwrap()
 }
 
 /// Asserts that a property holds, and that its check finds the planted bug.

@@ -77,33 +77,93 @@ async fn the_oldest_copies_go_to_the_dead_letter_queue_for_room_and_by_age() {
     })
     .await;
     let published = publish_numbers(&service, "t", 11).await;
-    service.evict_copies().await;
+    service.dead_letter_overflows().await;
     assert_eq!(bodies(&service, "dead", 0).await, published[..2]);
 
     service.advance_clock(BACKLOG_RETENTION + DELIVER_WITHIN).await.unwrap();
     service.measure_backlogs().await.unwrap();
     publish(&service, "t", message("new")).await.unwrap();
-    service.evict_copies().await;
+    service.dead_letter_overflows().await;
     assert_eq!(bodies(&service, "dead", 0).await, published[2..]);
     let row = status(&service, "t", "paused").await;
     assert_eq!((row.backlog, row.dead_lettered, row.dropped), (1, 11, 0));
+    assert_eq!(removed(&service, RemovalCause::Removed).await, 0);
+}
+
+/// Parks three copies, with a backlog of two and no pool at all.
+async fn park_beyond_the_bounds(service: &Service) -> watch::Sender<bool> {
+    set_bounds(service, 2, 0);
+    let (mut outboxes, dispatchers) = intercept(service);
+    subscribe(service, "t", "hook", |settings| settings.target = endpoint("")).await;
+    let (outbox, _) = outboxes.recv().await.unwrap();
+    for _ in 0..3 {
+        assert_eq!(publish(service, "t", message("m")).await.unwrap().matched, 1);
+        outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
+        service.measure_backlogs().await.unwrap();
+        service.dead_letter_overflows().await;
+    }
+    dispatchers
+}
+
+fn dropped_in_metrics(service: &Service) -> u64 {
+    service.index().totals().read().given_up.iter().map(|it| it.dropped).sum()
 }
 
 #[tokio::test]
-async fn parked_copies_beyond_their_bounds_are_counted() {
-    let (service, _node) = start_with_clock("t").await;
-    set_bounds(&service, 2, u64::MAX);
-    let (mut outboxes, _dispatchers) = intercept(&service);
-    subscribe(&service, "t", "hook", |settings| settings.target = endpoint("")).await;
-    let (outbox, _) = outboxes.recv().await.unwrap();
-    for _ in 0..3 {
-        publish(&service, "t", message("m")).await.unwrap();
-        outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
+async fn no_bound_takes_out_a_parked_copy() {
+    for engine in [3, 4] {
+        let (service, _node) = start_engine_with_clock("t", engine).await;
+        let _dispatchers = park_beyond_the_bounds(&service).await;
+        let shown = whole_status(&service, "t", "hook").await;
+        assert_eq!((shown.parked, shown.row.dropped, shown.suspended_since_ms), (3, 0, None));
     }
-    until_status(&service, "t", "hook", |status| (status.parked, status.row.dropped) == (2, 1)).await;
+}
+
+#[tokio::test]
+async fn parked_copies_expire_after_14_days_and_are_counted() {
+    let (service, _node) = start_with_clock("t").await;
+    let _dispatchers = park_beyond_the_bounds(&service).await;
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
-    service.count_expired_backlog().await.unwrap();
     until_status(&service, "t", "hook", |status| (status.parked, status.row.dropped) == (0, 3)).await;
+    for _ in 0..2 {
+        service.measure_backlogs().await.unwrap();
+        assert_eq!(dropped_in_metrics(&service), 3);
+    }
+}
+
+#[tokio::test]
+async fn a_backlog_without_a_dead_letter_queue_expires_after_28_days_and_is_counted() {
+    let (service, _node) = start_with_clock("t").await;
+    subscribe(&service, "t", "missing", |_| ()).await;
+    publish_numbers(&service, "t", 2).await;
+    service.advance_clock(2 * BACKLOG_RETENTION - DELIVER_WITHIN).await.unwrap();
+    service.measure_backlogs().await.unwrap();
+    service.dead_letter_overflows().await;
+    assert_eq!(status(&service, "t", "missing").await.backlog, 2);
+    service.advance_clock(DELIVER_WITHIN).await.unwrap();
+    until_status(&service, "t", "missing", |status| (status.row.backlog, status.row.dropped) == (0, 2)).await;
+    assert_eq!(removed(&service, RemovalCause::Expired).await, 2);
+}
+
+#[tokio::test]
+async fn what_expires_in_a_fifo_topic_counts_for_the_subscriptions_that_waited_for_it() {
+    let (service, _node) = start_with_clock("t.fifo").await;
+    subscribe(&service, "t.fifo", "early", |_| ()).await;
+    publish_numbers(&service, "t.fifo", 2).await;
+    service.advance_clock(BACKLOG_RETENTION).await.unwrap();
+    until_status(&service, "t.fifo", "early", |status| status.row.dropped == 2).await;
+    service.advance_clock(LEASE).await.unwrap();
+    subscribe(&service, "t.fifo", "late", |_| ()).await;
+    assert_eq!(status(&service, "t.fifo", "late").await.dropped, 0);
+}
+
+#[tokio::test]
+async fn the_copies_of_a_deleted_subscription_are_counted() {
+    let (service, _node) = start_with_clock("t").await;
+    let _dispatchers = park_beyond_the_bounds(&service).await;
+    publish_numbers(&service, "t", 1).await;
+    service.unsubscribe("t", SubscriptionKey::Name("hook")).await.unwrap();
+    assert_eq!((removed(&service, RemovalCause::QueueDeleted).await, dropped_in_metrics(&service)), (4, 4));
 }
 
 #[tokio::test]
@@ -144,7 +204,6 @@ async fn the_deletion_of_a_topic_waits_only_for_queues_that_can_take_their_copie
     let _dispatchers = dispatch::testing::start(&service);
     service.delete_topic("t.fifo", IfSubscribed::Unsubscribe).await.unwrap();
     assert_eq!(bodies(&service, "q.fifo", 0).await, published);
-    let dropped = || service.index().totals().read().given_up.iter().map(|it| it.dropped).sum::<u64>();
-    until("the other copies are counted", || dropped() == 20).await;
+    until("the other copies are counted", || dropped_in_metrics(&service) == 20).await;
     node.end().await;
 }

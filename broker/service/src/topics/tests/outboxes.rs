@@ -135,12 +135,9 @@ async fn what_is_too_old_is_given_up_and_counted() {
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
     service.expire_pending_subscriptions().await.unwrap();
     assert_eq!(service.subscriptions(None).await.unwrap().len(), 2);
-    for _ in 0..2 {
-        service.measure_backlogs().await.unwrap();
-        service.evict_copies().await;
-        service.count_expired_backlog().await.unwrap();
-        assert_eq!(status(service, "t", "paused").await.dropped, 1);
-    }
+    assert_eq!(status(service, "t", "paused").await.backlog, 1);
+    service.advance_clock(BACKLOG_RETENTION).await.unwrap();
+    until_status(service, "t", "paused", |status| (status.row.backlog, status.row.dropped) == (0, 1)).await;
     node.end().await;
 }
 

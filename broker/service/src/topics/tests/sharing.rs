@@ -1,5 +1,6 @@
 //! Subscriptions between teams: revocations, queues that are declared anew, and what 0.2.0 has stored.
 
+mod history;
 mod isolation;
 
 use cmq_admin::access::Right;

@@ -1,14 +1,16 @@
-//! Takes out the copies that are beyond a bound of age or room. One broker does it for the cluster.
+//! Moves the copies of a backlog that is too old or nearly full to the dead-letter queue. One broker does it for the cluster.
+//!
+//! A backlog without a dead-letter queue stays until the retention of its outbox ends, which the engine counts.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
 use tokio::task::coop::consume_budget;
 
 use super::bounds::{Allowance, Usage};
 use super::copy::{MessageCopy, Source};
+use super::faults::Fault;
 use super::{
     BACKLOG_RETENTION, DELIVER_WITHIN, FailureCause, GiveUpReason, MessageKind, Subscription, Target,
 };
@@ -18,70 +20,51 @@ use crate::operator::{BodyPart, MessageQuery, StoredMessage};
 /// Pages for one subscription, after which the others have their turn.
 const PAGES_AT_ONCE: usize = 256;
 
-/// Which copies must go, and where.
+/// The copies of a backlog that are due for the dead-letter queue.
 #[derive(Debug)]
-struct Eviction {
-    from: Arc<QueueEntry>,
+struct Overflow {
     stored_before_ms: u64,
     at_most: u64,
     reason: GiveUpReason,
-    is_dropped: bool,
 }
 
 impl Service {
-    /// Evicts what the latest measurement has shown. What fails is left for the next call.
-    pub(crate) async fn evict_copies(&self) {
+    /// Moves what the latest measurement has shown. What fails is left for the next call.
+    pub(crate) async fn dead_letter_overflows(&self) {
         for subscription in self.index().subscriptions() {
             consume_budget().await;
             let (usage, allowance) = subscription.activity.measurement();
-            for due in [Self::backlog_eviction, Self::parked_eviction] {
-                if due(self, &subscription, &usage, &allowance).is_some() {
-                    self.evict(&subscription, |current, usage| due(self, current, usage, &allowance)).await;
-                }
+            if self.overflow(&subscription, &usage, &allowance).is_some() {
+                self.dead_letter_overflow(&subscription, &allowance).await;
+            }
+            if Fault::ParkedEvicted.is_active() && usage.parked_percent(&allowance) >= 100 {
+                _ = self.purge_parked(&subscription, MessageQuery::all(1)).await;
             }
         }
     }
 
-    fn backlog_eviction(
+    fn overflow(
         &self,
         subscription: &Subscription,
         usage: &Usage,
         allowance: &Allowance,
-    ) -> Option<Eviction> {
+    ) -> Option<Overflow> {
         let is_for_queue = matches!(subscription.settings.target, Target::Queue(_));
-        let is_dropped = subscription.settings.dead_letter_queue.is_none();
         // A queue that takes its backlog gets all of it, and a dead-letter queue that is missing is waited for.
-        if is_for_queue && usage.failure.is_none() || !is_dropped && !usage.has_dead_letter_queue {
+        if is_for_queue && usage.failure.is_none() || !usage.has_dead_letter_queue {
             return None;
         }
         let (age_max, reason) = match usage.failure {
-            _ if is_dropped || usage.is_fifo || !is_for_queue => (BACKLOG_RETENTION, GiveUpReason::Expired),
+            _ if usage.is_fifo || !is_for_queue => (BACKLOG_RETENTION, GiveUpReason::Expired),
             Some((FailureCause::QueueMissing, _)) => (DELIVER_WITHIN, GiveUpReason::QueueMissing),
             _ => (DELIVER_WITHIN, GiveUpReason::QueueFull),
         };
         let (stored_before_ms, at_most, reason) = match usage.backlog_excess(allowance) {
             _ if usage.age >= age_max => (self.stamp_before(age_max), u64::MAX, reason),
-            excess @ 1.. if !is_dropped => {
-                (self.oldest_part(&usage.backlog)?, excess, GiveUpReason::BacklogFull)
-            }
-            _ => return None,
+            excess @ 1.. => (self.oldest_part(&usage.backlog)?, excess, GiveUpReason::BacklogFull),
+            0 => return None,
         };
-        Some(Eviction { from: subscription.entry.clone(), stored_before_ms, at_most, reason, is_dropped })
-    }
-
-    fn parked_eviction(
-        &self,
-        subscription: &Subscription,
-        usage: &Usage,
-        allowance: &Allowance,
-    ) -> Option<Eviction> {
-        Some(Eviction {
-            at_most: Some(usage.parked_excess(allowance)).filter(|excess| *excess > 0)?,
-            from: subscription.parked_queue()?.clone(),
-            stored_before_ms: self.oldest_part(&usage.parked)?,
-            reason: GiveUpReason::BacklogFull,
-            is_dropped: true,
-        })
+        Some(Overflow { stored_before_ms, at_most, reason })
     }
 
     fn stamp_before(&self, age: Duration) -> u64 {
@@ -93,29 +76,25 @@ impl Service {
         counts.oldest_ms.map(|oldest_ms| oldest_ms + self.clock().0.saturating_sub(oldest_ms) / 8 + 1)
     }
 
-    /// Counts anew before each page, so that no more is evicted than is `due`.
-    async fn evict(
+    /// Counts anew before each page, so that no more is moved than is due.
+    async fn dead_letter_overflow(
         &self,
         subscription: &Arc<Subscription>,
-        due: impl Fn(&Subscription, &Usage) -> Option<Eviction>,
+        allowance: &Allowance,
     ) -> Option<()> {
         let mut cursor = None;
         for _ in 0..PAGES_AT_ONCE {
             let backlogs = self.backlogs_of(std::slice::from_ref(subscription)).await.ok()?;
             let subscription = self.index().subscription(subscription.id)?;
-            let eviction = due(&subscription, &self.usage(&subscription, &backlogs))?;
+            let overflow = self.overflow(&subscription, &self.usage(&subscription, &backlogs), allowance)?;
             let query = MessageQuery {
                 cursor,
-                sent_before_ms: Some(eviction.stored_before_ms),
-                body: if eviction.is_dropped { BodyPart::None } else { BodyPart::Whole },
-                ..MessageQuery::all(usize::try_from(eviction.at_most).unwrap_or(usize::MAX))
+                sent_before_ms: Some(overflow.stored_before_ms),
+                body: BodyPart::Whole,
+                ..MessageQuery::all(usize::try_from(overflow.at_most).unwrap_or(usize::MAX))
             };
-            let (page, next) = self.stored_messages(&eviction.from, &query).await.ok()?;
-            if eviction.is_dropped {
-                subscription.activity.dropped(eviction.reason, self.remove_all(&page).await.ok()?);
-            } else {
-                self.dead_letter_page(&subscription, page, eviction.reason).await?;
-            }
+            let (page, next) = self.stored_messages(&subscription.entry, &query).await.ok()?;
+            self.dead_letter_page(&subscription, page, overflow.reason).await?;
             cursor = Some(next?);
         }
         Some(())
@@ -137,6 +116,6 @@ impl Service {
         copies.retain(|copy| copy.message.kind != MessageKind::SubscriptionConfirmation);
         let error = self.target_failure(subscription).map(|failure| failure.last_error).unwrap_or_default();
         self.give_up(subscription, &copies, reason, &error).await.ok()?;
-        self.remove_all(&page).await.ok()
+        self.finish_moves(&page).await.ok()
     }
 }

@@ -1,0 +1,84 @@
+//! Drops the rewind history of a namespace at twice its backlog quota, so that its subscriptions need not be suspended.
+//!
+//! A dropped segment does not come back, and any figure can be wrong for a moment or on one member. So only the leader of the catalogue
+//! acts, only after the excess has lasted, and it counts anew before each segment.
+
+use cmq_engine::attributes::QueueId;
+use cmq_engine::message::DeliveryId;
+use cmq_engine::outcome::Handled;
+use cmq_replication::GroupId;
+
+use super::ledger::Footprint;
+use crate::Service;
+use crate::topics::faults::Fault;
+use crate::types::ServiceError;
+
+/// Segments of one namespace that go in one round.
+const SEGMENTS_AT_ONCE: usize = 256;
+
+impl Service {
+    /// Drops history, oldest segment first, where it would make a subscription miss messages. What fails is left for a later call.
+    pub(crate) async fn drop_excess_history(&self) -> Result<(), ServiceError> {
+        let due = self.inner.quotas.ledger().map(|mut ledger| ledger.take_history_due()).unwrap_or_default();
+        for (namespace, hard_limit) in due {
+            if self.is_suspended_at_hard_limit(&namespace)
+                && !Fault::HistorySuspends.is_active()
+                && self.has_ledgers().await?
+            {
+                self.drop_history_down_to(&namespace, hard_limit - hard_limit / 10).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn drop_history_down_to(&self, namespace: &str, wanted_bytes: u64) -> Result<(), ServiceError> {
+        let before = self.current_footprint(namespace).await?;
+        // The bytes of a dropped segment are freed in steps, and alone would let too many segments go.
+        let kept_messages = before.history_messages_within(wanted_bytes);
+        let mut now = before;
+        for _ in 0..SEGMENTS_AT_ONCE {
+            if now.bytes <= wanted_bytes || now.history_messages <= kept_messages {
+                break;
+            }
+            let Some((_, shard, segment)) = self.oldest_segment(namespace).await? else { break };
+            if self.remove(shard, segment).await? != Handled::Done {
+                break;
+            }
+            now = self.current_footprint(namespace).await?;
+        }
+        if let messages @ 1.. = before.history_messages.saturating_sub(now.history_messages) {
+            tracing::warn!(namespace, messages, "rewind history was dropped at twice the backlog quota");
+        }
+        Ok(())
+    }
+
+    /// With all that any broker has acknowledged.
+    async fn current_footprint(&self, namespace: &str) -> Result<Footprint, ServiceError> {
+        self.catch_up().await?;
+        let mut footprints = self.measure(&self.quota_policy(), |other| other == namespace).await?;
+        Ok(footprints.remove(namespace).unwrap_or_default())
+    }
+
+    /// Its start, its shard and its name.
+    async fn oldest_segment(
+        &self,
+        namespace: &str,
+    ) -> Result<Option<(u64, GroupId, DeliveryId)>, ServiceError> {
+        let queues = self.directory.unscoped().all().into_iter();
+        let ids: Vec<QueueId> =
+            queues.filter(|queue| queue.tenant() == Some(namespace)).map(|queue| queue.id).collect();
+        let mut candidates = Vec::new();
+        for page in ids.chunks(self.queues_per_query()) {
+            let page = page.to_vec();
+            let oldest = self.inner.node.query(move |driver| {
+                let segments = (1..).zip(driver.shard_machines()).flat_map(|(number, shard)| {
+                    let oldest = page.iter().filter_map(|id| shard.oldest_history(*id));
+                    oldest.map(move |(start_ms, segment)| (start_ms, GroupId(number), segment))
+                });
+                segments.min_by_key(|(start_ms, ..)| *start_ms)
+            });
+            candidates.extend(oldest.await?);
+        }
+        Ok(candidates.into_iter().min_by_key(|(start_ms, ..)| *start_ms))
+    }
+}

@@ -1,0 +1,109 @@
+//! At twice its quota, the rewind history of `bank` gives way before its subscription to a topic of `shop` misses a message.
+
+use cmq_engine::attributes::QueueAttributes;
+
+use super::*;
+use crate::quotas::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER};
+use crate::topics::testing::set_quotas;
+
+const QUOTAS: &str = "[{namespace: bank, backlog: 5000}]";
+
+/// The queues `q`, `old` and `new` of `bank` keep history, and `q` subscribes.
+async fn start_with_history(engine: u32) -> (Service, (TestNode, tempfile::TempDir)) {
+    let (service, node) = start_engine(engine).await;
+    declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
+    let attributes = QueueAttributes { rewind_seconds: 86_400, ..QueueAttributes::default() };
+    let queues = ["q", "old", "new"]
+        .map(|name| WantedQueue { attributes: attributes.clone(), ..wanted("bank", name) });
+    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+    subscribe(&service, "t", "q", |_| ()).await;
+    service.set_naming(Naming::PerNamespace);
+    set_quotas(&service, QUOTAS);
+    (service, node)
+}
+
+/// Sends and consumes one message, later than all before it.
+async fn add_history(service: &Service, queue: &str, bytes: usize) {
+    service.send(queue, vec![Outgoing::text("m".repeat(bytes))]).await.unwrap();
+    let sent_ms = take(service, queue, 1).await[0].sent_ms;
+    until("the clock has moved on", || service.clock().0 > sent_ms + 1).await;
+}
+
+/// What a broker does in so many seconds.
+async fn measure(service: &Service, seconds: u32) {
+    for _ in 0..seconds {
+        service.measure_backlogs().await.unwrap();
+        service.refresh_quota_usage().await;
+        service.measure_backlogs().await.unwrap();
+        service.drop_excess_history().await.unwrap();
+    }
+}
+
+async fn is_subscribed(service: &Service) -> bool {
+    publish(service, "t", message("m")).await.unwrap().matched == 1
+}
+
+async fn history(service: &Service, queue: &str) -> u64 {
+    service.describe_queue(queue).await.unwrap().counts.rewindable
+}
+
+#[tokio::test]
+async fn history_gives_way_oldest_first_and_suspends_nobody() {
+    holds_unless(Fault::HistorySuspends, async || {
+        let (service, _node) = start_with_history(4).await;
+        add_history(&service, "old", 6_000).await;
+        add_history(&service, "new", 6_000).await;
+        measure(&service, 1).await;
+        let is_served = is_subscribed(&service).await;
+        measure(&service, HISTORY_DROPPED_AFTER).await;
+        let left = [history(&service, "old").await, history(&service, "new").await];
+        is_served && left == [0, 1] && removed(&service, RemovalCause::HistoryDropped).await == 1
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn history_stays_and_suspends_nobody_until_the_upgrade_is_finished() {
+    let (service, _node) = start_with_history(3).await;
+    add_history(&service, "old", 12_000).await;
+    measure(&service, ESTIMATE_TRUSTED_AFTER).await;
+    assert!(is_subscribed(&service).await);
+    assert_eq!(history(&service, "old").await, 1);
+}
+
+#[tokio::test]
+async fn history_stays_if_a_quota_is_wrong_for_a_moment_or_no_subscription_is_at_risk() {
+    let (service, _node) = start_with_history(4).await;
+    add_history(&service, "old", 6_000).await;
+    for _ in 0..2 {
+        set_quotas(&service, "[{namespace: bank, backlog: 5}]");
+        measure(&service, HISTORY_DROPPED_AFTER - 1).await;
+        set_quotas(&service, QUOTAS);
+        measure(&service, 1).await;
+    }
+    assert_eq!(history(&service, "old").await, 1);
+
+    service.unsubscribe("t", SubscriptionKey::Name("q")).await.unwrap();
+    set_quotas(&service, "[{namespace: bank, backlog: 5}]");
+    measure(&service, HISTORY_DROPPED_AFTER).await;
+    assert_eq!(removed(&service, RemovalCause::HistoryDropped).await, 0);
+}
+
+#[tokio::test]
+async fn only_undeleted_messages_suspend_even_if_their_estimate_is_wrong() {
+    let (service, _node) = start_with_history(4).await;
+    add_history(&service, "q", 20_000).await;
+    for _ in 0..9 {
+        assert!(is_subscribed(&service).await);
+    }
+    // By the ratio of messages, nine tenths of the bytes are undeleted.
+    for _ in 0..=ESTIMATE_TRUSTED_AFTER {
+        measure(&service, 1).await;
+        assert!(is_subscribed(&service).await);
+    }
+    assert_eq!(history(&service, "q").await, 0);
+
+    publish(&service, "t", message(&"m".repeat(10_000))).await.unwrap();
+    measure(&service, ESTIMATE_TRUSTED_AFTER).await;
+    assert!(!is_subscribed(&service).await);
+}
