@@ -62,7 +62,7 @@ struct Checker<'a> {
 }
 
 impl Checker<'_> {
-    /// No run reaches a bound at which a copy may be dropped, so a drop is a loss even if it is counted.
+    /// These runs reach no bound, so a drop is a loss even if it is counted.
     fn nothing_is_lost(&self, subscriber: &Subscriber) -> Verdict {
         let broken = |detail| Err(Finding::new(NOTHING_IS_LOST, format!("{} {detail}", subscriber.name)));
         let accepted = self.accepted(subscriber);

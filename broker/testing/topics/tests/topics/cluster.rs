@@ -41,7 +41,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn new(plan: Plan, mut rng: Rng) -> Arc<Self> {
         let history = History::new();
-        let machine = |id| (id, Arc::new(Machine { turn_ms_max: plan.turn_ms_max, ..Machine::default() }));
+        let machine = |id| (id, Arc::new(Machine::new(&plan)));
         let engine = if plan.engine == Engine::New { *ENGINE_VERSIONS.end() } else { RELAYS_SINCE - 1 };
         Arc::new(Self {
             endpoints: Endpoints::new(history.clone()),

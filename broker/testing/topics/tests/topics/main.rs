@@ -1,8 +1,10 @@
 //! Topics in the simulator: the production service, dispatchers and push loop on tokio's paused clock, over real drivers with the disk
-//! and the network of `cmq-sim`. Start at `run`; `checker` has the rules.
+//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `bounds` and `schedules` have runs of their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+mod audit;
+mod bounds;
 mod checker;
 mod cluster;
 mod consumer;

@@ -11,7 +11,7 @@ pub(crate) const CHAIN_LENGTH: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Engine {
-    /// Version 3.
+    /// The newest version.
     New,
     /// Version 2, until everything is delivered or dead-lettered.
     Old,
@@ -89,6 +89,8 @@ pub(crate) struct Plan {
     pub(crate) turn_ms_max: u64,
     /// Bytes of log for followers. With few, a node that was away needs a snapshot.
     pub(crate) log_bytes: u64,
+    /// Whether brokers have the low bounds and the quota of [`crate::bounds`].
+    pub(crate) has_low_bounds: bool,
     pub(crate) subscribers: Vec<Subscriber>,
 }
 
@@ -128,6 +130,7 @@ impl Plan {
             skew_ms: 200,
             turn_ms_max: rng.u64(30..60),
             log_bytes: rng.choice([3_000, 1 << 30]).unwrap(),
+            has_low_bounds: false,
             subscribers: subscribers.into(),
         }
     }

@@ -16,19 +16,46 @@ use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use crate::bounds;
 use crate::endpoint::Endpoints;
+use crate::plan::Plan;
 
 const VOLUME_BYTES: u64 = 100 << 30;
+/// What another program leaves of a capped volume, above the reserve. Half of it is free.
+const SHRUNK_BYTES: u64 = 8 << 10;
 
 /// What outlives the processes of a node.
 #[derive(Default)]
 pub(crate) struct Machine {
     pub(crate) disk: Arc<SimDisk>,
-    pub(crate) turn_ms_max: u64,
+    turn_ms_max: u64,
     /// Whether only the reserve of the disk is left.
     pub(crate) is_full: AtomicBool,
+    is_shrunk: AtomicBool,
     /// A batch has gone to the disk.
     pub(crate) writes: Notify,
+    has_low_bounds: bool,
+}
+
+impl Machine {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        Self { turn_ms_max: plan.turn_ms_max, has_low_bounds: plan.has_low_bounds, ..Self::default() }
+    }
+
+    pub(crate) fn set_shrunk(&self, is_shrunk: bool) {
+        self.is_shrunk.store(is_shrunk, Ordering::Relaxed);
+    }
+
+    /// Free bytes, and bytes in all.
+    fn space(&self) -> (u64, u64) {
+        if self.is_full.load(Ordering::Relaxed) {
+            (RESERVE_BYTES - 1, VOLUME_BYTES)
+        } else if self.is_shrunk.load(Ordering::Relaxed) {
+            (RESERVE_BYTES + SHRUNK_BYTES / 2, RESERVE_BYTES + SHRUNK_BYTES)
+        } else {
+            (VOLUME_BYTES / 2, VOLUME_BYTES)
+        }
+    }
 }
 
 /// Dropping it kills its tasks.
@@ -59,6 +86,9 @@ impl Process {
             cmq_push::testing::deliver(outbox, settings, move |push| endpoints.respond(&url, &push))
         };
         let (mut tasks, (stop, stopped)) = (JoinSet::new(), watch::channel(false));
+        if machine.has_low_bounds {
+            tasks.spawn(bounds::enforce(service.clone()));
+        }
         tasks.spawn(turn(node, machine, rng));
         tasks.spawn(dispatch::run(service.clone(), push, stopped));
         Self { handle, service, _tasks: tasks, _stop: stop }
@@ -68,9 +98,9 @@ impl Process {
 /// Stands in for the threads of the driver and the committer.
 async fn turn(mut node: SimulatedNode, machine: Arc<Machine>, mut rng: Rng) {
     loop {
-        let has_room = !machine.is_full.load(Ordering::Relaxed);
-        node.report_space(if has_room { VOLUME_BYTES / 2 } else { RESERVE_BYTES - 1 }, VOLUME_BYTES);
-        let writing = node.turn(has_room).unwrap().map(|(batch, is_synced)| {
+        let (free_bytes, total_bytes) = machine.space();
+        node.report_space(free_bytes, total_bytes);
+        let writing = node.turn(free_bytes >= RESERVE_BYTES).unwrap().map(|(batch, is_synced)| {
             let number = batch.number;
             machine.disk.submit(batch);
             machine.writes.notify_waiters();

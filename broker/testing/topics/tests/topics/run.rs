@@ -19,6 +19,7 @@ use tokio::runtime::Builder;
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{advance, sleep};
 
+use crate::audit::Audit;
 use crate::cluster::{Cluster, SECOND};
 use crate::consumer::{Consumer, provide_dead_letter_queue};
 use crate::history::{Event, Events, Phase};
@@ -46,7 +47,9 @@ pub(crate) struct Report {
 pub(crate) fn run(seed: u64, fault: Option<Fault>) -> Report {
     faults::activate(fault);
     let plan = Plan::new(seed);
-    let Report { events, finding } = simulate(seed, plan.clone(), phases);
+    // These runs purge and delete only empty queues, so they allow no removal.
+    let script = |cluster| async move { Audit::new(&cluster).watch(phases(cluster)).await };
+    let Report { events, finding } = simulate(seed, plan.clone(), script);
     Report { finding: finding.or_else(|| checker::check(&plan, &events).err()), events }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::{advance, sleep, timeout};
 use crate::cluster::{Cluster, SECOND};
 use crate::plan::Engine;
 
-/// Faults in a run. Even if each lasts a day, no copy gets 14 days old, at which it may be dropped.
+/// Faults in a run. Even if each lasts a day, no copy gets 14 days old, at which a parked one expires.
 const FAULTS: usize = 12;
 /// Longer than the deduplication window.
 const MINUTES: Duration = Duration::from_mins(6);
