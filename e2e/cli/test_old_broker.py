@@ -51,3 +51,11 @@ def test_the_rest_works(old):
     assert "are not checked" in old.cmq("status").stdout and "removals" not in old.json("queues", "dead")[0]
     old.cmq("redrive", "dead", "--id", old.json("peek", "dead")[0]["id"])
     assert old.bodies("work") == ["one"]
+
+
+def test_a_strict_status_still_fails_for_a_failing_subscription(old):
+    hook = support.manifest("Subscription", "hook", topicRef={"name": "news"}, http={"url": "http://127.0.0.1:1/"})
+    old.cmq("apply", "-f", "-", stdin=f"{support.manifest('Topic', 'news')}\n{hook}")
+    support.aws_client("sns", old.client_url).publish(TopicArn="arn:aws:sns:us-east-1:000000000000:news", Message="m")
+    support.until(lambda: "is failing" in old.cmq("status").stdout)
+    old.cmq("status", "--strict", code=support.NEGATIVE)

@@ -114,7 +114,7 @@ pub enum Command {
     Expire,
     /// Finishes a message whatever its state, as an operator asks. The generation does not matter, except that of [`DeliveryId::if_ready`].
     ///
-    /// From engine version 4 on, it is counted as a removal, and a message of the rewind history goes with its whole segment.
+    /// From engine version 4 on, it is counted as a removal, and the end of a segment of rewind history names that whole segment.
     Remove {
         /// Which message.
         message: DeliveryId,

@@ -31,6 +31,8 @@ pub(crate) mod place;
 mod replace;
 pub mod s3;
 
+use replace::Previous;
+
 pub use http::{ANSWER_WITHIN, CONNECT_WITHIN};
 
 /// Bytes of an error that are shown.
@@ -162,18 +164,19 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
         return Ok(());
     };
     // A dated name has the id of the cluster, so no foreign file has it.
-    let is_fixed = name.is_some();
+    let previous = name
+        .as_ref()
+        .map_or(Previous::Replaceable, |name| Previous::read(&*folder, name, beginning.cluster_id));
     // Without --keep the right to list is not needed.
     let name = name.unwrap_or_else(|| name::of(&beginning, older.iter().flatten().flatten()));
-    let stored = folder.create(&name, beginning.cluster_id).map_err(unwritten).and_then(|mut draft| {
-        let bytes = copy(&mut draft)?;
-        draft.sync().map_err(unwritten)?;
-        // The check comes last, so that a failed backup keeps nothing aside, and the broker does not wait for a copy.
-        if is_fixed {
-            replace::keep_foreign(&*folder, &name, beginning.cluster_id).map_err(unwritten)?;
-        }
-        draft.publish().map(|()| bytes).map_err(unwritten)
-    });
+    let stored =
+        previous.create(&*folder, &name, beginning.cluster_id).map_err(unwritten).and_then(|mut draft| {
+            let bytes = copy(&mut draft)?;
+            draft.sync().map_err(unwritten)?;
+            // This comes last, so that a failed backup keeps nothing aside, and the broker does not wait for a copy.
+            previous.keep_if_foreign(&*folder, &name).map_err(unwritten)?;
+            draft.publish().map(|()| bytes).map_err(unwritten)
+        });
     drop(progress);
     if let (Err(Error::Write(..)), Some(keep), Some(Ok(older))) = (&stored, args.keep, &older) {
         // What an earlier run has left too much could take the room for ever. The one that failed counts, so `keep` others stay.

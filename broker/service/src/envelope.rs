@@ -251,4 +251,4 @@ fn json(document: &impl Serialize) -> Vec<u8> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

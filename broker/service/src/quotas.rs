@@ -26,7 +26,7 @@ use ledger::Ledger;
 pub use file::{QuotaFile, QuotaFileError};
 pub(crate) use holdings::Holdings;
 #[cfg(test)]
-pub(crate) use ledger::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER};
+pub(crate) use ledger::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER, LOWERED_QUOTA_GRACE};
 pub(crate) use policy::Policy;
 pub(crate) use shares::SETTINGS_SHARE_USED;
 

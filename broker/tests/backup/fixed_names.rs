@@ -116,12 +116,17 @@ fn an_object_of_several_parts_is_kept_whole() {
 }
 
 #[test]
-fn credentials_that_may_only_write_still_make_backups() {
+fn credentials_that_may_only_write_keep_the_last_backup_of_each_cluster() {
     let store = MockStore::start();
     let denied = [("get", Failure::Code(403, "AccessDenied"))];
-    let said = store.back_up_with(&["--to", PLACES[0]], &backup(1, 0), &denied).unwrap();
-    assert!(said.contains("replaced unchecked"), "{said}");
-    store.back_up_with(&["--to=s3://bucket/orders/"], &backup(1, 0), &[]).unwrap();
-    assert_eq!(store.requests("get").len(), 1);
-    assert_eq!(store.state().objects.len(), 2);
+    let (good, empty) = (backup_of(7, 2, 1), backup_of(8, 3, 0));
+    for sent in [&backup_of(7, 1, 0), &good, &empty] {
+        let said = store.back_up_with(&["--to", PLACES[0]], sent, &denied).unwrap();
+        assert!(said.contains("replaced unchecked"), "{said}");
+    }
+    assert!(store.state().objects.values().eq([&empty, &good, &empty]));
+
+    let reads = store.requests("get").len();
+    store.back_up_with(&["--to=s3://bucket/orders/"], &good, &[]).unwrap();
+    assert_eq!(store.requests("get").len(), reads, "a dated name needs no check");
 }

@@ -1,10 +1,12 @@
 //! `cmq status`.
 
+mod old_broker;
+
 use std::fmt::Display;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::problems::{ListedProblem, OmittedProblems, ProblemList, Severity, of_cluster};
+use cmq_admin::problems::{ListedProblem, OmittedProblems, ProblemList, Severity, of_cluster, staleness};
 use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QUEUES_PAGE_MAX, Totals};
 use indicatif::HumanBytes;
 use serde::Serialize;
@@ -19,8 +21,8 @@ use crate::terminal::{Terminal, note, table};
 /// Problems of one kind in the text. JSON has as many as the broker lists.
 const SHOWN_OF_A_KIND: usize = 5;
 const OBJECTS_SHOWN_MAX: usize = 20;
-const OLD_BROKER: &str = "Queues and subscriptions are not checked, because this broker is older than 0.4. \
-                          Upgrade it, or use `cmq` of its release.";
+const OLD_BROKER: &str =
+    "Backlogs, dead letters, losses and quotas are not checked, because this broker is older than 0.4.";
 
 #[derive(Args)]
 pub(crate) struct Status {
@@ -50,7 +52,7 @@ struct Findings {
     cluster: Cluster,
     totals: Totals,
     list: ProblemList,
-    /// Whether the broker has no list, so that `list` has only the problems of the cluster.
+    /// Whether the broker has no list, so that `list` has only what `cmq` checks by itself.
     is_old: bool,
 }
 
@@ -84,7 +86,15 @@ impl Findings {
             Path::new(["problems"]).with("limit", QUEUES_PAGE_MAX).with_optional("namespace", namespace);
         let (list, is_old) = match client.get(&path).await {
             Err(error) if error.is::<UnknownCall>() => {
-                (ProblemList::new(&Vec::from_iter(&of_cluster(&cluster)), QUEUES_PAGE_MAX), true)
+                let (others, blocked_messages) = match staleness(&cluster) {
+                    None => old_broker::problems(&client, broker.now_ms).await?,
+                    Some(_) => Default::default(),
+                };
+                let of_cluster = of_cluster(&cluster);
+                let mut list =
+                    ProblemList::new(&Vec::from_iter(of_cluster.iter().chain(&others)), QUEUES_PAGE_MAX);
+                list.blocked_messages = blocked_messages;
+                (list, true)
             }
             list => (list?, false),
         };

@@ -136,17 +136,14 @@ impl Queue {
     /// See [`crate::shard::Shard::oldest_history`].
     pub(crate) fn oldest_history(&self) -> Option<(u64, DeliveryId)> {
         let (start_ms, id) = self.segments.first_key_value()?;
-        // The last message of a segment is the last to leave it.
-        let sequence = self.lanes.get(id)?.tail.checked_sub(1)?;
-        Some((*start_ms, DeliveryId { queue: self.epoch, lane: *id, sequence, generation: 0 }))
+        // A rewind may bring the segment back before it is removed. No message is then in this place.
+        Some((*start_ms, DeliveryId { queue: self.epoch, lane: *id, sequence: u64::MAX, generation: 0 }))
     }
 
-    /// Whether a message is deleted, and kept for a rewind.
-    pub(super) fn is_in_history(&self, message: &DeliveryId) -> bool {
-        let holds_it = |lane: &Lane| {
-            matches!(lane.role, Role::Kept { .. }) && (lane.fresh..lane.tail).contains(&message.sequence)
-        };
-        message.queue == self.epoch && self.lanes.get(&message.lane).is_some_and(holds_it)
+    /// Whether a place is behind all messages of a segment.
+    pub(super) fn is_end_of_segment(&self, place: &DeliveryId) -> bool {
+        let is_behind = |lane: &Lane| matches!(lane.role, Role::Kept { .. }) && place.sequence >= lane.tail;
+        place.queue == self.epoch && self.lanes.get(&place.lane).is_some_and(is_behind)
     }
 
     /// Puts a segment out of the reach of rewinds. Its bodies are freed in bounded steps.

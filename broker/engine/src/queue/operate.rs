@@ -43,7 +43,7 @@ impl Queue {
         {
             return Outcome::Handled(Handled::Unsuited);
         }
-        if context.engine.has_ledgers() && self.is_in_history(message) {
+        if context.engine.has_ledgers() && self.is_end_of_segment(message) {
             self.drop_segment(message.lane, context);
             return Outcome::Handled(Handled::Done);
         }

@@ -192,8 +192,8 @@ impl Shard {
         self.queues.values().map(|queue| queue.counts().0 + queue.rewindable()).sum()
     }
 
-    /// The earliest send time in the oldest segment of a queue's rewind history, and a message of that segment. A
-    /// [`Command::Remove`](crate::command::Command::Remove) of that message drops the segment.
+    /// The earliest send time in the oldest segment of a queue's rewind history, and the end of that segment. A
+    /// [`Command::Remove`](crate::command::Command::Remove) of it drops the segment, unless a rewind has brought that back.
     pub fn oldest_history(&self, queue: QueueId) -> Option<(u64, DeliveryId)> {
         self.queues.get(&queue)?.oldest_history()
     }

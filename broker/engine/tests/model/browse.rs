@@ -104,14 +104,14 @@ impl World {
         }
     }
 
-    /// The deleted messages that a removal of `message` takes with it; none unless it is one of them.
+    /// The deleted messages that a removal of `message` takes with it; none unless it is behind them.
     pub(crate) fn segment_of(&mut self, message: &DeliveryId) -> Vec<MessageView> {
         let slot = (0..SLOTS).find(|slot| self.queue(*slot) == message.queue.queue);
         let Some(slot) = slot.filter(|_| self.model.is_version_4) else { return Vec::new() };
         let deleted = Visited { ready: false, in_flight: false, delayed: false, deleted: true };
         let bounds = BrowseBounds { found_max: 300, looks_max: 700, pages_max: 2, lane: Some(message.lane) };
         let segment = self.walk(slot, deleted, bounds, |_| ());
-        if segment.iter().any(|view| view.id == *message) { segment } else { Vec::new() }
+        if segment.iter().all(|view| view.id.sequence < message.sequence) { segment } else { Vec::new() }
     }
 
     pub(crate) fn return_one(&mut self, slot: usize, nth: usize, off: u32) {

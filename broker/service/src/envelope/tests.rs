@@ -30,7 +30,7 @@ fn openssl(dir: &Path, arguments: &str) {
     assert!(output.status.success(), "{output:?}");
 }
 
-fn generate(dir: &Path, name: &str, algorithm: &str) -> KeyFiles {
+pub(crate) fn generate(dir: &Path, name: &str, algorithm: &str) -> KeyFiles {
     openssl(
         dir,
         &format!("req -x509 -newkey {algorithm} -nodes -subj /CN=sns -keyout {name}.key -out {name}.crt"),

@@ -18,6 +18,9 @@ pub(crate) const HISTORY_DROPPED_AFTER: u32 = 10;
 /// the estimate is nearly exact.
 pub(crate) const ESTIMATE_TRUSTED_AFTER: u32 = 3 * HISTORY_DROPPED_AFTER;
 
+/// Measurements for which no history is dropped after a quota was lowered, so that somebody can correct a typing error.
+pub(crate) const LOWERED_QUOTA_GRACE: u32 = 900;
+
 /// What a namespace stores.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Footprint {
@@ -68,6 +71,8 @@ struct Account {
     times_over: u32,
     /// Measurements in a row at which the undeleted bytes alone were there.
     times_undeleted_over: u32,
+    /// What is left of the [`LOWERED_QUOTA_GRACE`].
+    grace: u32,
     /// When the token bucket is full again.
     full_at: Option<Instant>,
     refused_queues: u64,
@@ -82,8 +87,14 @@ impl Ledger {
 
     /// Refills all buckets, so that a raised rate applies at once.
     pub(super) fn set_policy(&mut self, policy: Policy) {
-        self.policy = Arc::new(policy);
-        self.accounts.values_mut().for_each(|account| account.full_at = None);
+        let before = std::mem::replace(&mut self.policy, Arc::new(policy));
+        for (namespace, account) in &mut self.accounts {
+            account.full_at = None;
+            let backlog = |policy: &Policy| policy.limits(namespace).backlog_bytes.unwrap_or(u64::MAX);
+            if backlog(&self.policy) < backlog(&before) {
+                account.grace = LOWERED_QUOTA_GRACE;
+            }
+        }
     }
 
     /// Takes a measurement of all namespaces, and forgets those that are gone.
@@ -97,6 +108,7 @@ impl Ledger {
             account.times_over = in_a_row(account.times_over, footprint.bytes);
             account.times_undeleted_over =
                 in_a_row(account.times_undeleted_over, footprint.undeleted_bytes());
+            account.grace = account.grace.saturating_sub(1);
             account.footprint = *footprint;
         }
     }
@@ -143,7 +155,10 @@ impl Ledger {
     pub(super) fn take_history_due(&mut self) -> Vec<(String, u64)> {
         let mut due = Vec::new();
         for (namespace, account) in &mut self.accounts {
-            if account.times_over >= HISTORY_DROPPED_AFTER && account.footprint.history_messages > 0 {
+            if account.times_over >= HISTORY_DROPPED_AFTER
+                && account.grace == 0
+                && account.footprint.history_messages > 0
+            {
                 account.times_over = 0;
                 due.push(namespace.clone());
             }

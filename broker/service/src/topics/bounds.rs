@@ -46,10 +46,15 @@ impl Bounds {
             free_bytes => percent(all.iter().map(Usage::pooled_bytes).sum(), free_bytes),
         };
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
+        let abandoned: u64 = all.iter().filter(|one| one.is_abandoned()).map(counted).sum();
+        // Nothing bounds the parked copies of live subscriptions while the disks have room, so until then they shrink no abandoned one's share.
+        let taken = move |one: &Usage| {
+            if one.is_abandoned() && pressure_percent < 100 { abandoned } else { all_counted }
+        };
         all.iter().map(move |one| Allowance {
             messages: self.messages,
             share_bytes: (!one.is_strict())
-                .then(|| (pool_bytes.saturating_sub(all_counted - counted(one)) / 2).max(least)),
+                .then(|| (pool_bytes.saturating_sub(taken(one) - counted(one)) / 2).max(least)),
             pressure_percent,
             may_lease: one.backlog.in_flight
                 < RETRYING_MAX.saturating_sub(retrying).max(OUTBOX_IN_FLIGHT_MAX.into()),
@@ -268,6 +273,13 @@ mod tests {
             [Open, Open, Open],
             "a full disk refuses publishes"
         );
+    }
+
+    #[test]
+    fn parked_copies_of_others_suspend_nobody_while_the_disks_have_room() {
+        let all = [parked(20_000), parked(20_000), left_behind(6_000)];
+        assert_eq!(each(&all, Usage::intake), [Intake::Open; 3]);
+        assert_eq!(each_with_free(40_000, &all, Usage::intake), [Intake::Suspended; 3]);
     }
 
     #[test]

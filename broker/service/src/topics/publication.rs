@@ -145,6 +145,7 @@ pub(super) struct Original {
     timestamp_ms: u64,
     /// The message in the queue of a FIFO topic.
     source: Option<Source>,
+    may_sign: bool,
     /// By topic ARN and body, which most subscriptions have in common.
     signatures: Mutex<Vec<(String, Bytes, Signature)>>,
 }
@@ -157,7 +158,12 @@ impl Original {
         timestamp_ms: u64,
         source: Option<Source>,
     ) -> Self {
-        Self { id, message, region, timestamp_ms, source, signatures: Mutex::default() }
+        Self { id, message, region, timestamp_ms, source, may_sign: true, signatures: Mutex::default() }
+    }
+
+    /// For a message that the topic cannot vouch for.
+    pub(super) fn unsigned(self) -> Self {
+        Self { may_sign: false, ..self }
     }
 
     pub(super) fn copy_for(
@@ -252,7 +258,11 @@ impl Original {
             timestamp_ms: self.timestamp_ms,
             attributes: &self.message.attributes,
         };
-        let signature = if is_signed { self.signature(&notification, body, service.signer()) } else { None };
+        let signature = if is_signed && self.may_sign {
+            self.signature(&notification, body, service.signer())
+        } else {
+            None
+        };
         let arn = format!("{topic_arn}:{}", subscription.uuid);
         let (base_url, token) = (service.base_url(subscription), service.unsubscribe_token(subscription));
         notification.render_with_token(base_url, &arn, token.as_deref(), signature.as_ref()).into()

@@ -119,6 +119,19 @@ fn history_goes_oldest_segment_first_and_spares_undeleted_messages() {
 }
 
 #[test]
+fn a_rewind_that_comes_first_saves_the_whole_segment() {
+    let mut world = World::with_ledgers();
+    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.send_plain(PLAIN, 3);
+    world.take_and_delete(PLAIN, 2);
+    let (_, message) = world.replica.shard.oldest_history(world.queue(PLAIN)).unwrap();
+    world.take_and_delete(PLAIN, 1);
+    world.run(&Op::Rewind { slot: PLAIN, back_ms: 1_000 });
+    assert_eq!(world.apply(Command::Remove { message }).0, Outcome::Handled(Handled::Missing));
+    assert_eq!(world.take(PLAIN, 16).len(), 3);
+}
+
+#[test]
 fn a_dead_letter_lives_as_long_as_it_would_have_in_its_source() {
     let mut world = World::with_ledgers();
     let dead = world.put_long_lived_source();

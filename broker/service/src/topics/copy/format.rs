@@ -17,6 +17,9 @@ impl Service {
     ) -> MessageCopy {
         let rendered = self.index().topic_of(subscription).and_then(|topic| {
             let original = copy.original_unless_in(subscription, given_up_ms)?;
+            // Another team may have edited its copy. With a signature, every other subscriber would take that for the topic's message.
+            let is_other_team = subscription.recipient().is_some_and(|team| topic.namespace() != Some(team));
+            let original = if is_other_team { original.unsigned() } else { original };
             Some(original.render(&topic, subscription, self))
         });
         match rendered.filter(MessageCopy::is_storable) {

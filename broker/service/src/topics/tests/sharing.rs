@@ -2,6 +2,7 @@
 
 mod history;
 mod isolation;
+mod signing;
 
 use cmq_admin::access::Right;
 use cmq_admin::names::Naming;

@@ -3,7 +3,7 @@
 use cmq_engine::attributes::QueueAttributes;
 
 use super::*;
-use crate::quotas::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER};
+use crate::quotas::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER, LOWERED_QUOTA_GRACE};
 use crate::topics::testing::set_quotas;
 
 const QUOTAS: &str = "[{namespace: bank, backlog: 5000}]";
@@ -72,19 +72,22 @@ async fn history_stays_and_suspends_nobody_until_the_upgrade_is_finished() {
 }
 
 #[tokio::test]
-async fn history_stays_if_a_quota_is_wrong_for_a_moment_or_no_subscription_is_at_risk() {
+async fn a_lowered_quota_drops_history_only_after_a_grace_period() {
     let (service, _node) = start_with_history(4).await;
     add_history(&service, "old", 6_000).await;
-    for _ in 0..2 {
-        set_quotas(&service, "[{namespace: bank, backlog: 5}]");
-        measure(&service, HISTORY_DROPPED_AFTER - 1).await;
-        set_quotas(&service, QUOTAS);
-        measure(&service, 1).await;
-    }
-    assert_eq!(history(&service, "old").await, 1);
-
-    service.unsubscribe("t", SubscriptionKey::Name("q")).await.unwrap();
+    measure(&service, 1).await;
     set_quotas(&service, "[{namespace: bank, backlog: 5}]");
+    measure(&service, LOWERED_QUOTA_GRACE - 1).await;
+    assert_eq!(history(&service, "old").await, 1);
+    measure(&service, 1).await;
+    assert_eq!(history(&service, "old").await, 0);
+}
+
+#[tokio::test]
+async fn history_stays_if_no_subscription_is_at_risk() {
+    let (service, _node) = start_with_history(4).await;
+    add_history(&service, "old", 12_000).await;
+    service.unsubscribe("t", SubscriptionKey::Name("q")).await.unwrap();
     measure(&service, HISTORY_DROPPED_AFTER).await;
     assert_eq!(removed(&service, RemovalCause::HistoryDropped).await, 0);
 }
