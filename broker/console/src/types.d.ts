@@ -1,4 +1,4 @@
-// The console's names for the admin API's types, which `npm run check` generates from docs/openapi.json.
+// The console's names for the admin API's types, which `npm run check` generates from docs/reference/openapi.json.
 
 import type { components } from "../api-types/openapi.js";
 
@@ -34,6 +34,8 @@ export type Member = Schemas["ClusterMember"];
 export type Message = Schemas["ListedMessage"];
 export type MessagePage = Schemas["MessageList"];
 export type Origin = Schemas["CopyOrigin"];
+export type Problem = Schemas["ListedProblem"];
+export type ProblemList = Schemas["ProblemList"];
 export type PublishResponse = Schemas["PublishResponse"];
 export type Queue = Schemas["QueueDetails"];
 export type QueueList = Schemas["QueueList"];
@@ -43,9 +45,9 @@ export type QuotaList = Schemas["QuotaList"];
 export type ReceiveResponse = Schemas["ReceiveResponse"];
 export type ReceivedMessage = Schemas["ReceivedMessage"];
 export type Redrive = Schemas["Redrive"];
+export type RemovalCount = Schemas["RemovalCount"];
 export type Replaced = Schemas["Replaced"];
 export type Schedule = Schemas["ScheduleStatus"];
-export type SchedulePage = Schemas["SchedulePage"];
 export type SendResults = Schemas["SendResponse"];
 export type Subscription = Schemas["SubscriptionStatus"];
 export type SubscriptionPage = Schemas["SubscriptionList"];

@@ -56,6 +56,7 @@ mod matches;
 mod memory;
 mod outbox;
 mod overflow;
+mod overview;
 mod parked;
 mod policy;
 mod publication;

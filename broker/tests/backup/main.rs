@@ -18,8 +18,11 @@ use cmq_harness::process::{Ports, Program, Server};
 use serde_json::Value;
 use tokio::task::{LocalSet, spawn_local};
 
+mod aged;
 mod clouds;
 mod encryption;
+mod expired;
+mod fixed_names;
 mod folders;
 mod mock_store;
 mod paused_pushes;

@@ -1,5 +1,6 @@
 //! Hundreds of runs of a whole broker, each from its own seed.
 
+use cmq_engine::faults::LossFault;
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
 use cmq_sim::{Report, run};
@@ -50,6 +51,24 @@ fn a_trace_that_omits_timeouts_is_found() {
     let finding = run(3, None, false).finding;
     cmq_engine::faults::omit_timeouts(false);
     assert_eq!(finding.map(|finding| finding.rule), Some("a trace skips a step"));
+}
+
+#[test]
+fn bugs_that_hide_or_cause_a_loss_are_found() {
+    // The first seed is one that found the bug before, which saves the search.
+    for (fault, first_seed, rule) in [
+        (LossFault::ExpiryUncounted, 1, "every message is accounted for"),
+        (LossFault::PurgeForgetsCounts, 1, "counts never go back"),
+        (LossFault::MoveCounted, 1, "only removals are counted"),
+        (LossFault::FloorForgotten, 1, "nothing acknowledged is lost"),
+    ] {
+        LossFault::activate(Some(fault));
+        let breaks_it =
+            |seed: &u64| run(*seed, None, false).finding.is_some_and(|finding| finding.rule == rule);
+        let found_by = (first_seed..SEEDS).find(breaks_it);
+        LossFault::activate(None);
+        println!("{fault:?} is found by seed {}", found_by.expect("no seed finds it"));
+    }
 }
 
 #[test]
