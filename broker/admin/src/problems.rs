@@ -174,7 +174,7 @@ pub enum ProblemKind {
     MemberLagging,
     /// The oldest message of a queue, topic or subscription is in the last quarter of its retention.
     Expiring,
-    /// Messages expired, or a repair gave them up, within the last week.
+    /// Within the last week, messages expired, a repair gave them up, or a suspended subscription missed them.
     Lost,
     /// A subscription misses new messages, because its backlog is full.
     SubscriptionSuspended,

@@ -164,19 +164,23 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
         return Ok(());
     };
     // A dated name has the id of the cluster, so no foreign file has it.
-    let previous = name
-        .as_ref()
-        .map_or(Previous::Replaceable, |name| Previous::read(&*folder, name, beginning.cluster_id));
+    let is_fixed = name.is_some();
     // Without --keep the right to list is not needed.
     let name = name.unwrap_or_else(|| name::of(&beginning, older.iter().flatten().flatten()));
-    let stored =
-        previous.create(&*folder, &name, beginning.cluster_id).map_err(unwritten).and_then(|mut draft| {
-            let bytes = copy(&mut draft)?;
-            draft.sync().map_err(unwritten)?;
-            // This comes last, so that a failed backup keeps nothing aside, and the broker does not wait for a copy.
-            previous.keep_if_foreign(&*folder, &name).map_err(unwritten)?;
-            draft.publish().map(|()| bytes).map_err(unwritten)
-        });
+    let stored = folder.create(&name, beginning.cluster_id).map_err(unwritten).and_then(|draft| {
+        let previous = if is_fixed {
+            Previous::read(&*folder, &name, beginning.cluster_id)
+        } else {
+            Previous::Replaceable
+        };
+        let mut draft =
+            previous.safeguard(draft, &*folder, &name, beginning.cluster_id).map_err(unwritten)?;
+        let bytes = copy(&mut draft)?;
+        draft.sync().map_err(unwritten)?;
+        // This comes last, so that a failed backup keeps nothing aside, and the broker does not wait for a copy.
+        previous.keep_if_foreign(&*folder, &name).map_err(unwritten)?;
+        draft.publish().map(|()| bytes).map_err(unwritten)
+    });
     drop(progress);
     if let (Err(Error::Write(..)), Some(keep), Some(Ok(older))) = (&stored, args.keep, &older) {
         // What an earlier run has left too much could take the room for ever. The one that failed counts, so `keep` others stay.

@@ -32,7 +32,7 @@ impl Queue {
             }
             _ => retention_ms,
         };
-        let (reach_ms, start_ms) = (self.attributes.rewind_reach_ms(), self.floor.restored_ms());
+        let (reach_ms, start_ms) = (self.attributes.rewind_reach_ms(), self.floor.start_ms());
         Ages { limit_ms, retention_ms, reach_ms, start_ms }
     }
 

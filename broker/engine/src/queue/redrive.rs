@@ -14,6 +14,7 @@ use crate::faults::scaled;
 use crate::lane::{Head, Lane};
 use crate::limits::REDRIVE_LANES_MAX;
 use crate::message::{LaneId, Slot};
+use crate::retention::RetentionFloor;
 use crate::row::RowKey;
 
 /// Milliseconds for which the messages of a redrive with a rate are put together, so that not each one is an entry of the log.
@@ -185,6 +186,10 @@ impl Queue {
         if is_new {
             let total = if order.is_stopped { 0 } else { self.stored - self.in_flight - self.delayed };
             self.redrive = Task { total, ..self.redrive.followed_by(order, context.stamp_ms) };
+        }
+        if is_new && !order.is_stopped && !self.is_fifo() && context.engine.has_ledgers() {
+            // An overdue dead letter stays while it is behind a younger one. The redrive must move it, and not let it expire at the head.
+            self.raise_floor(RetentionFloor::starting_at(context.stamp_ms), context);
         }
         let is_batched = context.engine.has_memory_budget() && !order.is_stopped;
         let (first, end) = if is_batched { self.after_batch(0, self.next_lane) } else { (0, 0) };

@@ -27,7 +27,7 @@ impl Shard {
     /// When its engine version has no retention floors.
     pub fn restart_retention(&mut self, restored_ms: u64) {
         assert!(self.engine.has_ledgers(), "engine version {} has no retention floors", self.engine.number);
-        let floor = RetentionFloor::of_restore(restored_ms.max(self.stamp_ms));
+        let floor = RetentionFloor::starting_at(restored_ms.max(self.stamp_ms));
         let holding = self.queues.iter().filter(|(_, queue)| !queue.is_empty()).map(|(id, _)| *id);
         for id in Vec::from_iter(holding.filter(|_| !LossFault::RestoreKeepsAge.is_active())) {
             self.on_queue(id, &Pages::default(), |queue, context| queue.raise_floor(floor, context));

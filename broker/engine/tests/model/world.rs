@@ -159,7 +159,7 @@ impl World {
             match change {
                 Change::Put { queue, epoch, rewinds, redrive, attributes } => {
                     self.model.put(*queue, *epoch, rewinds, attributes, (held(queue), now));
-                    self.model.redrive(*queue, redrive.as_ref());
+                    self.model.redrive(*queue, redrive.as_ref(), now);
                 }
                 Change::Remove { queue } => {
                     _ = self.model.remove(*queue, RemovalCause::QueueDeleted, held(queue), now)

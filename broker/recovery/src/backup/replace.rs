@@ -37,14 +37,14 @@ impl Previous {
         }
     }
 
-    /// Begins the new backup. If the old one cannot be checked, each cluster also writes a file of its own, which no other replaces.
-    pub(super) fn create(
+    /// If the old file cannot be checked, each cluster also writes a file of its own, which no other replaces.
+    pub(super) fn safeguard(
         &self,
+        draft: Box<dyn Draft>,
         folder: &dyn Folder,
         name: &str,
         cluster: u128,
     ) -> io::Result<Box<dyn Draft>> {
-        let draft = folder.create(name, cluster)?;
         let Self::Unreadable(error) = self else { return Ok(draft) };
         let own = format!("{name}.of-{cluster:032x}");
         eprintln!(

@@ -7,6 +7,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::Blockage;
 use cmq_engine::ledger::{Expiry, Removals};
 use cmq_engine::shard::Counts;
+use cmq_engine::version::LEDGER_SINCE;
 use cmq_replication::browse::STEP_LOOKS_MAX;
 use cmq_replication::driver::Driver;
 use cmq_replication::figures::SURVEY_QUEUES;
@@ -24,6 +25,8 @@ const GROUPS_EXAMINED_MIN: usize = 8;
 pub(super) struct Reading {
     pub(super) counts: Counts,
     pub(super) removals: Removals,
+    /// What has expired since this broker started, on shards that have no ledgers yet.
+    pub(super) expired_uncounted: u64,
     /// Of the message that expires first.
     pub(super) expiry: Option<Expiry>,
 }
@@ -52,6 +55,7 @@ pub(super) async fn of_queues(
     paged(service, queues, SURVEY_QUEUES, |driver, queue| Reading {
         counts: driver.counts(queue),
         removals: removals(driver, queue),
+        expired_uncounted: expired_uncounted(driver, queue),
         expiry: driver.shard_machines().filter_map(|shard| shard.expiry(queue)).min_by_key(|it| it.at_ms),
     })
     .await
@@ -78,6 +82,11 @@ pub(super) async fn of_groups(
         groups
     })
     .await
+}
+
+fn expired_uncounted(driver: &Driver<Token>, queue: QueueId) -> u64 {
+    let shards = driver.shard_machines().filter(|shard| shard.engine().number < LEDGER_SINCE);
+    shards.filter_map(|shard| shard.replica_totals(queue)).map(|totals| totals.expired).sum()
 }
 
 pub(super) fn removals(driver: &Driver<Token>, queue: QueueId) -> Removals {

@@ -125,12 +125,12 @@ impl Findings {
     ) {
         let row = &status.row;
         let rescue =
-            format!("Let its target take the backlog, and send parked messages with `cmq redrive {name}`.");
+            format!("Let its target take the backlog. If it has parked messages, run `cmq redrive {name}`.");
         self.check_retention(name, parts, &rescue);
         if status.suspended_since_ms.is_some() {
             let missed = count(status.missed, "message");
             let summary = format!("{name} is suspended, and misses new messages. It has missed {missed}.");
-            let remedy = "Let its target take the backlog, and redrive or purge its parked messages.";
+            let remedy = "Make room: let its target take the backlog, consume the queues of its namespace, or redrive its parked messages.";
             self.add(ProblemKind::SubscriptionSuspended, name, status.missed, summary, remedy);
         }
         if let Some(failure) = &row.failure {
@@ -167,6 +167,16 @@ impl Findings {
         }
     }
 
+    /// Adds the messages that a subscription missed during a suspension that ended at `ended_ms`.
+    pub(super) fn check_missed(&mut self, name: &Subject, status: &SubscriptionStatus, ended_ms: u64) {
+        if status.missed > 0 && status.suspended_since_ms.is_none() && self.since(ended_ms) < LOSS_SHOWN_MS {
+            let (missed, ago) = (count(status.missed, "message"), duration(self.since(ended_ms)));
+            let summary = format!("{name} has missed {missed} in all, and was suspended until {ago} ago.");
+            let remedy = "Publish again what is still needed. This is listed for a week.";
+            self.add(ProblemKind::Lost, name, ended_ms, summary, remedy);
+        }
+    }
+
     /// Adds one problem for each namespace whose pushes the broker holds, so that each team learns of the pause.
     pub(super) fn check_pushes<'a>(&mut self, subscriptions: impl Iterator<Item = &'a SubscriptionStatus>) {
         let mut paused = BTreeMap::<_, u64>::new();
@@ -191,6 +201,15 @@ impl Findings {
         {
             let summary = format!("The oldest message of {subject} expires in {}.", duration(left_ms));
             self.add(ProblemKind::Expiring, subject, u64::MAX - left_ms, summary, rescue);
+        }
+        if let expired @ 1.. = parts.iter().map(|part| part.expired_uncounted).sum() {
+            let summary = format!(
+                "{subject} has lost {} to expiry since this broker started.",
+                count(expired, "message")
+            );
+            let remedy =
+                "Resend what is still needed. Such counts survive a restart only after `cmq upgrade finish`.";
+            self.add(ProblemKind::Lost, subject, self.now_ms, summary, remedy);
         }
         let removals = parts.iter().fold(Removals::default(), |sum, part| sum.plus(&part.removals));
         // Somebody asked for the other removals, or they took only what was consumed.

@@ -154,6 +154,7 @@ async fn survey_topics(service: &Service, findings: &mut Findings) -> Result<Vec
         let (status, parts) = (&one.status, Vec::from_iter(one.queues().map(|queue| readings[&queue])));
         let subject = Subject::topic(status.tenant.as_deref(), &status.row.topic, Some(&status.row.name));
         findings.check_subscription(&subject, status, &parts);
+        findings.check_missed(&subject, status, one.suspension_reported_ms);
         holders.push(Holder::new(one.outbox.id, subject, &one.outbox.attributes, &parts, now_ms));
     }
     findings.check_pushes(subscriptions.iter().map(|one| &one.status));

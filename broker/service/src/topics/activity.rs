@@ -239,6 +239,10 @@ impl Activity {
         (current.map(|suspension| suspension.since_ms), replicated.dropped + local.dropped)
     }
 
+    pub(super) fn suspension_reported_ms(&self) -> u64 {
+        self.lock().suspension.replicated.observed_ms
+    }
+
     pub(super) fn totals(&self) -> TopicTotals {
         self.own.read()
     }

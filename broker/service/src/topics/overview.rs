@@ -15,6 +15,8 @@ use crate::types::ServiceError;
 pub(crate) struct SubscriptionOverview {
     pub(crate) status: SubscriptionStatus,
     pub(crate) outbox: Arc<QueueEntry>,
+    /// When a broker last reported a miss, or the start or end of a suspension.
+    pub(crate) suspension_reported_ms: u64,
     parked: Option<QueueId>,
 }
 
@@ -37,6 +39,7 @@ impl Service {
             overviews.push(SubscriptionOverview {
                 status: self.subscription_status(one, &backlogs),
                 outbox: one.entry.clone(),
+                suspension_reported_ms: one.activity.suspension_reported_ms(),
                 parked: one.parked_queue().map(|parked| parked.id),
             });
         }

@@ -378,7 +378,7 @@ groups:
           summary: Messages were lost within the last week.
           description: >-
             Messages of {{ or $labels.queue $labels.topic "a queue without series" }}{{ with $labels.subscription }}/{{ . }}{{ end }}
-            ({{ $labels.job }}) have expired, or a repair gave them up. `cmq status` says how many, and when.
+            ({{ $labels.job }}) have expired, were corrupt, or were missed. `cmq status` says how many, and when.
           runbook_url: docs/runbooks.md#cmqmessageslost
 
       - alert: CmqDeadLettersWaiting

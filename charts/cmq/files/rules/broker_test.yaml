@@ -1252,7 +1252,7 @@ tests:
           - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: orders}
             exp_annotations:
               summary: Messages were lost within the last week.
-              description: Messages of orders (cmq) have expired, or a repair gave them up. `cmq status` says how many, and when.
+              description: Messages of orders (cmq) have expired, were corrupt, or were missed. `cmq status` says how many, and when.
               runbook_url: docs/runbooks.md#cmqmessageslost
       - eval_time: 30m
         alertname: CmqDeadLettersWaiting

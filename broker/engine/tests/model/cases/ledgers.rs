@@ -151,6 +151,25 @@ fn a_dead_letter_lives_as_long_as_it_would_have_in_its_source() {
 }
 
 #[test]
+fn a_redrive_moves_overdue_dead_letters_that_waited_behind_younger_ones() {
+    for rate in [None, Some(3)] {
+        let mut world = World::with_ledgers();
+        let dead = world.put_long_lived_source();
+        world.send(SOURCE, vec![NewMessage { delay_ms: Some(11 * DAY_MS), ..plain(1).remove(0) }]);
+        for _ in 0..2 {
+            world.wait(6 * DAY_MS);
+            world.send_plain(SOURCE, 1);
+            world.drain(SOURCE, 16);
+        }
+        world.wait(3 * DAY_MS);
+        assert_eq!(world.counts(dead).active, 3);
+        world.run(&Op::Redrive { slot: dead, to: None, rate });
+        (0..5).for_each(|_| world.wait(1_000));
+        assert_eq!((world.counts(SOURCE).active, world.counts(dead).active), (3, 0));
+    }
+}
+
+#[test]
 fn a_restore_gives_each_message_one_retention_also_as_a_later_dead_letter() {
     let mut world = World::with_ledgers();
     let dead = world.put_long_lived_source();

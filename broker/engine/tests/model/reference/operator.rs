@@ -95,11 +95,15 @@ impl Model {
     }
 
     /// From now on messages of a queue may go elsewhere, or change their places.
-    pub(crate) fn redrive(&mut self, id: QueueId, order: Option<&Redrive>) {
+    pub(crate) fn redrive(&mut self, id: QueueId, order: Option<&Redrive>, now: u64) {
         if let Some(queue) = self.queues.get_mut(&id)
             && let Some(order) = order
             && queue.redrive != Some(*order)
         {
+            let is_new = queue.redrive.is_none_or(|earlier| earlier.number < order.number);
+            if is_new && !order.is_stopped && !queue.is_fifo() && self.is_version_4 {
+                queue.floor.restored_ms = now;
+            }
             queue.redrive = Some(*order);
             queue.was_crowded |= !order.is_stopped;
         }

@@ -46,6 +46,12 @@ async fn a_full_backlog_refuses_before_any_copy_or_suspends_its_subscription() {
     assert_eq!(bodies(&service, "slow", 2).await.len(), waiting.len());
     until_status(&service, "t", "slow", |status| (status.suspended_since_ms, status.missed) == (None, 1))
         .await;
+    let query = crate::problems::ProblemQuery { limit: 1, ..Default::default() };
+    let problems = service.problems("broker".into(), &query).await.unwrap().problems;
+    assert!(
+        problems.iter().any(|it| it.summary.starts_with("t/slow has missed 1 message in all")),
+        "{problems:?}"
+    );
     node.end().await;
 }
 
