@@ -42,7 +42,7 @@ const ERROR_BYTES_MAX: u64 = 4 << 10;
 #[derive(Clone, Debug, Args)]
 #[command(after_help = cloud::HELP)]
 pub struct BackupArgs {
-    /// The admin port of the broker: any one of a cluster. If the name has several addresses, each is tried.
+    /// Back up the cluster of the broker at this admin URL. If the host name has several addresses, each is tried.
     #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9326")]
     pub from: Uri,
     /// Where the backup is written. In DIR/ or s3://BUCKET/FOLDER/ it gets a name with its time. FILE or s3://BUCKET/KEY is replaced
@@ -53,7 +53,7 @@ pub struct BackupArgs {
     /// Keep the newest N backups of this cluster in the folder, and delete its older ones. Nothing else is deleted. Default: keep all.
     #[arg(long, value_name = "N")]
     pub keep: Option<NonZeroUsize>,
-    /// Directory with tls.crt, tls.key and ca.crt, for an admin port that speaks TLS: those of a broker will do.
+    /// Connect with TLS, using ca.crt, tls.crt and tls.key from this directory. A broker's own files work.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     pub tls: Option<PathBuf>,
 }

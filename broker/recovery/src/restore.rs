@@ -30,20 +30,20 @@ use crate::backup::{cloud, place};
 #[derive(Clone, Debug, Args)]
 #[command(after_help = cloud::HELP)]
 pub struct RestoreArgs {
-    /// The backup: FILE or s3://BUCKET/KEY, or the newest in DIR/ or s3://BUCKET/FOLDER/. gs:// and az:// work like s3://.
+    /// Restore FILE or s3://BUCKET/KEY, or the newest backup in DIR/ or s3://BUCKET/FOLDER/. gs:// and az:// work like s3://.
     /// `-` is standard input.
     #[arg(long, value_name = "PLACE")]
     pub from: String,
-    /// Directory for the data: one that has none, or is made.
+    /// Write the data to this directory, which must be new or empty.
     #[arg(long, env = "CMQ_DATA_DIR", value_name = "DIR", default_value = "cmq-data")]
     pub data_dir: PathBuf,
-    /// Least number of shards. The broker gets all shards of the backup, and empty ones up to this number.
+    /// Add empty shards to those of the backup, up to this number.
     #[arg(long, env = "CMQ_SHARDS", value_name = "N", value_parser = flags::whole(1..=SHARDS_MAX))]
     pub shards: Option<u16>,
-    /// Do nothing if the directory has data, instead of failing: for what runs before every start of a broker.
+    /// Succeed without restoring if the directory has data, so that the command can run before every start.
     #[arg(long)]
     pub if_empty: bool,
-    /// Do nothing in a pod of another name: for pods of one template, the first of which brings the data to the others.
+    /// Restore only in the pod with this name. The other pods of its StatefulSet get the data by replication.
     #[arg(long, value_name = "NAME", requires = "pod")]
     pub only_on: Option<String>,
     /// Name of this pod, for --only-on.
