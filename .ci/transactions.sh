@@ -1,9 +1,6 @@
 # shellcheck shell=bash
 # The examples of docs/transactions.md, against PostgreSQL and three brokers.
 
-# The step `lint` needs the types of what the examples import.
-LINTERS+=(psycopg==3.3.9 types-boto3-sqs==1.43.0)
-
 step_transactions() {
     local programs=(/usr/lib/postgresql/*/bin)
     if [[ ! -x ${programs[-1]}/initdb ]] && ! command -v initdb >/dev/null; then
