@@ -1,6 +1,6 @@
 //! The one list of what needs attention, for `cmq status`, the console and the alerts.
 //!
-//! It is computed from this broker's replicas, so it needs no quorum. A [`Survey`] reads all queues and subscriptions, and each caller
+//! It is computed from this broker's replicas, so it needs no quorum. A `Survey` reads all queues and subscriptions, and each caller
 //! gets the part that its scope may see. The rules and their sentences are in `rules`.
 
 mod figures;
