@@ -85,8 +85,8 @@ struct Prepared {
     /// The pages that would have been asked for, but were closed a moment before.
     closed: Pages,
     aged: Vec<(QueueId, LaneId)>,
-    /// Queues with a retention floor that were empty at some point of the command.
-    emptied: Vec<QueueId>,
+    /// Queues with a retention floor that the command has touched.
+    floored: BTreeSet<QueueId>,
 }
 
 impl Shard {
@@ -242,7 +242,7 @@ impl Shard {
             }
         };
         self.finish_moves();
-        self.end_floors();
+        self.settle_floors();
         let effects = std::mem::take(&mut self.prepared.effects);
         let mut digest = Digest(self.hash);
         digest
@@ -405,8 +405,8 @@ impl Shard {
             queue.uncounted += queue.totals.since(totals);
             queue.totals = totals;
         }
-        if queue.floor().is_set() && queue.is_empty() {
-            self.prepared.emptied.push(id);
+        if queue.floor().is_set() {
+            self.prepared.floored.insert(id);
         }
         let due_ms = queue.next_due_ms();
         relist(&mut self.due, &mut queue.registered_due_ms, due_ms, |due_ms| (due_ms, id));
@@ -466,7 +466,7 @@ impl Shard {
                 }
             });
             if message.cause == Cause::DeadLetter {
-                self.pass_retention_on(from, to);
+                self.pass_retention_on(from, to, message.slot.sent_ms);
             }
             message.group = self.shared_lane_for(&message).or(message.group);
             let adopted =

@@ -8,7 +8,7 @@ use crate::lane::{Lane, Role};
 use crate::ledger::Expiry;
 use crate::message::Slot;
 use crate::retention::RetentionFloor;
-use crate::row::{Dirty, RowKey};
+use crate::row::RowKey;
 
 /// Milliseconds after its send at which something becomes of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,11 +56,16 @@ impl Queue {
         }
     }
 
-    /// An empty queue has no timer that depends on its floor, so its tables stay as they are.
-    pub(crate) fn end_floor_if_empty(&mut self, dirty: &mut Dirty) {
+    /// Ends the floor of an empty queue, which has no timer that depends on it. Any other floor follows the oldest message.
+    pub(crate) fn settle_floor(&mut self, context: &mut Context<'_>) {
         if self.is_empty() {
             self.floor = RetentionFloor::default();
-            dirty.mark(RowKey::Queue(self.epoch));
+            context.dirty.mark(RowKey::Queue(self.epoch));
+        } else if let Some(oldest_ms) = self.oldest_ms() {
+            let floor = self.floor.following(self.attributes.retention_seconds, oldest_ms);
+            if floor != self.floor {
+                self.raise_floor(floor, context);
+            }
         }
     }
 }

@@ -34,23 +34,23 @@ impl Shard {
         }
     }
 
-    /// Lets a dead-letter queue keep its messages for as long as `source` would.
-    pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId) {
+    /// Lets a dead-letter queue keep a message that was sent at `sent_ms` for as long as `source` would.
+    pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId, sent_ms: u64) {
         if self.engine.has_ledgers()
             && !LossFault::FloorForgotten.is_active()
             && let Some(source) = self.queues.get(&source)
         {
-            let floor = source.floor().including(source.attributes.retention_seconds);
+            let age_ms = self.stamp_ms.saturating_sub(sent_ms);
+            let floor = source.floor().passed_on(source.attributes.retention_seconds, age_ms);
             self.on_queue(target, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
         }
     }
 
-    /// Ends the floors of the queues that a command has left empty. In its middle, a queue's messages may be on their way back to it.
-    pub(super) fn end_floors(&mut self) {
-        for id in std::mem::take(&mut self.prepared.emptied) {
-            if let Some(queue) = self.queues.get_mut(&id) {
-                queue.end_floor_if_empty(&mut self.dirty);
-            }
+    /// Settles the floors of the queues that a command has touched. In its middle, a queue's messages may be on their way back to it.
+    pub(super) fn settle_floors(&mut self) {
+        for id in std::mem::take(&mut self.prepared.floored) {
+            self.on_queue(id, &Pages::default(), Queue::settle_floor);
         }
+        self.prepared.floored.clear();
     }
 }

@@ -221,7 +221,7 @@ impl Queue {
     }
 
     fn is_expired(&self, message: &Message, now: u64) -> bool {
-        message.sent_ms.max(self.floor.restored_ms) + u64::from(self.retention_seconds()) * 1_000 <= now
+        message.sent_ms.max(self.floor.start_ms()) + u64::from(self.retention_seconds()) * 1_000 <= now
     }
 
     /// Whether a message must go to the dead-letter queue when it is seen next.
@@ -229,7 +229,7 @@ impl Queue {
         match self.rule() {
             Some(DeadLetterRule::MaxReceiveCount(max)) => message.receives_here() >= max,
             Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => {
-                message.sent_ms.max(message.rewound_ms).max(self.floor.restored_ms)
+                message.sent_ms.max(message.rewound_ms).max(self.floor.start_ms())
                     + u64::from(seconds) * 1_000
                     <= now
             }

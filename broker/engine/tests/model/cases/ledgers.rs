@@ -151,6 +151,31 @@ fn a_dead_letter_lives_as_long_as_it_would_have_in_its_source() {
 }
 
 #[test]
+fn a_dead_letter_behind_a_younger_one_does_not_expire_before_the_warning() {
+    const RETENTION_MS: u64 = 14 * DAY_MS;
+    let mut world = World::with_ledgers();
+    let dead = world.put_long_lived_source();
+    world.send(SOURCE, vec![NewMessage { delay_ms: Some(11 * DAY_MS), ..plain(1).remove(0) }]);
+    world.wait(10 * DAY_MS);
+    world.send_plain(SOURCE, 1);
+    world.drain(SOURCE, 16);
+    world.wait(2 * DAY_MS);
+    world.drain(SOURCE, 16);
+    world.wait(3 * DAY_MS);
+    let expiry_ms = |world: &World| world.replica.shard.expiry(world.queue(dead)).expect("messages").at_ms;
+    let announced_ms = expiry_ms(&world);
+    assert_eq!((world.counts(dead).active, announced_ms), (2, world.now_ms + 9 * DAY_MS));
+
+    world.checkpoint_and_crash();
+    assert_eq!(world.drain(dead, 1).len(), 2);
+    world.wait(DAY_MS);
+    assert_eq!(world.removed(dead, RemovalCause::Expired).0, 0);
+    assert!((announced_ms - RETENTION_MS / 16..=announced_ms).contains(&expiry_ms(&world)));
+    world.wait(8 * DAY_MS);
+    assert_eq!(world.removed(dead, RemovalCause::Expired).0, 2);
+}
+
+#[test]
 fn a_redrive_moves_overdue_dead_letters_that_waited_behind_younger_ones() {
     for rate in [None, Some(3)] {
         let mut world = World::with_ledgers();

@@ -15,6 +15,14 @@ pub(crate) type Removed = BTreeMap<RemovalCause, (u64, u64)>;
 pub(super) struct Floor {
     retention_seconds: u32,
     pub(super) restored_ms: u64,
+    /// The latest send time that the queue has reported for its oldest message, rounded down to a sixteenth of the retention.
+    head_ms: u64,
+}
+
+impl Floor {
+    pub(super) fn start_ms(self) -> u64 {
+        self.restored_ms.max(self.head_ms)
+    }
 }
 
 fn removed_of(removals: Removals) -> Removed {
@@ -40,13 +48,15 @@ impl Model {
         }
     }
 
-    pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId) {
+    pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId, age_ms: u64) {
         if self.is_version_4 {
             let source = &self.queues[&source];
             let (retention_seconds, restored_ms) = (source.retention_seconds(), source.floor.restored_ms);
+            let head_ms = if age_ms < u64::from(retention_seconds) * 500 { 0 } else { source.floor.head_ms };
             let floor = &mut self.queues.get_mut(&target).expect("the target is there").floor;
             floor.retention_seconds = floor.retention_seconds.max(retention_seconds);
             floor.restored_ms = floor.restored_ms.max(restored_ms);
+            floor.head_ms = floor.head_ms.max(head_ms);
         }
     }
 
@@ -54,7 +64,7 @@ impl Model {
         self.queues.values_mut().for_each(|queue| queue.floor.restored_ms = now);
     }
 
-    /// Ends the floors of empty queues, and compares the counts.
+    /// Ends the floors of empty queues, lets those of dead-letter queues follow their oldest message, and compares the counts.
     pub(crate) fn check_ledgers(&mut self, shard: &Shard) {
         assert_eq!(removed_of(shard.removals()), self.removed);
         for (id, queue) in &mut self.queues {
@@ -64,6 +74,11 @@ impl Model {
             assert!(ledger.balances(if self.is_version_4 { held } else { 0 }), "{ledger:?} with {held} held");
             if held == 0 {
                 queue.floor = Floor::default();
+            } else if queue.floor.retention_seconds > 0
+                && let Some(oldest_ms) = shard.counts(*id).and_then(|counts| counts.oldest_ms)
+            {
+                let step_ms = u64::from(queue.retention_seconds()) * 1_000 / 16;
+                queue.floor.head_ms = queue.floor.head_ms.max(oldest_ms / step_ms * step_ms);
             }
         }
     }
