@@ -1,10 +1,6 @@
 //! Days of a queue in a moment, by a clock that is turned.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
-#[path = "clock/schedules.rs"]
 mod schedules;
-#[path = "clock/trace.rs"]
 mod trace;
 
 use std::path::Path;

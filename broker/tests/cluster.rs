@@ -1,12 +1,7 @@
 //! Several processes that answer as one.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
-#[path = "cluster/console.rs"]
 mod console;
-#[path = "cluster/quorum.rs"]
 mod quorum;
-#[path = "cluster/trace.rs"]
 mod trace;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,5 @@
 //! What the program prints for people: `check`, `inspect`, `backup`, `restore` and the text log.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};

@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::{Arg, Args, CommandFactory};
 use cmq_broker::config::{self, Cli, Options};
 
-const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-broker --test documentation";
+const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-broker --test main documentation";
 
 #[test]
 fn flags_are_documented() {

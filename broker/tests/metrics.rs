@@ -1,7 +1,5 @@
 //! The metrics of a running broker, the page that documents them, and the dashboard and alerts that use them.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::FileExt;
@@ -13,9 +11,7 @@ use cmq_harness::process::Program;
 use serde_json::Value;
 use tempfile::TempDir;
 
-#[path = "metrics/quotas.rs"]
 mod quotas;
-#[path = "metrics/reference.rs"]
 mod reference;
 
 fn project(path: &str) -> PathBuf {

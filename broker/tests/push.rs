@@ -1,7 +1,5 @@
 //! A real broker pushes to endpoints on loopback.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::time::Duration;

@@ -1,7 +1,5 @@
 //! What SNS programs see of a real broker without keys: declared topics, the links in messages, and warnings.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::time::Duration;
 
 use cmq_harness::admin;

@@ -1,7 +1,5 @@
 //! The program as it is started: what it refuses before it serves, and in which words.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::io::Write;
 use std::net::TcpStream;
 use std::os::unix::fs::MetadataExt;

@@ -5,7 +5,7 @@ use std::fs;
 use super::{Page, project};
 
 pub(super) const PATH: &str = "docs/reference/metrics.md";
-const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-broker --test metrics documented";
+const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-broker --test main documented";
 const OPERATOR: &str = "\n## Operator\n";
 
 const INTRODUCTION: &str = "\

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::fixture::{Fixture, PROGRAM, run, start};
+use crate::releases::fixture::{Fixture, PROGRAM, run, start};
 
 /// A hash of everything in a directory.
 fn digest(dir: &Path) -> BTreeMap<PathBuf, u64> {

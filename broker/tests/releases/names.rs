@@ -6,7 +6,7 @@ use cmq_harness::blocking::Broker;
 use cmq_harness::cmq::{self, Client};
 use serde_json::json;
 
-use crate::fixture::{get, post, start, wait_until};
+use crate::releases::fixture::{get, post, start, wait_until};
 
 pub(crate) const FLAG: &str = "--naming=per-namespace";
 const NAMESPACES: [&str; 2] = ["prod", "staging"];

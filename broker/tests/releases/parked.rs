@@ -5,8 +5,8 @@ use cmq_harness::blocking::Broker;
 use cmq_harness::endpoint::Endpoint;
 use serde_json::json;
 
-use crate::fixture::{declare_queue, drain, get, post, wait_until};
-use crate::topics::drain_fifo;
+use crate::releases::fixture::{declare_queue, drain, get, post, wait_until};
+use crate::releases::topics::drain_fifo;
 
 /// Repairs each target, redrives its parked copies or dead letters, and takes what arrives.
 pub(crate) fn assert_redrives_arrive(broker: &Broker) {

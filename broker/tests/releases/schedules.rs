@@ -4,7 +4,7 @@ use cmq_harness::blocking::Broker;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::fixture::{Fixture, assert_delivers, get};
+use crate::releases::fixture::{Fixture, assert_delivers, get};
 
 /// The queue has its stored ticks, one more for each minute since the last of them, and none of the other schedules.
 pub(crate) fn assert_each_tick_once(fixture: &Fixture, broker: &Broker) {

@@ -10,8 +10,8 @@ use cmq_harness::endpoint::Endpoint;
 use futures_util::FutureExt;
 use serde_json::json;
 
-use crate::call_sqs;
-use crate::fixture::{declare_queue, drain, get, post, start};
+use crate::releases::call_sqs;
+use crate::releases::fixture::{declare_queue, drain, get, post, start};
 
 const GROUPS: [&str; 3] = ["a", "b", "c"];
 /// Messages of each group of `payments.fifo`.

@@ -7,8 +7,8 @@ use cmq_engine::limits::CHUNK_MESSAGES;
 use cmq_engine::message::{DeliveryId, LaneId};
 use cmq_engine::outcome::{Handled, Outcome};
 
-use crate::workload::SLOTS;
-use crate::world::World;
+use crate::model::workload::SLOTS;
+use crate::model::world::World;
 
 const ALL: Visited = Visited::STORED;
 

@@ -9,8 +9,8 @@ use cmq_engine::message::{DEFAULT_LANE, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, Outcome, Refusal, VisibilityChange};
 use cmq_engine::shard::Counts;
 
-use crate::workload::{Op, dead_letter_slot, is_fifo, retry_backoff};
-use crate::world::World;
+use crate::model::workload::{Op, dead_letter_slot, is_fifo, retry_backoff};
+use crate::model::world::World;
 
 mod attempts;
 mod ledgers;

@@ -14,9 +14,9 @@ use cmq_engine::row::RowKey;
 use cmq_engine::shard::{Counts, Shard};
 use cmq_engine::version::EngineVersion;
 
-use crate::reference::Model;
-use crate::replica::{Replica, Step, assert_same};
-use crate::workload::{self, Op, SLOTS};
+use crate::model::reference::Model;
+use crate::model::replica::{Replica, Step, assert_same};
+use crate::model::workload::{self, Op, SLOTS};
 
 /// Expires that may be needed until nothing is due: more means that time does not get on.
 const EXPIRES_MAX: usize = 2_000;

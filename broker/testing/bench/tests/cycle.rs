@@ -1,7 +1,5 @@
 //! The calls of a cycle, against a server that answers from a script.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use cmq_bench::work::{Batch, Cycle, Work};
 use cmq_harness::http::Connection;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,7 +1,5 @@
 //! The generator against the floor program, as processes, for a second.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::process::Command;
 use std::time::Duration;
 

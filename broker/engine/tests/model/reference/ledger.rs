@@ -69,7 +69,7 @@ impl Model {
         assert_eq!(removed_of(shard.removals()), self.removed);
         for (id, queue) in &mut self.queues {
             let (ledger, held) =
-                (shard.ledger(*id).expect("the queue is there"), crate::world::held(shard, *id));
+                (shard.ledger(*id).expect("the queue is there"), crate::model::world::held(shard, *id));
             assert_eq!(removed_of(ledger.removals), queue.removed);
             assert!(ledger.balances(if self.is_version_4 { held } else { 0 }), "{ledger:?} with {held} held");
             if held == 0 {

@@ -1,7 +1,5 @@
 //! A backup that is made under load, and what is restored from it.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -18,7 +16,7 @@ use cmq_harness::process::{Ports, Program, Server};
 use serde_json::Value;
 use tokio::task::{LocalSet, spawn_local};
 
-mod aged;
+pub(crate) mod aged;
 mod clouds;
 mod encryption;
 mod expired;

@@ -1,9 +1,5 @@
 //! What a release stored opens whole. The releases themselves wrote the archives here, by `e2e/upgrade/make_fixture.py`.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
-#[path = "../backup/aged.rs"]
-mod aged;
 mod fixture;
 mod format1;
 mod names;
@@ -205,7 +201,7 @@ fn a_backup_of_0_3_0_is_whole_after_the_upgrade() {
 fn an_old_backup_of_0_3_0_keeps_its_messages_or_counts_them() {
     let fixture = Fixture::unpack("0.3.0");
     let backup = fixture.path("backup");
-    aged::age(&backup, 60);
+    crate::backup::aged::age(&backup, 60);
     let restore = |name: &str, flags: &[&str]| {
         let dir = fixture.path(name);
         run(&dir, &[&["restore", "--from", backup.to_str().unwrap()], flags].concat()).unwrap();
