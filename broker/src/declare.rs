@@ -243,15 +243,14 @@ impl Declarer {
         for warning in manifests.warnings() {
             tracing::warn!("{warning}");
         }
-        let extras = manifests.extras();
-        let (topics, queues) = (manifests.topic_objects().clone(), manifests.into_queues());
-        if queues.iter().any(|queue| queue.has_placement) {
+        if manifests.has_placement() {
             tracing::info!("manifests say where queues run; a broker that runs alone ignores that");
         }
-        self.metrics.files.took(queues.len());
-        tracing::info!(path = %self.path.display(), queues = queues.len(), "manifests taken");
+        let queues = manifests.queue_names().count();
+        self.metrics.files.took(queues);
+        tracing::info!(path = %self.path.display(), queues, "manifests taken");
         let prune = if texts.empty_error(&self.path).is_some() { Prune::Queues } else { Prune::All };
-        self.wanted = Wanted::new(manifests::wanted(queues), topics, prune).with_extras(extras);
+        self.wanted = manifests.into_wanted(prune);
         (self.is_refused, self.is_settled, self.retry, self.report) = (false, false, None, Report::default());
     }
 }

@@ -5,6 +5,7 @@ mod change;
 mod command;
 mod dead_letters;
 mod epochs;
+mod keys;
 mod labels;
 mod members;
 mod notes;

@@ -8,7 +8,7 @@ use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
 use cmq_service::declare::{Extras, Takeover, WantedQueue};
 
-use super::{DeclaredQueue, Existing, ManifestError, Manifests};
+use super::{DeclaredQueue, Existing, ManifestError, Manifests, resolve};
 
 const REALM: Realm = Realm::Manifests;
 
@@ -25,10 +25,13 @@ impl Manifests {
     }
 
     /// All that the manifests declare, for a plan.
-    pub fn into_wanted(mut self, prune: Prune) -> Wanted {
-        let topics = std::mem::take(&mut self.topic_objects);
-        let extras = self.extras();
-        Wanted::new(wanted(self.into_queues()), topics, prune).with_extras(extras)
+    pub fn into_wanted(self, prune: Prune) -> Wanted {
+        let objects = resolve::index(&self.objects);
+        let queues = wanted(resolve::in_order(&self.objects, &self.brokers)).into_iter().map(|base| {
+            let object = objects.get(&(&*base.owner.object.namespace, &*base.owner.object.name));
+            object.expect("each queue comes from an object").content.declaration(base.clone())
+        });
+        Wanted::declaring(queues.collect(), self.topic_objects, prune)
     }
 
     /// The traces and schedules of the Queues.

@@ -234,6 +234,11 @@ impl Manifests {
 
     /// The queues, dead-letter queues before their sources, otherwise in the order of the files.
     pub fn into_queues(self) -> Vec<DeclaredQueue> {
-        resolve::in_order(self.objects, &self.brokers)
+        resolve::in_order(&self.objects, &self.brokers)
+    }
+
+    /// Whether a Queue says where it runs.
+    pub fn has_placement(&self) -> bool {
+        self.objects.iter().any(|object| object.content.has_placement)
     }
 }

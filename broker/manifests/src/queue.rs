@@ -5,6 +5,7 @@ use cmq_admin::schedules::Schedule;
 use cmq_admin::settings::{QueueSettings, RetryBackoff};
 use cmq_engine::attributes::{self, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
+use cmq_service::declare::{QueueDeclaration, WantedQueue};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -156,6 +157,13 @@ impl Queue {
     /// Its schedules, all of them valid.
     pub fn schedules(&self) -> &[Schedule] {
         &self.spec.schedules
+    }
+
+    /// Completes `base` with the settings for which it has no field.
+    pub fn declaration(&self, base: WantedQueue) -> QueueDeclaration {
+        let mut declaration = QueueDeclaration::from(base);
+        (declaration.trace, declaration.schedules) = (self.spec.trace, self.spec.schedules.clone());
+        declaration
     }
 
     pub(super) fn is_fifo(&self) -> bool {

@@ -35,9 +35,9 @@ pub(super) fn problems(
 }
 
 /// Right objects as queues, dead-letter queues first.
-pub(super) fn in_order(objects: Vec<Object<Queue>>, brokers: &[Object<Broker>]) -> Vec<DeclaredQueue> {
-    let (index, brokers, lengths) = (index(&objects), index(brokers), chain_lengths(&objects));
-    let mut ordered = Vec::from_iter(&objects);
+pub(super) fn in_order(objects: &[Object<Queue>], brokers: &[Object<Broker>]) -> Vec<DeclaredQueue> {
+    let (index, brokers, lengths) = (index(objects), index(brokers), chain_lengths(objects));
+    let mut ordered = Vec::from_iter(objects);
     ordered.sort_by_key(|object| lengths.get(&(object.namespace.as_str(), object.name.as_str())).copied());
     ordered.into_iter().map(|object| declared(object, &index, &brokers)).collect()
 }

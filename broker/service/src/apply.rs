@@ -16,7 +16,7 @@ use cmq_admin::{ApplyReport, Loss};
 use cmq_engine::catalogue::Realm;
 
 use crate::Service;
-use crate::declare::{Extras, WantedQueue};
+use crate::declare::QueueDeclaration;
 use crate::types::ServiceError;
 
 pub use compat::Desired;
@@ -29,8 +29,7 @@ pub(crate) const REALM: Realm = Realm::Manifests;
 /// What a set of manifests declares.
 #[derive(Debug, Default)]
 pub struct Wanted {
-    queues: Vec<WantedQueue>,
-    extras: Extras,
+    queues: Vec<QueueDeclaration>,
     topics: Declarations,
     prune: Prune,
 }
@@ -61,14 +60,8 @@ pub enum ApplyMode {
 
 impl Wanted {
     /// The objects must be valid as a set.
-    pub fn new(queues: Vec<WantedQueue>, topics: Declarations, prune: Prune) -> Self {
-        Self { queues, extras: Extras::default(), topics, prune }
-    }
-
-    /// The same, with traces and schedules.
-    #[must_use]
-    pub fn with_extras(self, extras: Extras) -> Self {
-        Self { extras, ..self }
+    pub fn declaring(queues: Vec<QueueDeclaration>, topics: Declarations, prune: Prune) -> Self {
+        Self { queues, topics, prune }
     }
 
     /// Gives up all but the declarations of queues, so that a plan removes no object.

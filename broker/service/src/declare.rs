@@ -4,10 +4,11 @@
 //! what exists is worked out in `plan`, and asked of the catalogue with many commands to an entry of its log.
 
 mod closing;
-mod extras;
+mod compat;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod in_memory;
+mod labels;
 mod plan;
 mod quota;
 mod removal;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 
 use cmq_admin::DeadLetterPolicy;
 use cmq_admin::access::Grant;
+use cmq_admin::schedules::Schedule;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use tokio::task::JoinSet;
@@ -28,11 +30,32 @@ use closing::Asked;
 use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
-pub(crate) use extras::Extra;
-pub use extras::{Extras, NEEDS_UPGRADE};
+pub use compat::Extras;
+pub(crate) use labels::DeclaredLabels;
+
+/// Why a declaration is in force without its schedules, or without its change of the trace.
+pub const NEEDS_UPGRADE: &str = "schedules and changes of spec.trace wait for the upgrade to engine version 3; finish it: POST /api/v1/upgrade/finish";
 
 /// Commands that are on their way at once.
 const COMMANDS_AT_ONCE: usize = 1_024;
+
+/// All that an owner declares of a queue. It succeeds [`WantedQueue`], and can grow.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct QueueDeclaration {
+    /// Name, owner, attributes and grants.
+    pub base: WantedQueue,
+    /// Whether its messages are traced.
+    pub trace: bool,
+    /// They must have passed [`schedules::check`](crate::schedules::check).
+    pub schedules: Vec<Schedule>,
+}
+
+impl From<WantedQueue> for QueueDeclaration {
+    fn from(base: WantedQueue) -> Self {
+        Self { base, trace: false, schedules: Vec::new() }
+    }
+}
 
 /// What a queue is to be.
 #[derive(Clone, Debug, PartialEq)]
@@ -149,16 +172,10 @@ impl Service {
     /// leave. What cannot be done is reported and does not stop the rest. Doing it again does only what is left.
     ///
     /// Calls of one realm must come one after the other: each goes by what it found when it began.
-    pub async fn declare(&self, realm: Realm, wanted: &[WantedQueue], leaving: Leaving<'_>) -> Declared {
-        self.declare_with(realm, wanted, &Extras::default(), leaving).await
-    }
-
-    /// As [`Service::declare`], with traces and schedules.
-    pub async fn declare_with(
+    pub async fn declare_queues(
         &self,
         realm: Realm,
-        wanted: &[WantedQueue],
-        extras: &Extras,
+        wanted: &[QueueDeclaration],
         leaving: Leaving<'_>,
     ) -> Declared {
         let mut declared = Declared::default();
@@ -171,12 +188,12 @@ impl Service {
                 }
             }
         }
-        let mut steps = plan::steps(realm, &present, wanted, extras, leaving);
-        if extras.has_schedules() {
+        let mut steps = plan::steps(realm, &present, wanted, leaving);
+        if wanted.iter().any(|queue| !queue.schedules.is_empty()) {
             let now_ms = self.time_of_day_ms().await;
             for step in steps.stages.iter_mut().flatten() {
-                if let Step::Put { extra, .. } = step {
-                    extra.start_schedules(now_ms);
+                if let Step::Put { labels, .. } = step {
+                    labels.start_schedules(now_ms);
                 }
             }
         }
@@ -220,11 +237,11 @@ impl Service {
                     (Step::Withdraw { entry: queue, owner, .. }, result, Leaving::Named(_)) => {
                         asked.insert(owner.object, Asked { queue, deletion: owner.deletion, result });
                     }
-                    // An older engine takes all but the extras, so no revocation and no other queue waits for it.
-                    (ref step @ Step::Put { ref extra, .. }, Ok(()), _)
+                    // An older engine takes all but trace and schedules, so no revocation and no other queue waits for it.
+                    (ref step @ Step::Put { ref labels, .. }, Ok(()), _)
                         if self
                             .any_queue(step.queue())
-                            .is_some_and(|it| extra.awaits_upgrade(&it.labels)) =>
+                            .is_some_and(|it| labels.awaits_upgrade(&it.labels)) =>
                     {
                         declared.problems.push(step.problem(ServiceError::Busy(NEEDS_UPGRADE)));
                     }
@@ -256,10 +273,9 @@ impl Service {
 pub(crate) fn differences(
     realm: Realm,
     present: &[Arc<QueueEntry>],
-    wanted: &[WantedQueue],
-    extras: &Extras,
+    wanted: &[QueueDeclaration],
 ) -> HashMap<ObjectRef, Result<Option<DeadLetterPolicy>, ServiceError>> {
-    let steps = plan::steps(realm, present, wanted, extras, Leaving::Named(&[]));
+    let steps = plan::steps(realm, present, wanted, Leaving::Named(&[]));
     let puts = steps.stages.into_iter().flatten().filter_map(|step| {
         let Step::Put { owner, bound, .. } = step else { return None };
         Some((owner.object, Ok(bound.map(|(target, rule)| view::dead_letter(rule, Some(target.into()))))))

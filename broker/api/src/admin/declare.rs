@@ -12,7 +12,7 @@ use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
 use cmq_service::Service;
-use cmq_service::declare::{Extras, Leaving, Takeover, WantedQueue, Withdrawal};
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue, Withdrawal};
 use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
@@ -76,8 +76,7 @@ pub(super) async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiEr
 /// What is declared, and what is not any more.
 #[derive(Debug, Default)]
 pub(super) struct Declaration {
-    wanted: Vec<WantedQueue>,
-    extras: Extras,
+    wanted: Vec<QueueDeclaration>,
     withdrawals: Vec<Withdrawal>,
     /// What is known already.
     answer: DeclareAnswer,
@@ -206,31 +205,29 @@ impl Declaration {
         if !changes.is_empty() {
             return self.refuse_fields(object, ProblemCode::Immutable, &changes);
         }
-        self.extras.set(object.clone(), queue.is_traced(), queue.schedules());
-        self.wanted.push(WantedQueue {
+        self.wanted.push(queue.declaration(WantedQueue {
             name: queue.wire_name().into(),
             owner: Owner { object, deletion: queue.deletion() },
             attributes: queue.attributes(),
             dead_letter: queue.dead_letter().map(|(name, rule)| (REALM.object(&item.namespace, name), rule)),
             grants: queue.grants(),
             takeover: if item.adopt || is_own { Takeover::Undeclared } else { Takeover::Nothing },
-        });
+        }));
     }
 
     /// Each object is declared, withdrawn or told to be wrong, and no two declare under one owner.
     #[cfg(any(test, feature = "fuzzing"))]
     pub(super) fn check(&self) {
-        let owners: HashSet<&ObjectRef> = self.wanted.iter().map(|queue| &queue.owner.object).collect();
+        let owners: HashSet<&ObjectRef> = self.wanted.iter().map(|queue| &queue.base.owner.object).collect();
         assert_eq!(owners.len(), self.wanted.len(), "an owner declares one queue");
         assert!(self.withdrawals.iter().all(|leaving| !owners.contains(&leaving.owner)), "both at once");
-        assert!(self.wanted.iter().all(|queue| !queue.name.is_empty()));
+        assert!(self.wanted.iter().all(|queue| !queue.base.name.is_empty()));
         assert!(self.answer.problems.iter().all(|problem| !problem.message.is_empty()));
     }
 
     /// Makes the queues what is declared. It must not be cut off in the middle, nor may two run at once.
     pub(super) async fn carry_out(mut self, service: &Service) -> DeclareReport {
-        let declared =
-            service.declare_with(REALM, &self.wanted, &self.extras, Leaving::Named(&self.withdrawals)).await;
+        let declared = service.declare_queues(REALM, &self.wanted, Leaving::Named(&self.withdrawals)).await;
         self.add_outcome(declared);
         if !self.answer.problems.is_empty() {
             service.note_refusal();
@@ -259,12 +256,7 @@ pub fn declare_in_memory_with(
 ) -> DeclareReport {
     let present = broker.catalogue.queues().map(AsRef::as_ref);
     let mut declaration = Declaration::read_with(body, present, naming).expect("the body is a valid request");
-    declaration.add_outcome(broker.declare_with(
-        REALM,
-        &declaration.wanted,
-        &declaration.extras,
-        &declaration.withdrawals,
-    ));
+    declaration.add_outcome(broker.declare_queues(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
     DeclareReport::new(DeclareAnswer { revision: Some(revision), ..declaration.answer }, declaration.names)
 }

@@ -3,22 +3,15 @@
 //! They are stored as labels whose names begin with `engine:`, which no protocol lets a client set. So rows, snapshots and backups carry
 //! them, and a queue without any pays nothing.
 
+use super::keys::{self, DETACHED, GRANTS, PINNED, REDRIVE_STARTER, RETAINED_BY, TRACE};
 use super::{LabelChange, Labels};
 use crate::attributes::DeadLetterRule;
 use crate::limits::REDRIVES_MAX;
 
-/// `count N QUEUE` or `age N QUEUE`.
-const DETACHED: &str = "engine:detached-dead-letter";
-const GRANTS: &str = "engine:grants";
-const PINNED: &str = "engine:pinned";
-const REDRIVE_STARTER: &str = "engine:redrive-starter";
-const RETAINED_BY: &str = "engine:retained-by";
-const TRACE: &str = "engine:trace";
-
 impl Labels {
     /// The labels that clients have set.
     pub fn of_clients(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.iter().filter(|(name, _)| !name.starts_with("engine:"))
+        self.iter().filter(|(name, _)| !name.starts_with(keys::PREFIX))
     }
 
     /// The grants that came with the owner's declaration, in the service's encoding.
@@ -91,13 +84,13 @@ impl Labels {
 
     /// The name of the target of a recent redrive, even if that queue is deleted.
     pub fn redrive_target(&self, number: u64) -> Option<&str> {
-        self.get(&redrive_label(number))
+        self.get(&keys::redrive_target(number))
     }
 
     /// Notes the target of a new redrive, and forgets that of the redrive which drops out of the history.
     pub(super) fn with_redrive_target(&self, number: u64, target: Option<&str>) -> Self {
-        let forgotten = redrive_label(number.saturating_sub(REDRIVES_MAX as u64));
-        self.with(&[(forgotten, None), (redrive_label(number), target.map(Into::into))])
+        let forgotten = keys::redrive_target(number.saturating_sub(REDRIVES_MAX as u64));
+        self.with(&[(forgotten, None), (keys::redrive_target(number), target.map(Into::into))])
     }
 
     /// Who started the latest redrive, in the service's encoding.
@@ -107,24 +100,16 @@ impl Labels {
 
     /// Notes who starts a new redrive, and forgets the stop of the one which drops out of the history.
     pub(super) fn with_redrive_starter(&self, number: u64, starter: Option<&str>) -> Self {
-        let forgotten = stop_label(number.saturating_sub(REDRIVES_MAX as u64));
+        let forgotten = keys::redrive_stop(number.saturating_sub(REDRIVES_MAX as u64));
         self.with(&[(forgotten, None), (REDRIVE_STARTER.into(), starter.map(Into::into))])
     }
 
     /// Why a broker stopped a recent redrive, in the service's encoding.
     pub fn redrive_stop_cause(&self, number: u64) -> Option<&str> {
-        self.get(&stop_label(number))
+        self.get(&keys::redrive_stop(number))
     }
 
     pub(super) fn with_redrive_stop_cause(&self, number: u64, cause: Option<&str>) -> Self {
-        self.with(&[(stop_label(number), cause.map(Into::into))])
+        self.with(&[(keys::redrive_stop(number), cause.map(Into::into))])
     }
-}
-
-fn stop_label(number: u64) -> Box<str> {
-    format!("engine:redrive-stop:{number}").into()
-}
-
-fn redrive_label(number: u64) -> Box<str> {
-    format!("engine:redrive-target:{number}").into()
 }

@@ -4,12 +4,7 @@
 //! catalogue notes when that part first appeared, so a repeated declaration never moves the start of a schedule.
 
 use super::Labels;
-
-const SCHEDULES: &str = "engine:schedules";
-/// A time for each line. Older engines store the lines of a new queue without them, and such lines are not in force.
-const STARTS: &str = "engine:schedule-starts";
-/// The time of day of a declaration, from which stamps may have drifted.
-const DECLARED_AT: &str = "engine:declared-at";
+use super::keys::{DECLARED_AT, SCHEDULES, STARTS};
 
 impl Labels {
     /// The lines of the schedules that are in force.

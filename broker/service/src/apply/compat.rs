@@ -5,7 +5,7 @@ use cmq_admin::topics::{Declarations, DeclareRequest};
 
 use super::{ApplyMode, Prune, Wanted};
 use crate::Service;
-use crate::declare::WantedQueue;
+use crate::declare::{Extras, WantedQueue};
 use crate::topics::TopicError;
 
 /// What a set of manifests declares.
@@ -17,6 +17,19 @@ pub struct Desired {
     pub topics: DeclareRequest,
     /// Whether all else that manifests have declared is removed.
     pub prunes: bool,
+}
+
+impl Wanted {
+    /// [`Wanted::declaring`] without traces and schedules.
+    pub fn new(queues: Vec<WantedQueue>, topics: Declarations, prune: Prune) -> Self {
+        Self::declaring(queues.into_iter().map(Into::into).collect(), topics, prune)
+    }
+
+    /// The same, with traces and schedules.
+    #[must_use]
+    pub fn with_extras(self, extras: Extras) -> Self {
+        Self { queues: extras.declarations(self.queues.into_iter().map(|queue| queue.base)), ..self }
+    }
 }
 
 impl Service {

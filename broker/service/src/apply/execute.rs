@@ -43,8 +43,7 @@ impl Service {
         let mut work = std::mem::take(&mut plan.work);
         let mut run = Run { service: self, steps: &mut plan.steps, outcome: Executed::Done };
         let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
-        let mut problems =
-            self.declare_with(REALM, &queues, &work.extras, Leaving::Named(&[])).await.problems;
+        let mut problems = self.declare_queues(REALM, &queues, Leaving::Named(&[])).await.problems;
         // Declaring a queue relabels the subscriptions that clients made for it, which is no conflict with their adoption.
         for old in work.subscriptions.iter_mut().filter_map(|(_, (_, old))| old.as_mut()) {
             if let Some(current) = self.directory.topics().subscription(old.id)
@@ -59,11 +58,10 @@ impl Service {
             run.remove_queues(work.removed_queues).await?;
             // A removed queue may have had the name or the quota that a new one needs.
             if !problems.is_empty() {
-                problems =
-                    self.declare_with(REALM, &queues, &work.extras, Leaving::Named(&[])).await.problems;
+                problems = self.declare_queues(REALM, &queues, Leaving::Named(&[])).await.problems;
             }
         }
-        run.fail_queues(&queues.into_iter().map(|queue| queue.name).zip(steps).collect(), problems);
+        run.fail_queues(&queues.into_iter().map(|queue| queue.base.name).zip(steps).collect(), problems);
         Ok(run.outcome)
     }
 }

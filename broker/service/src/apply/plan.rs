@@ -19,7 +19,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{ObjectRef, QueueEntry};
 
 use super::{Present, REALM, Wanted};
-use crate::declare::{Extras, WantedQueue};
+use crate::declare::QueueDeclaration;
 use crate::topics::{Subscription, Topic};
 
 /// The index of a step in its plan.
@@ -42,8 +42,7 @@ pub(super) type Put<D, T> = (D, Option<Arc<T>>);
 /// What the steps ask of the catalogue.
 #[derive(Debug, Default)]
 pub(super) struct Work {
-    pub(super) queues: Vec<(StepId, WantedQueue)>,
-    pub(super) extras: Extras,
+    pub(super) queues: Vec<(StepId, QueueDeclaration)>,
     pub(super) topics: Vec<(StepId, Put<TopicDeclaration, Topic>)>,
     pub(super) subscriptions: Vec<(StepId, Put<SubscriptionDeclaration, Subscription>)>,
     pub(super) removed_queues: Vec<(StepId, Arc<QueueEntry>)>,

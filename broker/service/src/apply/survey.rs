@@ -38,7 +38,8 @@ impl Service {
         self.catch_up().await?;
         let index = self.directory.topics();
         let (queues, topics, subscriptions) = (self.queues(), index.topics(), index.subscriptions());
-        let by_name: HashMap<_, _> = wanted.queues.iter().map(|it| (&it.name, &it.attributes)).collect();
+        let by_name: HashMap<_, _> =
+            wanted.queues.iter().map(|it| (&it.base.name, &it.base.attributes)).collect();
         let is_at_risk = |queue: &&Arc<QueueEntry>| match (&queue.attributes, by_name.get(&queue.name)) {
             (old, Some(new)) => {
                 old.closed

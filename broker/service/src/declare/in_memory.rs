@@ -7,7 +7,10 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy, QueueEntry, Realm};
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
 
-use super::{Change, Declared, Extras, Leaving, State, Step, WantedQueue, Withdrawal, Withdrawn, plan};
+use super::{
+    Change, Declared, Extras, Leaving, QueueDeclaration, State, Step, WantedQueue, Withdrawal, Withdrawn,
+    plan,
+};
 use crate::Waits;
 use crate::queues::catalogue_error;
 use crate::types::ServiceError;
@@ -58,8 +61,18 @@ impl InMemory {
         extras: &Extras,
         withdrawals: &[Withdrawal],
     ) -> Declared {
+        self.declare_queues(realm, &extras.declarations(wanted.to_vec()), withdrawals)
+    }
+
+    /// The synchronous counterpart of [`crate::Service::declare_queues`].
+    pub fn declare_queues(
+        &mut self,
+        realm: Realm,
+        wanted: &[QueueDeclaration],
+        withdrawals: &[Withdrawal],
+    ) -> Declared {
         let present = Vec::from_iter(self.catalogue.queues().cloned());
-        let steps = plan::steps(realm, &present, wanted, extras, Leaving::Named(withdrawals));
+        let steps = plan::steps(realm, &present, wanted, Leaving::Named(withdrawals));
         let mut declared = Declared { problems: steps.refused, ..Declared::default() };
         let (mut failed, mut leaving) = (HashMap::new(), HashMap::new());
         for step in steps.stages.iter().flatten() {

@@ -14,8 +14,7 @@ use cmq_base::chains;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 
-use super::{Change, Extra, Extras, Leaving, Problem, Takeover, WantedQueue};
-use crate::grants;
+use super::{Change, DeclaredLabels, Leaving, Problem, QueueDeclaration, Takeover, WantedQueue};
 use crate::types::ServiceError;
 use step::Bound;
 
@@ -96,12 +95,12 @@ impl<'a> Present<'a> {
 pub(super) fn steps(
     realm: Realm,
     present: &[Arc<QueueEntry>],
-    wanted: &[WantedQueue],
-    extras: &Extras,
+    declarations: &[QueueDeclaration],
     leaving: Leaving<'_>,
 ) -> Steps {
     let mut steps = Steps::default();
     let present = Present::new(present);
+    let wanted = Vec::from_iter(declarations.iter().map(|it| &it.base));
     let (mut early, mut without) = (Vec::new(), Vec::new());
     // Both by the length of the chain behind the queue.
     let (mut with, mut late) = (BTreeMap::<_, Vec<Step>>::new(), BTreeMap::<_, Vec<Step>>::new());
@@ -111,7 +110,7 @@ pub(super) fn steps(
     let links = wanted.iter().filter_map(|queue| Some((&queue.owner.object, &queue.dead_letter.as_ref()?.0)));
     let wanted_lengths = chains::lengths(&links.collect());
 
-    for (entry, owner, revision) in leaving_queues(realm, &present, wanted, leaving) {
+    for (entry, owner, revision) in leaving_queues(realm, &present, &wanted, leaving) {
         let stage = if present.sources.contains_key(&entry.id) {
             late.entry(present_lengths.get(&entry.id)).or_default()
         } else {
@@ -120,20 +119,20 @@ pub(super) fn steps(
         stage.push(Step::Withdraw { entry: entry.clone(), owner, revision });
     }
 
-    let has_its_queue = |queue: &&WantedQueue| {
+    let has_its_queue = |queue: &WantedQueue| {
         let owner = present.by_name.get(&*queue.name).and_then(|entry| entry.owner.as_ref());
         owner.is_some_and(|owner| owner.object == queue.owner.object)
     };
     // Of two that want one name, the one that has it keeps it; else the first one gets it.
-    let mut in_turn: Vec<&WantedQueue> = wanted.iter().collect();
-    in_turn.sort_by_key(|queue| !has_its_queue(queue));
+    let mut in_turn = Vec::from_iter(declarations);
+    in_turn.sort_by_key(|it| !has_its_queue(&it.base));
     let mut taken: HashMap<&str, &WantedQueue> = HashMap::new();
     let mut by_owner: HashMap<&ObjectRef, &WantedQueue> = HashMap::new();
     let mut refuse = |queue: &WantedQueue, error| {
         let (name, owner) = (queue.name.clone(), queue.owner.object.clone());
         steps.refused.push(Problem { queue: name, owner, error });
     };
-    for queue in &in_turn {
+    for queue in in_turn.iter().map(|it| &it.base) {
         let first = taken.get(&*queue.name);
         let first = first.map(|it| ServiceError::Declared(it.name.to_string(), it.owner.object.to_string()));
         if let Some(error) = first.or_else(|| present.refusal(realm, queue)) {
@@ -144,7 +143,8 @@ pub(super) fn steps(
         }
     }
 
-    for queue in in_turn.iter().filter(|queue| by_owner.contains_key(&queue.owner.object)) {
+    for declaration in in_turn.iter().filter(|it| by_owner.contains_key(&it.base.owner.object)) {
+        let (queue, labels) = (&declaration.base, DeclaredLabels::of(declaration));
         let bound = match &queue.dead_letter {
             None => None,
             Some((owner, rule)) => {
@@ -159,12 +159,8 @@ pub(super) fn steps(
         };
         let entry = present.by_name.get(&*queue.name);
         let had = entry.and_then(|entry| present.bound(entry));
-        let grants = grants::encode(&queue.grants, &queue.owner.object.namespace);
-        let extra = extras.of(&queue.owner.object);
         if entry.is_some_and(|entry| {
-            is_as_wanted(entry, queue, &had, &bound)
-                && entry.labels.grants() == grants.as_deref()
-                && Extra::in_force(&entry.labels) == extra
+            is_as_wanted(entry, queue, &had, &bound) && DeclaredLabels::in_force(&entry.labels) == labels
         }) {
             continue;
         }
@@ -177,8 +173,7 @@ pub(super) fn steps(
             queue: queue.name.clone(),
             owner: queue.owner.clone(),
             attributes: queue.attributes.clone(),
-            grants: grants.clone(),
-            extra: extra.clone(),
+            labels: labels.clone(),
             bound,
             change,
         };
@@ -206,7 +201,7 @@ pub(super) fn steps(
 fn leaving_queues<'a>(
     realm: Realm,
     present: &Present<'a>,
-    wanted: &[WantedQueue],
+    wanted: &[&WantedQueue],
     leaving: Leaving<'_>,
 ) -> Vec<(&'a Arc<QueueEntry>, Owner, u64)> {
     let owned = |entry: &'a Arc<QueueEntry>| {

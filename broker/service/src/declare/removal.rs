@@ -7,7 +7,7 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
 
 use super::closing::LOOK_QUEUES;
-use super::{Change, Extra, Problem, Step, in_parallel};
+use super::{Change, DeclaredLabels, Problem, Step, in_parallel};
 use crate::Service;
 use crate::types::ServiceError;
 
@@ -32,8 +32,7 @@ impl Service {
                 queue: queue.name.clone(),
                 owner: queue.owner.clone()?,
                 attributes: QueueAttributes { closed: true, ..queue.attributes.clone() },
-                grants: queue.labels.grants().map(Into::into),
-                extra: Extra::in_force(&queue.labels).without_schedules(),
+                labels: DeclaredLabels::in_force(&queue.labels).without_schedules(),
                 bound: policy.and_then(|it| Some((self.directory.find_id(it.queue)?.name.clone(), it.rule))),
                 change: Change::Updated,
             })

@@ -5,47 +5,30 @@
 
 use cmq_engine::catalogue::Labels;
 
+use super::labels::BY_ADMIN_API;
 use super::settings::DEFAULT_BASE_URL;
-use super::{Dialect, PushMessage, Subscription, Topic};
+use super::{Dialect, PushMessage, Subscription};
 use crate::Service;
 use crate::account::Region;
 
-/// On a subscription whose call left out the namespace of the topic's name.
-const SHORT_TOPIC_NAME: &str = "engine:short-topic-name";
-/// On a subscription that the admin API made, whose caller named no ARN.
-const BY_ADMIN_API: &str = "engine:by-admin-api";
 /// Begins the tag of a copy whose push headers need another ARN than its subscription has. A publisher's tags are shorter.
 pub(super) const ARN_TAG: &str = "x-amz-sns-topic-arn=";
 
-/// The labels of a subscription whose call gave `name` for the topic.
-pub(super) fn with_topic_name(labels: &Labels, topic: &Topic, name: &str) -> Labels {
-    labels.with(&[(SHORT_TOPIC_NAME.into(), (name.len() < topic.name.len()).then(|| name.into()))])
-}
-
 /// The labels of a subscription that the admin API makes. Its messages have the ARNs and links of a declared one.
 pub fn admin_api_labels() -> Labels {
-    Labels::from_iter([(BY_ADMIN_API.into(), Box::default())])
-}
-
-/// The labels of a declared subscription that keeps the ARNs of the one it adopts.
-pub(super) fn with_address_of(labels: &Labels, adopted: &Subscription) -> Labels {
-    labels.with(
-        &[SHORT_TOPIC_NAME, BY_ADMIN_API].map(|name| (name.into(), adopted.labels.get(name).map(Into::into))),
-    )
+    BY_ADMIN_API.with(&Labels::default(), true)
 }
 
 impl Subscription {
     /// Whether its origin is that of an SNS call.
     fn has_own_origin(&self) -> bool {
-        self.was_made_by_client()
-            && self.settings.dialect == Dialect::Sns
-            && self.labels.get(BY_ADMIN_API).is_none()
+        self.was_made_by_client() && self.settings.dialect == Dialect::Sns && !self.state.is_by_admin_api
     }
 
     /// What its subscriber calls the topic. Other namespaces may use that name too, so it must not stand where it proves the sender: under
     /// a signature, or in a push.
     pub(super) fn topic_alias(&self) -> &str {
-        self.labels.get(SHORT_TOPIC_NAME).unwrap_or(&self.topic_name)
+        self.state.short_topic_name.as_deref().unwrap_or(&self.topic_name)
     }
 }
 

@@ -5,6 +5,7 @@ use cmq_engine::catalogue::Labels;
 use cmq_engine::limits::LABELS_BYTES_MAX;
 
 use super::entry::Draft;
+use super::labels::{SIGNATURE_VERSION, SPELLINGS};
 use super::manage::check_undeclared;
 use super::removal::FLUSHING;
 use super::{Topic, TopicError, TopicSettings, validate};
@@ -12,10 +13,6 @@ use crate::Service;
 
 /// Leaves room for the grants and lists of the declaration.
 const ANNOTATIONS_BYTES_MAX: usize = LABELS_BYTES_MAX / 3 * 2;
-const SIGNATURE_VERSION: &str = "attribute:SignatureVersion";
-/// These only spell a setting, and would go stale when the declaration changes it.
-const SPELLINGS: [&str; 3] =
-    ["attribute:DeliveryPolicy", "attribute:FifoThroughputScope", "attribute:MaximumMessageSize"];
 
 fn is_annotation((name, _): &(&str, &str)) -> bool {
     name.starts_with("tag:") || name.starts_with("attribute:")
@@ -28,7 +25,7 @@ fn annotation_bytes(labels: &Labels) -> usize {
 impl Topic {
     /// A declaration resets the setting, and keeps the label.
     pub(super) fn signs_for_queues(&self) -> bool {
-        self.settings.signs_for_queues || self.labels.get(SIGNATURE_VERSION).is_some()
+        self.settings.signs_for_queues || SIGNATURE_VERSION.read(&self.labels).is_some()
     }
 }
 
@@ -40,8 +37,8 @@ impl Service {
         mut draft: Draft<TopicSettings>,
     ) -> Result<Option<Draft<TopicSettings>>, TopicError> {
         draft.settings.signs_for_queues = topic.settings.signs_for_queues;
-        draft.labels =
-            draft.labels.with(&SPELLINGS.map(|name| (name.into(), topic.labels.get(name).map(Into::into))));
+        // A spelling would go stale when the declaration changes its setting.
+        SPELLINGS.iter().for_each(|key| key.copy(&topic.labels, &mut draft.labels));
         if draft == topic.draft() {
             return Ok(None);
         }
@@ -55,7 +52,7 @@ impl Service {
             // Signatures change what every subscriber gets.
             Some(identity) => {
                 topic.namespace() == Some(identity.parts().0)
-                    || old.get(SIGNATURE_VERSION) == new.get(SIGNATURE_VERSION)
+                    || SIGNATURE_VERSION.read(old) == SIGNATURE_VERSION.read(new)
             }
             None => self.has_namespace(topic.namespace()),
         };

@@ -15,9 +15,10 @@ use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
 use super::copy::MessageCopy;
+use super::labels::{ACTIVATION, Activation};
 use super::{
     Dialect, MessageKind, PublishId, PushMessage, PushSettings, Subscription, SubscriptionKey, Topic,
-    TopicError, deactivate,
+    TopicError,
 };
 use crate::Service;
 use crate::envelope::{Confirmation, ConfirmationKind};
@@ -95,7 +96,7 @@ impl Service {
         self.update_subscription::<TopicError>(topic, key, |settings, labels| {
             edit(labels, settings.is_pending);
             settings.is_pending = false;
-            *labels = deactivate::restored(labels);
+            ACTIVATION.write(labels, Activation::Active);
             Ok(())
         })
         .await?;

@@ -1,6 +1,6 @@
 //! A copy flows while both sides agree: the topic admits the subscriber, and the queue has the owner for whom it was subscribed.
 //!
-//! A declared subscription has its namespace for both. One that a call made keeps notes in its labels.
+//! A declared subscription has its namespace for both. One that a call made records both in its labels.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,68 +11,29 @@ use futures_util::future::join_all;
 
 use super::declare::ITEMS_AT_ONCE;
 use super::entry::Draft;
+use super::labels::{AUTHORIZED_QUEUES, CONFINED, PerQueue, QUEUE_OWNERS, QueueOwner, SUBSCRIBER};
 use super::{Subscription, SubscriptionSettings, Topic};
 use crate::{Service, grants};
 
-/// The identity that subscribed.
-const SUBSCRIBER: &str = "engine:subscriber";
-/// A line `QUEUE NAMESPACE` for each queue on which an identity had `send`. Its copies go to no undeclared queue either.
-pub(super) const AUTHORIZED_QUEUES: &str = "authorized-queues";
-/// A line `QUEUE MARK` for each queue that has existed. See [`mark`].
-const QUEUE_OWNERS: &str = "engine:queue-owners";
-/// On a declared subscription that stays within its realm, because `apply` can claim any namespace. One that 0.2.0 stored lacks it, and
-/// keeps its reach until its target changes.
-const CONFINED: &str = "engine:confined";
-
-/// The namespace of the identity that made a subscription with these labels.
-pub(crate) fn subscriber_namespace(labels: &Labels) -> Option<&str> {
-    labels.get(SUBSCRIBER)?.split('/').next()
-}
-
-/// Who has a queue: `cluster/NAMESPACE` or `manifests/NAMESPACE`. An undeclared one stands for itself, as `#ID`.
-fn mark(queue: &QueueEntry) -> String {
-    match queue.owner.as_ref().map(|owner| &owner.object) {
-        Some(object) if object.realm == Realm::Cluster => format!("cluster/{}", object.namespace),
-        Some(object) => format!("manifests/{}", object.namespace),
-        None => format!("#{}", queue.id.0),
-    }
-}
-
-/// Whether a queue may get the copies of one that had this mark.
-fn succeeds(queue: &QueueEntry, mark: &str) -> bool {
-    // Only keys for all queues reach an undeclared one, and whoever writes manifests may adopt it.
-    let Some(object) = queue.owner.as_ref().map(|owner| &owner.object) else { return true };
-    match mark.split_once('/') {
-        Some((realm, namespace)) => {
-            *object.namespace == *namespace && (realm != "cluster" || object.realm == Realm::Cluster)
-        }
-        None => object.realm == Realm::Manifests || mark.trim_start_matches('#').parse() == Ok(queue.id.0),
-    }
-}
-
-fn note<'a>(labels: &'a Labels, label: &str, queue: &str) -> Option<&'a str> {
-    labels.get(label)?.lines().find_map(|line| line.strip_prefix(queue)?.strip_prefix(' '))
-}
-
-/// Labels with a mark for each queue of the settings. `find` gets its name and its present mark, which stays if nothing is found.
-fn with_marks(
+/// Labels with the owner of each queue of the settings. `find` gets its name and its recorded owner, which stays if nothing is found.
+fn record_owners(
     topic: &Topic,
     labels: &Labels,
     settings: &SubscriptionSettings,
-    find: impl Fn(&str, Option<&str>) -> Option<Arc<QueueEntry>>,
+    find: impl Fn(&str, Option<&QueueOwner>) -> Option<Arc<QueueEntry>>,
 ) -> Labels {
-    // Before engine version 3 a member may run 0.2.0, which would let the marks go stale.
+    // Before engine version 3 a member may run 0.2.0, which would let the record go stale.
     if !topic.entry.attributes.is_relay() {
         return labels.clone();
     }
-    let lines = String::from_iter(settings.queues().filter_map(|name| {
-        let old = note(labels, QUEUE_OWNERS, name);
-        // A namespace keeps its claim while its queue is undeclared.
-        let queue = find(name, old)
-            .filter(|queue| queue.owner.is_some() || old.is_none_or(|old| old.starts_with('#')));
-        Some(format!("{name} {}\n", queue.as_deref().map(mark).as_deref().or(old)?))
-    }));
-    labels.with(&[(QUEUE_OWNERS.into(), (!lines.is_empty()).then(|| lines.into()))])
+    let recorded = QUEUE_OWNERS.read(labels).unwrap_or_default();
+    let owners = settings.queues().filter_map(|name| {
+        let old = recorded.of(name);
+        let queue =
+            find(name, old).filter(|it| it.owner.is_some() || !old.is_some_and(QueueOwner::keeps_claim));
+        Some((name, queue.as_deref().map(QueueOwner::of).or_else(|| old.cloned())?))
+    });
+    QUEUE_OWNERS.with(labels, PerQueue::new(owners))
 }
 
 impl Subscription {
@@ -80,28 +41,22 @@ impl Subscription {
     pub(super) fn may_send_to(&self, name: &str, queue: &QueueEntry) -> bool {
         if let Some(own) = &self.owner {
             return queue.owner.as_ref().is_some_and(|it| {
-                it.object.namespace == own.namespace && (it.object.realm == own.realm || !self.is_confined())
+                it.object.namespace == own.namespace
+                    && (it.object.realm == own.realm || !self.state.is_confined)
             });
         }
         self.authorized_namespace(name).is_none_or(|agreed| queue.namespace() == Some(agreed))
-            && note(&self.labels, QUEUE_OWNERS, name).is_none_or(|mark| succeeds(queue, mark))
-    }
-
-    pub(super) fn is_confined(&self) -> bool {
-        self.labels.get(CONFINED).is_some()
+            && self.state.queue_owners.of(name).is_none_or(|owner| owner.is_succeeded_by(queue))
     }
 
     /// Whether an identity subscribed under 0.2.0, which did not record who it was.
     pub(super) fn has_unknown_subscriber(&self) -> bool {
-        self.owner.is_none()
-            && self.labels.get(AUTHORIZED_QUEUES).is_some()
-            && self.labels.get(SUBSCRIBER).is_none()
+        self.owner.is_none() && self.state.authorized_queues.is_some() && self.state.subscriber.is_none()
     }
 
     /// The namespace for which a call subscribed a queue.
     fn queue_namespace(&self, name: &str) -> Option<&str> {
-        self.authorized_namespace(name)
-            .or_else(|| Some(note(&self.labels, QUEUE_OWNERS, name)?.split_once('/')?.1))
+        self.authorized_namespace(name).or_else(|| self.state.queue_owners.of(name)?.namespace())
     }
 
     /// The namespace that answers for its backlog: its tenant, or else that of its queue.
@@ -111,12 +66,12 @@ impl Subscription {
 
     /// The namespace that a queue had when an identity subscribed it.
     pub(super) fn authorized_namespace(&self, queue: &str) -> Option<&str> {
-        note(&self.labels, AUTHORIZED_QUEUES, queue)
+        self.state.authorized_queues.as_ref()?.of(queue).map(|namespace| &**namespace)
     }
 
     /// The namespace that declared it, or whose identity made it.
     pub(super) fn tenant(&self) -> Option<&str> {
-        self.namespace().or_else(|| subscriber_namespace(&self.labels))
+        self.namespace().or_else(|| self.state.subscriber_namespace())
     }
 }
 
@@ -124,7 +79,7 @@ impl Topic {
     /// For calls the namespace decides and not the identity, so that renaming a ServiceAccount loses no copy.
     pub(super) fn admits_subscriber(&self, subscription: &Subscription) -> bool {
         self.admits(subscription.tenant())
-            || subscriber_namespace(&subscription.labels).is_some_and(|it| self.admits_calls_of(it))
+            || subscription.state.subscriber_namespace().is_some_and(|it| self.admits_calls_of(it))
     }
 
     pub(super) fn admits_calls_of(&self, namespace: &str) -> bool {
@@ -184,11 +139,9 @@ impl Service {
             old.namespace() == Some(&*owner.namespace)
                 && old.settings.target.endpoint() == draft.settings.target.endpoint()
         });
-        if kept.map_or(
-            owner.realm == Realm::Cluster || !self.inner.rules.has_manifests,
-            Subscription::is_confined,
-        ) {
-            draft.labels = draft.labels.with(&[(CONFINED.into(), Some(Box::default()))]);
+        let is_confined = owner.realm == Realm::Cluster || !self.inner.rules.has_manifests;
+        if kept.map_or(is_confined, |old| old.state.is_confined) {
+            CONFINED.write(&mut draft.labels, true);
         }
     }
 
@@ -199,7 +152,7 @@ impl Service {
         same: Option<&Subscription>,
     ) -> Option<&'a str> {
         let namespace = &*owner?.namespace;
-        let has_reach = same.is_some_and(|it| it.namespace() == Some(namespace) && !it.is_confined());
+        let has_reach = same.is_some_and(|it| it.namespace() == Some(namespace) && !it.state.is_confined);
         (has_reach || owner?.realm == Realm::Cluster || self.inner.rules.has_manifests).then_some(namespace)
     }
 
@@ -213,7 +166,7 @@ impl Service {
         let denied = &self.inner.denied;
         !denied.is_empty()
             && (subscription.tenant().is_some_and(|namespace| denied.has_namespace(namespace))
-                || subscription.labels.get(SUBSCRIBER).is_some_and(|identity| denied.has(identity))
+                || subscription.state.subscriber.as_ref().is_some_and(|identity| denied.has(identity))
                 || self.has_denied_queue(subscription))
     }
 
@@ -234,24 +187,21 @@ impl Service {
 
     /// The labels of a subscription that the caller makes, or makes its own.
     pub(super) fn subscribed_by_caller(&self, labels: &Labels) -> Labels {
-        let identity = self.identity().map(|identity| identity.as_str().into());
-        labels.with(&[
-            (SUBSCRIBER.into(), identity),
-            (AUTHORIZED_QUEUES.into(), None),
-            (QUEUE_OWNERS.into(), None),
-        ])
+        let mut labels = SUBSCRIBER.with(labels, self.identity().map(|identity| identity.as_str().into()));
+        AUTHORIZED_QUEUES.write(&mut labels, None);
+        QUEUE_OWNERS.with(&labels, None)
     }
 
-    /// The labels of a client's subscription that replaces `old`, with the marks of the queues that rightly have its names now.
+    /// The labels of a client's subscription that replaces `old`, with the owners of the queues that rightly have its names now.
     pub(super) fn with_queue_owners(
         &self,
         topic: &Topic,
         draft: &Draft<SubscriptionSettings>,
         old: Option<&Subscription>,
     ) -> Labels {
-        with_marks(topic, &draft.labels, &draft.settings, |name, noted| {
+        record_owners(topic, &draft.labels, &draft.settings, |name, recorded| {
             let queue = old.and_then(|old| self.agreed_queue(old, name)).or_else(|| self.any_queue(name));
-            queue.filter(|queue| noted.is_none_or(|noted| succeeds(queue, noted)))
+            queue.filter(|queue| recorded.is_none_or(|owner| owner.is_succeeded_by(queue)))
         })
     }
 
@@ -277,15 +227,15 @@ impl Service {
         all.first().filter(|_| all.len() == 1).map(|only| (*only).to_owned())
     }
 
-    /// Brings the marks up to date, before and after owners change. A subscription has none if it is older than its queue, or than this release.
+    /// Updates the recorded owners, before and after owners change. A subscription has none if it is older than its queue, or than this release.
     ///
-    /// The mark of an undeclared queue passes to the namespace of the topic, or to the only one: neither gains another team's messages.
+    /// The claim of an undeclared queue passes to the namespace of the topic, or to the only one: neither gains another team's messages.
     pub(crate) async fn note_queue_owners(&self) {
         let (mut puts, mut only) = (Vec::new(), None);
         for old in self.index().subscriptions().iter().filter(|it| it.owner.is_none()) {
             let Some(topic) = self.index().topic_of(old) else { continue };
             let heir = topic.namespace().or(only.get_or_insert_with(|| self.only_namespace()).as_deref());
-            let labels = with_marks(&topic, &old.labels, &old.settings, |name, _| {
+            let labels = record_owners(&topic, &old.labels, &old.settings, |name, _| {
                 self.agreed_queue(old, name).or_else(|| self.inherited_queue(old, heir?, name))
             });
             if labels != old.labels {

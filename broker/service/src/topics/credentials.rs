@@ -2,12 +2,10 @@
 
 use cmq_engine::catalogue::Labels;
 
+use super::labels::MASKED_USER;
 use super::manage::Commit;
 use super::{Secret, Subscription, SubscriptionKey, SubscriptionSettings, Target, Topic, TopicError};
 use crate::Service;
-
-/// The label of a subscription whose URL had a user or password: that part, with the secret masked.
-pub const ENDPOINT_USER: &str = "attribute:EndpointUser";
 
 fn authorization(target: &Target) -> Option<&Secret> {
     match target {
@@ -46,7 +44,7 @@ impl Service {
         taken.retain(|it| it.name.starts_with(&stem));
         let same = taken.iter().find(|it| it.owner.is_none() && it.settings.target == *target);
         let restored = taken.iter().find(|it| {
-            it.lacks_credentials_of(target) && it.labels.get(ENDPOINT_USER) == labels.get(ENDPOINT_USER)
+            it.lacks_credentials_of(target) && MASKED_USER.read(&it.labels) == MASKED_USER.read(labels)
         });
         if let Some(known) = same.or(restored) {
             return known.name.clone();

@@ -9,34 +9,25 @@ use cmq_engine::catalogue::Labels;
 use subtle::ConstantTimeEq;
 
 use super::entry::Draft;
+use super::labels::{ACTIVATION, Activation, UNSUBSCRIBE_TOKEN};
 use super::manage::{CONTENDED, Commit, TRIES_MAX};
 use super::{Subscription, SubscriptionKey, SubscriptionSettings, Target, Topic, TopicError};
 use crate::Service;
 
-const DEACTIVATED: &str = "engine:deactivated";
-/// The text of that label from a new `Subscribe` until its confirmation.
-const RESUBSCRIBED: &str = "resubscribed";
-/// A subscription that 0.2.0 confirmed lacks this label: it may have asked for `AuthenticateOnUnsubscribe`, which was not stored.
-const UNSUBSCRIBE_TOKEN: &str = "engine:unsubscribe-token";
-
 /// The labels of a subscription whose `UnsubscribeURL` carries a token.
 pub fn with_unsubscribe_token(labels: &Labels) -> Labels {
-    labels.with(&[(UNSUBSCRIBE_TOKEN.into(), Some(Box::default()))])
-}
-
-pub(super) fn restored(labels: &Labels) -> Labels {
-    labels.with(&[(DEACTIVATED.into(), None)])
+    UNSUBSCRIBE_TOKEN.with(labels, true)
 }
 
 impl Subscription {
     /// Whether it is unsubscribed, and its endpoint can still undo that. It gets no copies, and delivers none.
     pub fn is_deactivated(&self) -> bool {
-        self.labels.get(DEACTIVATED).is_some_and(|text| text != RESUBSCRIBED)
+        self.state.activation == Activation::Deactivated
     }
 
     /// Whether it has ever been in force, and so may hold copies.
     pub fn was_confirmed(&self) -> bool {
-        !self.settings.is_pending || self.labels.get(DEACTIVATED).is_some()
+        !self.settings.is_pending || self.state.activation != Activation::Active
     }
 
     /// A broker of 0.2.0 would go on delivering the backlog.
@@ -58,15 +49,15 @@ impl Service {
         labels: &Labels,
     ) -> Result<Commit, TopicError> {
         self.check_may_create()?;
-        let labels = labels.with(&[(DEACTIVATED.into(), Some(RESUBSCRIBED.into()))]);
+        let labels = ACTIVATION.with(labels, Activation::Resubscribed);
         let draft = Draft { settings: settings.clone(), labels, owner: None };
         self.put_subscription(topic, &old.name, Some(old), draft).await
     }
 
     /// The token in the `UnsubscribeURL` of a subscription, if it has one.
     pub(super) fn unsubscribe_token(&self, subscription: &Subscription) -> Option<String> {
-        subscription.labels.get(UNSUBSCRIBE_TOKEN)?;
-        Some(self.index().tokens()?.for_unsubscribe(&subscription.uuid))
+        let tokens = subscription.state.has_unsubscribe_token.then(|| self.index().tokens())??;
+        Some(tokens.for_unsubscribe(&subscription.uuid))
     }
 
     /// Checks the token of an `UnsubscribeURL`. It looks nothing up, so its caller does not learn what exists.
@@ -112,7 +103,7 @@ impl Service {
             }
             self.authorize_change(&topic, &old)?;
             let mut draft = old.draft();
-            draft.labels = draft.labels.with(&[(DEACTIVATED.into(), Some(Box::default()))]);
+            ACTIVATION.write(&mut draft.labels, Activation::Deactivated);
             draft.settings.is_pending = true;
             if self.put_entry(draft.into_put(&topic, &old.name, Some(&old))).await? == Commit::Done {
                 self.index().subscription(old.id).inspect(|new| self.push_unsubscription(&topic, new));

@@ -16,8 +16,9 @@ use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
 use futures_util::future::join_all;
 
 use super::entry::Draft;
+use super::labels::{ADOPTED, BY_ADMIN_API, DELETION, DRAINING, SHORT_TOPIC_NAME, WHEN_BACKLOG_FULL};
 use super::manage::{CONTENDED, Commit};
-use super::{Subscription, Topic, TopicError, address, policy, validate};
+use super::{Subscription, Topic, TopicError, validate};
 use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
 use crate::types::ServiceError;
@@ -114,10 +115,12 @@ impl<'a> Declaration<'a> {
     ) -> Result<Arc<Topic>, Problem> {
         let wanted = &item.base;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
-        let labels = old.as_ref().map(|old| policy::not_draining(&old.labels)).unwrap_or_default();
-        let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
-        let labels = policy::with_backlog_policy(&labels, item.when_backlog_full);
-        let labels = policy::with_deletion_policy(&labels, item.deletion_policy).with_trace(item.trace);
+        let mut labels =
+            old.as_ref().map(|old| old.labels.clone()).unwrap_or_default().with_trace(item.trace);
+        labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
+        DRAINING.write(&mut labels, false);
+        WHEN_BACKLOG_FULL.write(&mut labels, item.when_backlog_full);
+        DELETION.write(&mut labels, item.deletion_policy);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
         let outcome = self.service.put_topic(name, old.as_deref(), draft.clone()).await;
         if let Some(old) = &old {
@@ -185,9 +188,12 @@ impl<'a> Declaration<'a> {
         }
         let name = old.as_ref().map_or_else(|| self.free_name(&topic, &owner), |old| old.name.clone());
         let mut settings = declared_settings(wanted, old.as_deref(), self.service.account());
-        let mut labels = policy::with_deletion_policy(&Labels::default(), item.deletion_policy);
+        let mut labels = DELETION.with(&Labels::default(), item.deletion_policy);
         if let Some(old) = old.as_ref().filter(|old| old.was_made_by_client()) {
-            labels = address::with_address_of(&policy::adopted(&labels), old);
+            ADOPTED.write(&mut labels, true);
+            // It keeps the ARNs that its subscriber knows.
+            SHORT_TOPIC_NAME.copy(&old.labels, &mut labels);
+            BY_ADMIN_API.copy(&old.labels, &mut labels);
         }
         if item.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
@@ -195,7 +201,7 @@ impl<'a> Declaration<'a> {
                 is_draining,
                 "the subscription is not draining; declare it without `draining`",
             )?;
-            (labels, settings.is_paused) = (policy::draining(&labels), false);
+            (labels, settings.is_paused) = (DRAINING.with(&labels, true), false);
         }
         let draft = Draft { settings, labels, owner: Some(owner) };
         committed(self.service.put_subscription(&topic, &name, old.as_deref(), draft).await?)?;

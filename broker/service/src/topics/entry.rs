@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::activity::Activity;
+use super::labels::SubscriptionState;
 use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, validate};
 use crate::filter::{Candidate, Filter};
 use crate::grants;
@@ -76,6 +77,7 @@ pub struct Subscription {
     pub modified_ms: u64,
     pub(super) entry: Arc<QueueEntry>,
     pub(super) activity: Arc<Activity>,
+    pub(super) state: SubscriptionState,
     /// Compiled at first use, so not on the driver's thread.
     filter: OnceLock<Filter>,
     filter_hash: OnceLock<u32>,
@@ -164,6 +166,7 @@ impl Subscription {
             modified_ms: entry.modified_ms,
             entry: entry.clone(),
             activity,
+            state: SubscriptionState::read(&entry.labels),
             filter: OnceLock::new(),
             filter_hash: OnceLock::new(),
         })

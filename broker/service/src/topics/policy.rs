@@ -5,45 +5,19 @@ use cmq_admin::names::Naming;
 use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use cmq_engine::catalogue::Labels;
 
+use super::labels::{DELETION, DRAINING, WHEN_BACKLOG_FULL};
 use super::{Dialect, Subscription, Topic, TopicError, validate};
 use crate::Service;
 
-const WHEN_BACKLOG_FULL: &str = "engine:when-backlog-full";
-const DROPS_BACKLOG: &str = "engine:deletion-drops-backlog";
-const DRAINING: &str = "engine:draining";
-const ADOPTED: &str = "engine:adopted";
-
 /// The labels of a topic, with another policy for full backlogs.
 pub fn with_backlog_policy(labels: &Labels, policy: Option<WhenBacklogFull>) -> Labels {
-    let text = policy.map(|policy| if policy == WhenBacklogFull::Suspend { "Suspend" } else { "Refuse" });
-    labels.with(&[(WHEN_BACKLOG_FULL.into(), text.map(Into::into))])
-}
-
-pub(super) fn with_deletion_policy(labels: &Labels, policy: SubscriptionDeletion) -> Labels {
-    labels.with(&[(DROPS_BACKLOG.into(), (policy == SubscriptionDeletion::Delete).then(Box::default))])
-}
-
-pub(super) fn draining(labels: &Labels) -> Labels {
-    labels.with(&[(DRAINING.into(), Some(Box::default()))])
-}
-
-pub(super) fn not_draining(labels: &Labels) -> Labels {
-    labels.with(&[(DRAINING.into(), None)])
-}
-
-pub(super) fn adopted(labels: &Labels) -> Labels {
-    labels.with(&[(ADOPTED.into(), Some(Box::default()))])
-}
-
-fn deletion_policy(labels: &Labels) -> SubscriptionDeletion {
-    labels.get(DROPS_BACKLOG).map_or(SubscriptionDeletion::DeleteIfEmpty, |_| SubscriptionDeletion::Delete)
+    WHEN_BACKLOG_FULL.with(labels, policy)
 }
 
 impl Topic {
     /// None: its owner has not chosen.
     pub fn when_backlog_full(&self) -> Option<WhenBacklogFull> {
-        let text = self.labels.get(WHEN_BACKLOG_FULL)?;
-        Some(if text == "Suspend" { WhenBacklogFull::Suspend } else { WhenBacklogFull::Refuse })
+        WHEN_BACKLOG_FULL.read(&self.labels)
     }
 
     /// Whether it is being deleted, and takes no publishes.
@@ -53,12 +27,12 @@ impl Topic {
 
     /// What becomes of the copies of its subscriptions when its object is deleted.
     pub(crate) fn deletion_policy(&self) -> SubscriptionDeletion {
-        deletion_policy(&self.labels)
+        DELETION.read(&self.labels)
     }
 
     /// Whether it takes no publishes, and goes with its last subscription. Unlike a closed topic, it waits for endpoints too.
     pub(crate) fn is_draining(&self) -> bool {
-        self.labels.get(DRAINING).is_some()
+        DRAINING.read(&self.labels)
     }
 
     pub(crate) fn is_leaving(&self) -> bool {
@@ -76,17 +50,17 @@ impl Topic {
 impl Subscription {
     /// What becomes of its copies when its object is deleted.
     pub fn deletion_policy(&self) -> SubscriptionDeletion {
-        deletion_policy(&self.labels)
+        DELETION.read(&self.labels)
     }
 
     /// Whether a client created it, even if an object has adopted it since.
     pub(super) fn was_made_by_client(&self) -> bool {
-        self.owner.is_none() || self.labels.get(ADOPTED).is_some()
+        self.owner.is_none() || self.state.is_adopted
     }
 
     /// Whether its object is deleted, so that it only delivers what it has.
     pub fn is_draining(&self) -> bool {
-        self.labels.get(DRAINING).is_some()
+        self.state.is_draining
     }
 
     /// Whether an SNS client created it. Such a client expects what the hosted service does.

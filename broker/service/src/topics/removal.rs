@@ -11,8 +11,9 @@ use tokio::time::{Instant, sleep};
 
 use super::backlogs::Backlogs;
 use super::bounds::stored;
+use super::labels::DRAINING;
 use super::manage::Commit;
-use super::{FailureCause, IfSubscribed, Subscription, Topic, TopicError, policy};
+use super::{FailureCause, IfSubscribed, Subscription, Topic, TopicError};
 use crate::Service;
 use crate::trail::Object;
 use crate::types::ServiceError;
@@ -51,7 +52,7 @@ impl Service {
             let Some(topic) = self.index().topic_of(subscription) else { return Ok(Removal::Conflict) };
             let mut draft = subscription.draft();
             // Nobody could end the pause any more.
-            (draft.labels, draft.settings.is_paused) = (policy::draining(&draft.labels), false);
+            (draft.labels, draft.settings.is_paused) = (DRAINING.with(&draft.labels, true), false);
             // After a conflict the entry is not draining.
             _ = self.put_entry(draft.into_put(&topic, &subscription.name, Some(subscription))).await?;
         }

@@ -2,8 +2,8 @@
 
 use cmq_admin::access::Right;
 
-use super::consent::AUTHORIZED_QUEUES;
 use super::entry::Draft;
+use super::labels::{AUTHORIZED_QUEUES, PerQueue};
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError};
 use crate::{Service, grants};
 
@@ -68,13 +68,13 @@ impl Service {
                 "a ServiceAccount may subscribe only queues; declare a Subscription for an HTTP endpoint",
             ));
         };
-        let (sender, mut authorized) = (self.needing(Right::Send), String::new());
+        let (sender, mut authorized) = (self.needing(Right::Send), Vec::new());
         for name in std::iter::once(target).chain(&draft.settings.dead_letter_queue) {
             let agreed = old.and_then(|old| self.queue_of_agreed_owner(old, name));
             let queue = sender.stored_queue(agreed.as_ref().map_or(name.as_str(), |queue| &queue.name))?;
-            authorized += &format!("{name} {}\n", queue.namespace().unwrap_or_default());
+            authorized.push((name.as_str(), queue.namespace().unwrap_or_default().into()));
         }
-        draft.labels = draft.labels.with(&[(AUTHORIZED_QUEUES.into(), Some(authorized.into()))]);
+        AUTHORIZED_QUEUES.write(&mut draft.labels, PerQueue::new(authorized));
         Ok(())
     }
 

@@ -8,11 +8,11 @@ use cmq_engine::catalogue::{Labels, ObjectRef};
 use cmq_engine::limits::{FAN_OUT_BYTES_MAX, TOPIC_SUBSCRIPTIONS_MAX, tenant_share};
 use tokio::sync::MutexGuard;
 
-use super::consent::subscriber_namespace;
 use super::entry::Draft;
+use super::labels::{SHORT_TOPIC_NAME, subscriber_namespace};
 use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
 use super::removal::Removal;
-use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, address, validate};
+use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
 use crate::Service;
 
 /// How a caller names a subscription of a topic.
@@ -121,7 +121,8 @@ impl Service {
                 Some(_) => self.check_calls_may_create()?,
                 None => self.check_may_create()?,
             }
-            let labels = address::with_topic_name(&self.subscribed_by_caller(&labels), &topic, topic_name);
+            let short_name = (topic_name.len() < topic.name.len()).then(|| topic_name.into());
+            let labels = SHORT_TOPIC_NAME.with(&self.subscribed_by_caller(&labels), short_name);
             let draft = Draft { settings: settings.clone(), labels, owner: None };
             is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
         }

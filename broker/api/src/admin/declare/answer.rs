@@ -6,7 +6,7 @@ use cmq_admin::{Change, ChangedQueue, Problem, ProblemCode, WaitReason, Withdraw
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::ObjectRef;
 use cmq_manifests::field::FieldError;
-use cmq_service::declare::{self, Declared, State, WantedQueue};
+use cmq_service::declare::{self, Declared, QueueDeclaration, State};
 use cmq_service::types::ServiceError;
 
 use super::Declaration;
@@ -48,7 +48,7 @@ impl Declaration {
     /// What became of the objects that were taken.
     pub(super) fn add_outcome(&mut self, declared: Declared) {
         let Declared { changes, problems, withdrawn } = declared;
-        let target = |queue: &WantedQueue| {
+        let target = |QueueDeclaration { base: queue, .. }: &QueueDeclaration| {
             Some((queue.owner.object.clone(), queue.dead_letter.as_ref()?.0.name.clone()))
         };
         let targets: HashMap<ObjectRef, Box<str>> = self.wanted.iter().filter_map(target).collect();

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
-use crate::declare::{Extra, WantedQueue, differences};
+use crate::declare::{DeclaredLabels, QueueDeclaration, WantedQueue, differences};
 use crate::stats::backlog;
 use crate::{grants, view};
 
@@ -18,10 +18,9 @@ impl Planner<'_> {
         let (present, wanted) = (&self.present.queues, &self.wanted.queues);
         let by_name: HashMap<_, _> = present.iter().map(|queue| (&queue.name, &**queue)).collect();
         let by_id: HashMap<_, _> = present.iter().map(|queue| (queue.id, &**queue)).collect();
-        let owners: HashMap<_, _> = wanted.iter().map(|queue| (&queue.name, &queue.owner.object)).collect();
-        let mut differences = differences(REALM, present, wanted, &self.wanted.extras);
-        self.plan.work.extras.clone_from(&self.wanted.extras);
-        for queue in wanted {
+        let owners: HashMap<_, _> = wanted.iter().map(|it| (&it.base.name, &it.base.owner.object)).collect();
+        let mut differences = differences(REALM, present, wanted);
+        for declaration @ QueueDeclaration { base: queue, .. } in wanted {
             let step = self.add_queue_step(&queue.owner.object, &queue.name);
             let old = by_name.get(&queue.name).copied();
             if old.is_some_and(|old| blocks_name(old, queue)) {
@@ -31,7 +30,7 @@ impl Planner<'_> {
                 continue;
             }
             self.claimed.extend(old.map(|old| old.id));
-            let mut queue = queue.clone();
+            let mut kept = declaration.clone();
             match (differences.remove(&queue.owner.object), old) {
                 (None, _) => {}
                 (Some(Err(error)), _) => {
@@ -41,15 +40,15 @@ impl Planner<'_> {
                 (Some(Ok(_)), None) => self.set_action(step, ApplyAction::Create),
                 (Some(Ok(policy)), Some(old)) => {
                     let target = old.attributes.dead_letter.and_then(|it| by_id.get(&it.queue).copied());
-                    self.compare_queue(step, (old, target), (&queue, policy));
-                    self.guard_messages(step, old, &mut queue.attributes);
+                    self.compare_queue(step, (old, target), (declaration, policy));
+                    self.guard_messages(step, old, &mut kept.base.attributes);
                     let target = target.and_then(|it| owners.get(&it.name).copied().or(object(it)));
-                    if !self.guard_protections(step, old, target, &mut queue) {
+                    if !self.guard_protections(step, old, target, &mut kept.base) {
                         continue;
                     }
                 }
             }
-            self.plan.work.queues.push((step, queue));
+            self.plan.work.queues.push((step, kept));
         }
     }
 
@@ -57,21 +56,20 @@ impl Planner<'_> {
         &mut self,
         step: StepId,
         (old, old_target): (&QueueEntry, Option<&QueueEntry>),
-        (new, new_policy): (&WantedQueue, Option<DeadLetterPolicy>),
+        (new, new_policy): (&QueueDeclaration, Option<DeadLetterPolicy>),
     ) {
         let old_target = old_target.map(|target| target.name.to_string());
         let old_policy = old.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, old_target));
-        let (old_extra, new_extra) = (Extra::in_force(&old.labels), self.wanted.extras.of(&new.owner.object));
+        let (old_labels, new_labels) = (DeclaredLabels::in_force(&old.labels), DeclaredLabels::of(new));
         let mut changes = changes(
-            &compared(&old.attributes, old.owner.as_ref(), old_policy, &old_extra),
-            &compared(&new.attributes, Some(&new.owner), new_policy, &new_extra),
+            &compared(&old.attributes, old.owner.as_ref(), old_policy, &old_labels),
+            &compared(&new.base.attributes, Some(&new.base.owner), new_policy, &new_labels),
         );
-        let grants = grants::encode(&new.grants, &new.owner.object.namespace);
-        changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
+        changes.extend(grants::change(old_labels.grants(), new_labels.grants()));
         self.set_changes(step, object(old), changes);
-        self.list_revoked(step, &grants::revoked(old.labels.grants(), grants.as_deref()));
-        let kept = new_extra.schedules();
-        for gone in old_extra.schedules().iter().filter(|old| kept.iter().all(|new| new.name != old.name)) {
+        self.list_revoked(step, &grants::revoked(old_labels.grants(), new_labels.grants()));
+        let kept = new_labels.schedules();
+        for gone in old_labels.schedules().iter().filter(|old| kept.iter().all(|new| new.name != old.name)) {
             self.list_minor(step, format!("loses its schedule {}", gone.name));
         }
     }
@@ -141,12 +139,11 @@ fn compared(
     attributes: &QueueAttributes,
     owner: Option<&Owner>,
     policy: Option<DeadLetterPolicy>,
-    extra: &Extra,
+    labels: &DeclaredLabels,
 ) -> Value {
     let mut fields = json!(view::attributes(attributes));
     fields["closed"] = json!(attributes.closed);
-    fields["trace"] = json!(extra.trace);
-    fields["schedules"] = extra.schedules().iter().map(|it| (it.name.clone(), json!(it))).collect();
+    labels.show(&mut fields);
     fields["deadLetter"] = json!(policy);
     fields["declaredBy"] = json!(owner.map(|owner| path(&owner.object)));
     fields["deletionPolicy"] = json!(owner.map(|owner| format!("{:?}", owner.deletion)));

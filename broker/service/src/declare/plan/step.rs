@@ -8,7 +8,7 @@ use cmq_engine::attributes::{
 };
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, QueueEntry};
 
-use crate::declare::{Change, Changed, Extra, Problem};
+use crate::declare::{Change, Changed, DeclaredLabels, Problem};
 use crate::types::ServiceError;
 
 /// A dead-letter queue by its name on the wire, and when messages move there.
@@ -22,8 +22,7 @@ pub(in super::super) enum Step {
         queue: Box<str>,
         owner: Owner,
         attributes: QueueAttributes,
-        grants: Option<String>,
-        extra: Extra,
+        labels: DeclaredLabels,
         bound: Option<Bound>,
         change: Change,
     },
@@ -45,7 +44,7 @@ impl Step {
     }
 
     pub(in super::super) fn grants(&self) -> Option<&str> {
-        if let Self::Put { grants, .. } = self { grants.as_deref() } else { None }
+        if let Self::Put { labels, .. } = self { labels.grants() } else { None }
     }
 
     fn owner(&self) -> &Owner {
@@ -70,7 +69,7 @@ impl Step {
     /// What is asked of the catalogue.
     pub(in super::super) fn command(&self, recreate_wait_ms: u64) -> CatalogueCommand {
         match self {
-            Self::Put { queue, owner, attributes, grants, extra, bound, change } => {
+            Self::Put { queue, owner, attributes, labels, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
                 let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
                 // The catalogue puts in the number that belongs to the name.
@@ -80,7 +79,7 @@ impl Step {
                     name: queue.clone(),
                     mode,
                     attributes: QueueAttributes { dead_letter, ..attributes.clone() },
-                    labels: extra.labels().with_grants(grants.as_deref()),
+                    labels: labels.encode(),
                     dead_letter_queue: bound.as_ref().map(|(target, _)| target.clone()),
                     sources_max: DEAD_LETTER_SOURCES_MAX,
                     owner: Some(owner.clone()),

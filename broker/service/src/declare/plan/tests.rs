@@ -27,9 +27,13 @@ fn present(catalogue: &Catalogue) -> Vec<Arc<QueueEntry>> {
     catalogue.queues().cloned().collect()
 }
 
+fn steps_to(realm: Realm, present: &[Arc<QueueEntry>], wanted: &[WantedQueue]) -> Steps {
+    steps(realm, present, &Vec::from_iter(wanted.iter().cloned().map(Into::into)), Leaving::Others)
+}
+
 /// Carries out the steps once and gives the refusals.
 fn declare(catalogue: &mut Catalogue, wanted: &[WantedQueue]) -> Vec<String> {
-    carry_out(catalogue, &steps(REALM, &present(catalogue), wanted, &Extras::default(), Leaving::Others))
+    carry_out(catalogue, &steps_to(REALM, &present(catalogue), wanted))
 }
 
 fn carry_out(catalogue: &mut Catalogue, steps: &Steps) -> Vec<String> {
@@ -150,7 +154,7 @@ fn a_late_withdrawal_leaves_a_later_queue() {
     let mut catalogue = Catalogue::default();
     let all = [queue("q", None, DeletionPolicy::Delete)];
     assert!(declare(&mut catalogue, &all).is_empty());
-    let late = steps(REALM, &present(&catalogue), &[], &Extras::default(), Leaving::Others);
+    let late = steps_to(REALM, &present(&catalogue), &[]);
     assert!(declare(&mut catalogue, &[]).is_empty());
     assert!(declare(&mut catalogue, &all).is_empty());
     let before = present(&catalogue);
@@ -167,7 +171,7 @@ fn queues_of_others_are_left_alone() {
         ..queue("theirs", None, keep)
     };
     let theirs = [theirs];
-    let declared = steps(Realm::Cluster, &[], &theirs, &Extras::default(), Leaving::Others);
+    let declared = steps_to(Realm::Cluster, &[], &theirs);
     assert!(carry_out(&mut catalogue, &declared).is_empty());
     let refused = declare(&mut catalogue, &[queue("theirs", None, keep)]);
     assert_eq!(
@@ -223,7 +227,7 @@ proptest! {
                     let target = target.map(|target| REALM.object("default", &target));
                     prop_assert_eq!(target.as_ref(), queue.dead_letter.as_ref().map(|(target, _)| target));
                 }
-                let steps = steps(REALM, &present(&catalogue), wanted, &Extras::default(), Leaving::Others);
+                let steps = steps_to(REALM, &present(&catalogue), wanted);
                 prop_assert!(steps.stages.iter().all(Vec::is_empty), "{steps:?}");
             }
         }

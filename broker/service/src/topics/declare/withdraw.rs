@@ -5,9 +5,10 @@ use cmq_admin::topics::{
 };
 
 use super::{Declaration, committed};
+use crate::topics::labels::DRAINING;
 use crate::topics::manage::CONTENDED;
 use crate::topics::removal::Removal;
-use crate::topics::{IfSubscribed, Topic, TopicError, policy};
+use crate::topics::{IfSubscribed, Topic, TopicError};
 use crate::trail::Object;
 
 /// How far a withdrawal has got.
@@ -41,7 +42,7 @@ impl Declaration<'_> {
     /// Makes a topic refuse publishes, and go with its last subscription.
     pub(crate) async fn drain_topic(&self, topic: &Topic) -> Result<(), Problem> {
         let mut draft = topic.draft();
-        draft.labels = policy::draining(&draft.labels);
+        DRAINING.write(&mut draft.labels, true);
         if topic.is_draining() && !topic.is_closed() {
             return Ok(());
         }

@@ -1,0 +1,35 @@
+//! The keys of the labels that the catalogue itself reads or writes, each with its format and its first engine version.
+//!
+//! No protocol lets a client set a key with [`PREFIX`]. The service lists the keys that only it reads in its `topics/labels.rs`.
+
+pub(super) const PREFIX: &str = "engine:";
+
+/// `count N QUEUE` or `age N QUEUE`: the rule and the name of a deleted dead-letter queue. Since 2.
+pub(super) const DETACHED: &str = "engine:detached-dead-letter";
+/// A line `SUBJECT RIGHT,RIGHT` for each subject, which only the service parses. Since 2.
+pub(super) const GRANTS: &str = "engine:grants";
+/// `true`: a FIFO queue keeps all message groups on one shard. Since 2.
+pub(super) const PINNED: &str = "engine:pinned";
+/// JSON of the service: who started the latest redrive. Since 3.
+pub(super) const REDRIVE_STARTER: &str = "engine:redrive-starter";
+/// The namespace that left the queue behind by `Retain`. Since 3.
+pub(super) const RETAINED_BY: &str = "engine:retained-by";
+/// Empty: the trace is on. A declaration changes it since 3.
+pub(super) const TRACE: &str = "engine:trace";
+/// A line `TIMING<tab>REST` for each schedule, which only the service parses further. Since 3.
+pub(super) const SCHEDULES: &str = "engine:schedules";
+/// A line of Unix milliseconds for each schedule. Since 3: older engines store the schedules of a new queue without these, and such
+/// schedules are not in force.
+pub(super) const STARTS: &str = "engine:schedule-starts";
+/// Unix milliseconds, only in a command: the time of day of a declaration, from which stamps may have drifted. Since 3.
+pub(super) const DECLARED_AT: &str = "engine:declared-at";
+
+/// The name of the target of a redrive. Since 2.
+pub(super) fn redrive_target(number: u64) -> Box<str> {
+    format!("engine:redrive-target:{number}").into()
+}
+
+/// JSON of the service: why a broker stopped a redrive. Since 3.
+pub(super) fn redrive_stop(number: u64) -> Box<str> {
+    format!("engine:redrive-stop:{number}").into()
+}
