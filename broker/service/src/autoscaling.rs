@@ -61,7 +61,7 @@ impl Service {
         self.catch_up().await?;
         let id = self.known_queue(queue)?.id;
         let demand =
-            self.query_for_client(move |driver| Demand::of(id, driver.shard_machines(), STEP_LOOKS_MAX));
+            self.core.query_for_client(move |driver| Demand::of(id, driver.shard_machines(), STEP_LOOKS_MAX));
         Ok(policy.workers(&demand.await?, self.clock().0))
     }
 }

@@ -55,9 +55,9 @@ impl Service {
     pub async fn begin_backup(&self) -> Result<Backup, ServiceError> {
         let capture = async {
             self.catch_up().await?;
-            Ok(self.inner.node.copy().await?)
+            Ok(self.core.node.copy().await?)
         };
-        let copies = self.fenced(capture).await?;
+        let copies = self.core.fenced(capture).await?;
         let cluster_id = self.cluster_id().await?;
         let (shown_ms, is_turned) = self.clock();
         let beginning = Beginning {

@@ -8,8 +8,8 @@ use cmq_replication::figures::Standing;
 use cmq_replication::leadership::pulse::{DiskState, Pulse};
 use cmq_replication::{GroupId, NodeId};
 
-use crate::Service;
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 impl Service {
     /// Who is reachable, who leads, and how full the disks are. It asks no other broker, so it works without a quorum. `name` is for a
@@ -18,8 +18,14 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn cluster(&self, name: String) -> Result<Cluster, ServiceError> {
-        let (own, shards) = (self.inner.node.id(), self.shards());
-        let cluster = self.inner.node.query(move |driver| {
+        self.core.cluster(name).await
+    }
+}
+
+impl Core {
+    pub(crate) async fn cluster(&self, name: String) -> Result<Cluster, ServiceError> {
+        let (own, shards) = (self.node.id(), self.directory.shards());
+        let cluster = self.node.query(move |driver| {
             let (standings, is_settled) = driver.membership();
             let alone = standings.is_empty();
             let mut members = Vec::from_iter(standings.iter().map(|standing| member(standing, own)));

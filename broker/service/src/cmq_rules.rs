@@ -12,7 +12,7 @@ impl Service {
         name: &str,
         dead_letter_queue: Option<&str>,
     ) -> Result<(), ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         if self.directory.has_folded(name) {
             return Err(ServiceError::QueueExists(name.into()));
         }

@@ -180,7 +180,7 @@ impl Service {
     ) -> Declared {
         let mut declared = Declared::default();
         let mut present = self.queues();
-        if realm != Realm::Manifests && !self.inner.rules.has_manifests {
+        if realm != Realm::Manifests && !self.core.rules.has_manifests {
             // A member of a cluster can never read those files again, so nobody could change these queues.
             for entry in &mut present {
                 if entry.owner.as_ref().is_some_and(|owner| owner.object.realm == Realm::Manifests) {
@@ -190,7 +190,7 @@ impl Service {
         }
         let mut steps = plan::steps(realm, &present, wanted, leaving);
         if wanted.iter().any(|queue| !queue.schedules.is_empty()) {
-            let now_ms = self.time_of_day_ms().await;
+            let now_ms = self.core.time_of_day_ms().await;
             for step in steps.stages.iter_mut().flatten() {
                 if let Step::Put { labels, .. } = step {
                     labels.start_schedules(now_ms);
@@ -201,10 +201,10 @@ impl Service {
         let mut failed: HashMap<Box<str>, ServiceError> = HashMap::new();
         let mut asked: HashMap<ObjectRef, Asked> = HashMap::new();
         if steps.stages.iter().any(|stage| !stage.is_empty()) {
-            self.note_queue_owners().await;
+            self.core.note_queue_owners().await;
         }
         let engine_refusal = match steps.stages.iter().flatten().any(Step::has_grants) {
-            true => self.check_engine_has_grants().await.err(),
+            true => self.core.check_engine_has_grants().await.err(),
             false => None,
         };
         for stage in steps.stages {
@@ -240,6 +240,7 @@ impl Service {
                     // An older engine takes all but trace and schedules, so no revocation and no other queue waits for it.
                     (ref step @ Step::Put { ref labels, .. }, Ok(()), _)
                         if self
+                            .core
                             .any_queue(step.queue())
                             .is_some_and(|it| labels.awaits_upgrade(&it.labels)) =>
                     {
@@ -254,7 +255,7 @@ impl Service {
             }
         }
         // A queue that was just declared may inherit the subscriptions of a client's deleted one.
-        self.note_queue_owners().await;
+        self.core.note_queue_owners().await;
         if let Leaving::Named(withdrawals) = leaving {
             let (withdrawn, problems) = self.settle(withdrawals, asked).await;
             declared.withdrawn = withdrawn;
@@ -264,7 +265,7 @@ impl Service {
     }
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
-        let command = step.command(self.inner.rules.waits.recreate.as_millis() as u64);
+        let command = step.command(self.core.rules.waits.recreate.as_millis() as u64);
         self.change_declared_queue(command, step.grants()).await
     }
 }

@@ -16,7 +16,7 @@ use super::quotas::Holdings;
 use super::topics::Index;
 use super::types::{QueuePage, QueueSummary};
 
-/// The queues by name and number, without those outside of its scope; cheap to clone.
+/// The catalogue as one caller sees it: the queues by name and number, without those outside of its scope; cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Directory {
     shared: Arc<Shared>,
@@ -65,11 +65,6 @@ impl Directory {
     /// The same, with only the queues of a scope.
     pub(super) fn within(&self, scope: Arc<Scope>) -> Self {
         Self { shared: self.shared.clone(), scope: Some(scope) }
-    }
-
-    /// The same, with all queues.
-    pub(super) fn unscoped(&self) -> Self {
-        Self { shared: self.shared.clone(), scope: None }
     }
 
     /// The topics and subscriptions. Their hidden queues are nowhere else in the directory, so no call about queues finds them.
@@ -185,6 +180,11 @@ impl Directory {
     /// The queue of this number.
     pub(super) fn find_id(&self, id: QueueId) -> Option<Arc<QueueEntry>> {
         self.read(|queues| queues.by_id.get(&id).filter(|entry| self.shows(entry)).cloned())
+    }
+
+    /// The name of the queue of this number.
+    pub(super) fn name_of(&self, id: QueueId) -> Option<String> {
+        self.find_id(id).map(|entry| entry.name.to_string())
     }
 
     /// Whether the queue of this number exists outside of the scope.

@@ -16,8 +16,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::topics::{FifoTopic, Job, Outbox, PushSettings};
-use crate::{Service, grants, schedules};
+use crate::topics::{CopySender, FifoTopic, Job, Outbox, PushSettings};
+use crate::{Core, Service, grants, schedules};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
 const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
@@ -41,27 +41,28 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
     push: impl Fn(Outbox, PushSettings) -> F,
     mut stop: watch::Receiver<bool>,
 ) {
+    let (core, sender) = (&*service.core, CopySender::new(service.core.clone(), service.directory.clone()));
     let mut supervisor =
-        Supervisor { service: service.clone(), running: BTreeMap::new(), tasks: JoinSet::new() };
+        Supervisor { sender: sender.clone(), running: BTreeMap::new(), tasks: JoinSet::new() };
     tokio::select! {
         biased;
         () = supervisor.follow(push) => {}
-        () = measure(&service) => {}
-        () = clean_up(&service) => {}
-        () = report(&service) => {}
-        () = sweep(&service) => {}
+        () = measure(core) => {}
+        () = clean_up(core, &sender) => {}
+        () = report(core) => {}
+        () = sweep(core) => {}
         () = grants::redrives::watch(&service) => {}
         () = schedules::run(&service) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
     _ = timeout(STOP_WITHIN, supervisor.stop()).await;
-    _ = timeout(REPORT_EVERY, service.report_health()).await;
+    _ = timeout(REPORT_EVERY, core.report_health()).await;
 }
 
 /// Keeps one dispatcher running for each job.
 struct Supervisor {
-    service: Service,
-    /// Dropping the sender tells the dispatcher to end.
+    sender: CopySender,
+    /// Dropping the channel tells the dispatcher to end.
     running: BTreeMap<QueueId, (Job, watch::Sender<()>)>,
     tasks: JoinSet<()>,
 }
@@ -71,7 +72,7 @@ impl Supervisor {
         &mut self,
         push: impl Fn(Outbox, PushSettings) -> F,
     ) {
-        let mut changes = self.service.job_changes();
+        let mut changes = self.sender.core.directory.topics().changes();
         loop {
             self.reconcile(&push);
             sleep(RECONCILE_PAUSE).await;
@@ -85,18 +86,16 @@ impl Supervisor {
         &mut self,
         push: impl Fn(Outbox, PushSettings) -> F,
     ) {
-        let mut jobs = self.service.jobs();
+        let mut jobs = self.sender.core.jobs();
         self.running.retain(|queue, (job, _)| jobs.get(queue) == Some(job));
         jobs.retain(|queue, _| !self.running.contains_key(queue));
         for (queue, job) in jobs {
-            let (service, (keep_open, open)) = (self.service.clone(), watch::channel(()));
+            let (sender, (keep_open, open)) = (self.sender.clone(), watch::channel(()));
             match &job {
-                Job::FanOut => self.tasks.spawn(fifo::run(FifoTopic::new(service, queue, open))),
-                Job::Forward => {
-                    self.tasks.spawn(forward::run(Outbox::new(service, queue, job.clone(), open)))
-                }
+                Job::FanOut => self.tasks.spawn(fifo::run(FifoTopic::new(sender, queue, open))),
+                Job::Forward => self.tasks.spawn(forward::run(Outbox::new(sender, queue, job.clone(), open))),
                 Job::Push(settings) => {
-                    let outbox = Outbox::new(service, queue, job.clone(), open);
+                    let outbox = Outbox::new(sender, queue, job.clone(), open);
                     self.tasks.spawn(push(outbox, PushSettings::clone(settings)))
                 }
             };
@@ -111,42 +110,42 @@ impl Supervisor {
     }
 }
 
-async fn measure(service: &Service) {
+async fn measure(core: &Core) {
     let mut holds = BTreeMap::new();
     loop {
         // After a failure the last measurement stays in force.
-        _ = service.measure_backlogs().await;
-        holds = service.log_new_holds(&holds);
+        _ = core.measure_backlogs().await;
+        holds = core.log_new_holds(&holds);
         sleep(MEASURE_EVERY).await;
     }
 }
 
 /// Only the leader of the catalogue cleans up, because two brokers would dead-letter the same copies.
-async fn clean_up(service: &Service) {
+async fn clean_up(core: &Core, sender: &CopySender) {
     loop {
         sleep(MEASURE_EVERY).await;
-        if !service.directory.topics().is_empty()
-            && service.inner.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
+        if !core.directory.topics().is_empty()
+            && core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
         {
-            _ = service.drop_excess_history().await;
-            service.dead_letter_overflows().await;
-            _ = service.finish_removals().await;
+            _ = core.drop_excess_history().await;
+            sender.dead_letter_overflows().await;
+            _ = core.finish_removals().await;
         }
     }
 }
 
-async fn report(service: &Service) {
+async fn report(core: &Core) {
     loop {
         sleep(REPORT_EVERY).await;
-        service.report_health().await;
+        core.report_health().await;
     }
 }
 
-async fn sweep(service: &Service) {
+async fn sweep(core: &Core) {
     loop {
         sleep(SWEEP_EVERY).await;
         // What fails is left for the next sweep.
-        _ = service.expire_pending_subscriptions().await;
+        _ = core.expire_pending_subscriptions().await;
     }
 }
 

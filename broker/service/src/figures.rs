@@ -31,7 +31,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn leads(&self) -> Result<u16, ServiceError> {
-        let groups = self.inner.node.query(|driver| driver.figures().groups).await?;
+        let groups = self.core.node.query(|driver| driver.figures().groups).await?;
         Ok(groups.iter().skip(1).map(|shard| u16::from(shard.is_serving)).sum())
     }
 
@@ -43,7 +43,7 @@ impl Service {
     /// One look at the node, for metrics, with at most `queues_max` queues by themselves; None when the node is over, hangs, or is
     /// looked at by too many already. The driver's thread is asked for a page of queues at a time and goes on with its work between them.
     pub async fn metrics_report(&self, queues_max: usize) -> Option<NodeReport> {
-        let node = &self.inner.node;
+        let node = &self.core.node;
         // A look that waits for a stuck driver would hold up all later ones.
         let driver = timeout(HANGS_AFTER, node.query(|driver| driver.figures())).await.ok()?.ok()?;
         let mut queues: HashMap<QueueId, Surveyed> = HashMap::new();
@@ -86,22 +86,24 @@ impl Service {
         };
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
-        let (topics, delivery) = self.topic_figures(hidden, queues_max, &mut owners);
+        let (topics, delivery) = self.core.topic_figures(hidden, queues_max, &mut owners);
         let figures = NodeFigures {
             queues,
             topics,
-            quotas: self.inner.quotas.stats(),
+            quotas: self.core.quotas.stats(),
             driver,
             runtime: node.figures(),
             ..NodeFigures::default()
         };
         let mut report = NodeReport::new(figures, delivery);
         report.owners = owners;
-        if let Ok(Ok(schedules)) = timeout(HANGS_AFTER, self.schedule_figures(queues_max)).await {
+        if let Ok(Ok(schedules)) =
+            timeout(HANGS_AFTER, self.core.schedule_figures(&self.directory, queues_max)).await
+        {
             report.schedules = schedules;
         }
         if let Ok(Ok(problems)) =
-            timeout(HANGS_AFTER, self.problem_figures(&report.figures, queues_max)).await
+            timeout(HANGS_AFTER, self.core.problem_figures(&report.figures, queues_max)).await
         {
             report.problems = problems;
         }

@@ -13,6 +13,7 @@ use super::operator::MessageQuery;
 use super::reference::{Cursor, MessageRef};
 use super::send::{check, home, parts};
 use super::trace::{Consuming, Notes};
+use super::trail::Object;
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
 
@@ -48,20 +49,20 @@ impl Service {
         let entry = self.find_for_send(queue).await?;
         check(&entry, &next)?;
         let invalid = || FollowError::Handle(ServiceError::HandleInvalid);
-        let (shard, finished) = self.handles()?.decode(handle).ok_or_else(invalid)?;
+        let (shard, finished) = self.core.handles()?.decode(handle).ok_or_else(invalid)?;
         let mut source = self.directory.find_id(finished.queue.queue);
         if source.is_none() {
             // Another node may have created it a moment ago.
-            self.refresh().await?;
+            self.core.refresh().await?;
             if self.directory.hides(finished.queue.queue) {
                 return Err(invalid());
             }
             source = self.directory.find_id(finished.queue.queue);
         }
-        if let Some(source) = source.as_ref().filter(|_| self.identity().is_some()) {
+        if let Some(source) = source.as_ref().filter(|_| self.directory.identity().is_some()) {
             let receiver = self.needing(Right::Receive);
             if receiver.stored_queue(&source.name).is_err() {
-                self.refresh().await?;
+                self.core.refresh().await?;
                 receiver.stored_queue(&source.name)?;
             }
         }
@@ -70,7 +71,8 @@ impl Service {
             return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
         }
         let content = content_hash(&next);
-        let notes = Notes::before_send(self, entry.id, std::slice::from_ref(&next));
+        let notes =
+            Notes::before_send(&self.core, self.caller.as_ref(), entry.id, std::slice::from_ref(&next));
         let settled = |outcome| {
             Consuming::new(self, finished.queue.queue).settled(shard, &[(finished, None)], &[outcome])
         };
@@ -80,11 +82,14 @@ impl Service {
             Box::pin(self.freed_bytes(source.as_deref(), MessageRef { shard, delivery: finished })).await
                 >= Some(message.bytes)
         };
-        self.admit_successor(source.as_deref(), &entry, frees_as_much).await.map_err(ServiceError::Quota)?;
+        self.core
+            .admit_successor(source.as_deref(), &entry, frees_as_much)
+            .await
+            .map_err(ServiceError::Quota)?;
         // Where the queue is gone, the call may still be one that was done before.
         let stale = source.map_or(StaleHandle::Refuse, |source| stale_handle(&source, StaleHandle::Accept));
         let request = Request::Follow { shard, finished, stale, queue: entry.id, message, content, body };
-        match self.inner.node.request(request).await {
+        match self.core.node.request(request).await {
             Reply::Sent(shard, bodies) => {
                 settled(Ok(()));
                 notes.inspect(|notes| notes.sent(shard, &bodies));
@@ -97,7 +102,7 @@ impl Service {
                 settled(Err(refused.clone()));
                 Err(FollowError::Handle(refused))
             }
-            Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await.into()),
+            Reply::Refused(refusal) => Err(self.core.refused(&self.directory, refusal, &entry).await.into()),
             other => Err(failure(other).into()),
         }
     }
@@ -109,9 +114,12 @@ impl Service {
             cursor: Some(Cursor { shard: finished.shard, place: finished.delivery }),
             ..MessageQuery::all(1)
         };
-        let service = Self { directory: self.directory.unscoped(), ..self.clone() };
-        let _turn = self.inner.size_checks.acquire().await;
-        let seen = service.messages(&queue.name, from_here).await.ok()?.messages.pop()?;
+        let _turn = self.core.size_checks.acquire().await;
+        self.core.catch_up().await.ok()?;
+        self.add_to_trail(Object::Queue(&queue.name));
+        let queue = self.core.any_queue(&queue.name)?;
+        let seen =
+            self.core.stored_messages(&self.core.directory, &queue, from_here).await.ok()?.0.pop()?.seen;
         (seen.reference == finished).then_some(seen.view.slot.bytes)
     }
 }

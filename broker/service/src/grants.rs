@@ -17,9 +17,9 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::version::GRANTS_SINCE;
 use memchr::{memchr, memchr_iter};
 
-use crate::Service;
 use crate::trail::Object;
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 pub(crate) use deny::DenyList;
 pub use redrives::Credentials;
@@ -147,9 +147,11 @@ pub(crate) fn admit_subscriptions(topic: &QueueEntry, namespace: &str) -> bool {
 impl Service {
     /// Sets who is told of changed grants. The first observer stays.
     pub fn observe_grants(&self, observer: Arc<dyn GrantObserver>) {
-        _ = self.inner.grant_observer.set(observer);
+        _ = self.core.grant_observer.set(observer);
     }
+}
 
+impl Core {
     /// Tells the observer, if two revisions of an object differ in their grants. None: the object did not, or does not, exist.
     pub(crate) fn report_grants(
         &self,
@@ -158,7 +160,7 @@ impl Service {
         after: Option<&QueueEntry>,
     ) {
         let [before, after] = [before, after].map(|entry| entry.and_then(|entry| entry.labels.grants()));
-        if let Some(observer) = self.inner.grant_observer.get().filter(|_| before != after) {
+        if let Some(observer) = self.grant_observer.get().filter(|_| before != after) {
             observer.grants_changed(object, decode(after));
         }
     }

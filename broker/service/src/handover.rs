@@ -23,8 +23,8 @@ pub async fn hand_over(service: &Service, request: &HandoverRequest) -> Result<b
             tracing::info!(%from, %to, "queue changed its owner");
             Ok(true)
         }
-        HandoverKind::Topic => handover::topic(service, &from, to).await,
-        HandoverKind::Subscription => handover::subscription(service, &from, to).await,
+        HandoverKind::Topic => handover::topic(&service.core, &from, to).await,
+        HandoverKind::Subscription => handover::subscription(&service.core, &from, to).await,
         other => Err(TopicError::Invalid(format!("a {other:?} cannot be handed over"))),
     }
 }

@@ -9,6 +9,7 @@ pub mod autoscaling;
 pub mod backup;
 mod cluster;
 mod cmq_rules;
+mod core;
 pub mod declare;
 mod directory;
 pub mod dispatch;
@@ -52,25 +53,18 @@ pub mod upgrade;
 pub mod uuid;
 pub mod view;
 
-use std::mem::discriminant;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cmq_admin::access::Right;
-use cmq_admin::names::Naming;
-use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
+use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
-use cmq_replication::driver::Driver;
-use cmq_replication::runtime::{AdvanceError, NodeHandle, QUERIES_MAX, QueryError, Token};
+use cmq_replication::runtime::{AdvanceError, NodeHandle};
 use cmq_replication::upgrade::EngineWait;
-use cmq_replication::{Reply, Request};
-use tokio::sync::Semaphore;
 
+use self::core::{Core, failure, run_to_end};
 use directory::Directory;
-use handle::Handles;
-use operator::WALKS_MAX;
-use rates::Limiter;
 use trail::{Object, Trail};
 use types::ServiceError;
 
@@ -120,10 +114,10 @@ impl Default for Rules {
     }
 }
 
-/// Handle of the running broker; cheap to clone.
+/// Handle of the running broker for one caller, whose scope and rights apply to its methods; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Service {
-    inner: Arc<Inner>,
+    core: Arc<Core>,
     /// The queues that the caller may know of.
     directory: Directory,
     /// Sources of one dead-letter queue, for calls that bind one.
@@ -136,56 +130,12 @@ pub struct Service {
     caller: Option<trace::Caller>,
 }
 
-#[derive(Debug)]
-struct Inner {
-    node: NodeHandle,
-    rules: Rules,
-    naming: OnceLock<Naming>,
-    limiter: Limiter,
-    quotas: quotas::Quotas,
-    /// Places for walks over messages.
-    walks: Semaphore,
-    /// Queries of the driver that clients can cause. They must leave places for metrics.
-    client_queries: Semaphore,
-    /// Walks that sends with `cmq.completes` cause. They must leave places for operators.
-    size_checks: Semaphore,
-    denied: grants::DenyList,
-    grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
-    credentials: OnceLock<Arc<dyn grants::Credentials>>,
-    is_leaving: AtomicBool,
-    topics: topics::Shared,
-    schedules: schedules::Shared,
-    problems: problems::Shared,
-    recorder: Arc<trace::Recorder>,
-}
-
 impl Service {
     /// The service of a node whose catalogue `feed` follows.
     pub fn new(node: NodeHandle, feed: Feed, rules: Rules) -> Self {
-        let limiter = Limiter::new(rules.rates, feed.directory.clone());
-        let (directory, walks) = (feed.directory, Semaphore::new(WALKS_MAX));
-        let is_leaving = AtomicBool::new(false);
-        let inner = Inner {
-            recorder: trace::Recorder::attach(&node),
-            node,
-            rules,
-            limiter,
-            naming: OnceLock::new(),
-            quotas: quotas::Quotas::default(),
-            size_checks: Semaphore::new(1),
-            walks,
-            client_queries: Semaphore::new(QUERIES_MAX / 4),
-            denied: grants::DenyList::default(),
-            grant_observer: OnceLock::new(),
-            credentials: OnceLock::new(),
-            is_leaving,
-            topics: topics::Shared::default(),
-            schedules: schedules::Shared::default(),
-            problems: problems::Shared::default(),
-        };
         Self {
-            inner: Arc::new(inner),
-            directory,
+            core: Arc::new(Core::new(node, feed.directory.clone(), rules)),
+            directory: feed.directory,
             sources_max: DEAD_LETTER_SOURCES_MAX,
             account: AccountId::default(),
             right: None,
@@ -205,19 +155,19 @@ impl Service {
     /// # Errors
     /// There are more of them than the broker is meant to take.
     pub fn admit_management(&self) -> Result<(), ServiceError> {
-        if self.inner.limiter.manage() { Ok(()) } else { Err(ServiceError::ManageRate) }
+        if self.core.limiter.manage() { Ok(()) } else { Err(ServiceError::ManageRate) }
     }
 
     /// Sends clients to the other brokers with their next calls; says whether there are any.
     pub fn leave(&self) -> bool {
-        let has_others = !self.directory.wanted_beside(self.inner.node.id()).is_empty();
-        self.inner.is_leaving.store(has_others, Ordering::Relaxed);
+        let has_others = !self.directory.wanted_beside(self.core.node.id()).is_empty();
+        self.core.is_leaving.store(has_others, Ordering::Relaxed);
         has_others
     }
 
     /// Whether clients should call other brokers, because this one leaves or cannot serve them.
     pub fn sends_clients_away(&self) -> bool {
-        self.inner.is_leaving.load(Ordering::Relaxed) || self.inner.node.sends_clients_away()
+        self.core.is_leaving.load(Ordering::Relaxed) || self.core.node.sends_clients_away()
     }
 
     /// Shards of the broker, as far as this node has heard.
@@ -227,7 +177,7 @@ impl Service {
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.
     pub fn clock(&self) -> (u64, bool) {
-        self.inner.node.clock()
+        self.core.node.clock()
     }
 
     /// Turns the clock of queues forward, and answers what it shows when everything that became due is done.
@@ -240,7 +190,7 @@ impl Service {
 
     /// What holds for the calls of clients.
     pub fn rules(&self) -> &Rules {
-        &self.inner.rules
+        &self.core.rules
     }
 
     /// How many queues exist.
@@ -253,7 +203,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn founded(&self) -> Result<Option<u128>, ServiceError> {
-        let id = self.inner.node.query(|driver| driver.catalogue().map(Catalogue::cluster_id));
+        let id = self.core.node.query(|driver| driver.catalogue().map(Catalogue::cluster_id));
         let id = id.await?.ok_or(ServiceError::Busy("the catalogue is not here"))?;
         Ok(Some(id).filter(|id| *id != 0))
     }
@@ -271,7 +221,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn engine(&self) -> Result<(u32, Option<EngineWait>), ServiceError> {
-        Ok(self.inner.node.query(|driver| driver.engine()).await?)
+        self.core.engine().await
     }
 
     /// The queue of a name. Before it refuses, this node refreshes its catalogue: another may just have added the queue or a grant.
@@ -282,7 +232,7 @@ impl Service {
         if let Ok(entry) = self.known_queue(name) {
             return Ok(entry);
         }
-        self.refresh().await?;
+        self.core.refresh().await?;
         self.known_queue(name)
     }
 
@@ -291,7 +241,7 @@ impl Service {
     /// # Errors
     /// As there.
     pub async fn find_latest(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         self.known_queue(name)
     }
 
@@ -304,7 +254,7 @@ impl Service {
         if let Ok(entry) = self.stored_queue(name) {
             return Ok(entry);
         }
-        self.refresh().await?;
+        self.core.refresh().await?;
         self.stored_queue(name)
     }
 
@@ -316,78 +266,11 @@ impl Service {
         Ok(entry)
     }
 
-    /// Learns of every change of queues that was answered before, by whichever node.
-    async fn refresh(&self) -> Result<(), ServiceError> {
-        match self.inner.node.request(Request::Refresh).await {
-            Reply::Refreshed => Ok(()),
-            other => Err(failure(other)),
-        }
-    }
-
     /// Waits until this broker has everything that any of its cluster answered before.
     ///
     /// # Errors
     /// No majority answers in time, or the broker cannot take the call now.
     pub async fn catch_up(&self) -> Result<(), ServiceError> {
-        let shards = async {
-            // A count waits for all shards, whether there is such a queue or not.
-            match self.inner.node.request(Request::Count(QueueId(0))).await {
-                Reply::Counted(_) => Ok(()),
-                other => Err(failure(other)),
-            }
-        };
-        tokio::try_join!(self.refresh(), shards).map(drop)
-    }
-
-    async fn query_for_client<R: Send + 'static>(
-        &self,
-        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
-    ) -> Result<R, QueryError> {
-        let _turn = self.inner.client_queries.acquire().await;
-        self.inner.node.query(look).await
-    }
-
-    fn handles(&self) -> Result<Handles, ServiceError> {
-        self.directory.handles().ok_or(ServiceError::Busy("the cluster is being founded"))
-    }
-}
-
-impl From<QueryError> for ServiceError {
-    fn from(error: QueryError) -> Self {
-        match error {
-            QueryError::Busy => Self::Busy("too many look at it at once"),
-            QueryError::Hangs => Self::Busy("its disk does not answer"),
-            QueryError::Stopping => Self::Stopping,
-        }
-    }
-}
-
-/// Runs a change with its log line to the end, also when the caller leaves: a command cannot be taken back.
-fn run_to_end<T: Send + 'static>(
-    change: impl Future<Output = T> + Send + 'static,
-) -> impl Future<Output = Result<T, ServiceError>> {
-    // Unboxed, a change would take kilobytes in the future of every call of its protocol, also of each long poll.
-    let change = Box::pin(change);
-    async move {
-        // A process that was frozen reads calls whose clients gave up long ago, and have gone on at another broker. A purge would drop what
-        // they sent since. Here the connection finds that it is closed, and drops the call.
-        tokio::task::yield_now().await;
-        tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))
-    }
-}
-
-/// What an answer means that fits every request.
-fn failure(reply: Reply) -> ServiceError {
-    match reply {
-        Reply::DiskFull => ServiceError::DiskFull,
-        Reply::NoLeader => ServiceError::Busy("no majority of the brokers answers at the moment"),
-        Reply::Unknown => ServiceError::Unknown,
-        Reply::Busy(bound) => ServiceError::Busy(bound),
-        Reply::NoMemory(_) => ServiceError::Busy("there is no memory for the answer"),
-        Reply::Stopping => ServiceError::Stopping,
-        // Not all of it is shown: it may hold messages.
-        other => {
-            ServiceError::internal(format!("unexpected answer of the driver, {:?}", discriminant(&other)))
-        }
+        self.core.catch_up().await
     }
 }

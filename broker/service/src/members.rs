@@ -57,7 +57,7 @@ impl Service {
     pub async fn members(&self) -> Result<Membership, ServiceError> {
         // As far as it knew before, somebody who still votes may have left.
         self.catch_up().await?;
-        let look = self.inner.node.query(|driver| {
+        let look = self.core.node.query(|driver| {
             let (members, is_settled) = driver.membership();
             Membership {
                 members,

@@ -15,10 +15,11 @@ use cmq_replication::{GroupId, Receive, Received, Reply, Request};
 use futures_util::future::join_all;
 use xxhash_rust::xxh3::xxh3_128;
 
+use super::directory::Directory;
 use super::handle::Handles;
 use super::trace::Consuming;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
-use super::{Service, failure};
+use super::{Core, Service, failure};
 
 /// A delivery with its new visibility timeout in milliseconds, or with None for a delete.
 type Named = (DeliveryId, Option<u64>);
@@ -57,7 +58,7 @@ impl Service {
         share: &mut AnswerShare,
     ) -> Result<Vec<ReceivedMessage>, ServiceError> {
         let entry = self.find(queue).await?;
-        if !self.inner.limiter.receive(entry.id) {
+        if !self.core.limiter.receive(entry.id) {
             return Err(ServiceError::QueueRate);
         }
         let own_wait = Duration::from_secs(u64::from(entry.attributes.polling_wait_seconds));
@@ -70,14 +71,14 @@ impl Service {
             attempt: attempt_id.map(|id| xxh3_128(id.as_bytes())).filter(|_| is_fifo),
         };
         let consuming = Consuming::waiting(self, entry.id);
-        match self.while_in_scope(&entry, pin!(self.inner.node.receive(receive, share))).await? {
+        match self.while_in_scope(&entry, pin!(self.core.node.receive(receive, share))).await? {
             Reply::Received(messages) => {
                 consuming.received(&messages);
                 // Not before: the key may change while a receive waits.
-                let handles = self.handles()?;
+                let handles = self.core.handles()?;
                 Ok(messages.into_iter().filter_map(|received| received_message(&handles, received)).collect())
             }
-            Reply::Refused(refusal) => Err(self.refused(refusal, &entry).await),
+            Reply::Refused(refusal) => Err(self.core.refused(&self.directory, refusal, &entry).await),
             other => Err(failure(other)),
         }
     }
@@ -132,7 +133,7 @@ impl Service {
         asked: impl ExactSizeIterator<Item = (&str, Option<u64>)>,
         request: impl Fn(GroupId, &[Named]) -> Request,
     ) -> Result<Vec<Result<(), ServiceError>>, ServiceError> {
-        let keyed = self.handles()?;
+        let keyed = self.core.handles()?;
         let mut verdicts = vec![Err(ServiceError::HandleInvalid); asked.len()];
         let mut by_shard: BTreeMap<GroupId, (Vec<usize>, Vec<Named>)> = BTreeMap::new();
         let mut names_newer_queue = false;
@@ -146,11 +147,11 @@ impl Service {
             }
         }
         if names_newer_queue {
-            self.check_not_created_anew(entry).await?;
+            self.core.check_not_created_anew(&self.directory, entry).await?;
         }
         let request = &request;
         let replies = by_shard.into_iter().map(|(shard, (places, deliveries))| async move {
-            (self.inner.node.request(request(shard, &deliveries)).await, shard, places, deliveries)
+            (self.core.node.request(request(shard, &deliveries)).await, shard, places, deliveries)
         });
         for (reply, shard, places, deliveries) in join_all(replies).await {
             let outcomes: Vec<Result<(), ServiceError>> = match reply {
@@ -166,11 +167,18 @@ impl Service {
         }
         Ok(verdicts)
     }
+}
 
-    /// Says why a call was refused.
-    pub(super) async fn refused(&self, refusal: Refusal, queue: &QueueEntry) -> ServiceError {
+impl Core {
+    /// Says why a call was refused, to a caller that sees `directory`.
+    pub(super) async fn refused(
+        &self,
+        directory: &Directory,
+        refusal: Refusal,
+        queue: &QueueEntry,
+    ) -> ServiceError {
         if refusal == Refusal::QueueMissing
-            && let Err(error) = self.check_not_created_anew(queue).await
+            && let Err(error) = self.check_not_created_anew(directory, queue).await
         {
             return error;
         }
@@ -178,9 +186,13 @@ impl Service {
     }
 
     /// Fails if another node has deleted a queue and created one of its name, which the next call will find; or if that cannot be told.
-    async fn check_not_created_anew(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
+    async fn check_not_created_anew(
+        &self,
+        directory: &Directory,
+        queue: &QueueEntry,
+    ) -> Result<(), ServiceError> {
         self.refresh().await?;
-        if self.directory.find(&queue.name).is_some_and(|now| now.id != queue.id) {
+        if directory.find(&queue.name).is_some_and(|now| now.id != queue.id) {
             return Err(ServiceError::Busy("the queue was created anew a moment ago"));
         }
         Ok(())

@@ -13,7 +13,7 @@ use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
 use crate::topics::SubscriptionSettings;
-use crate::{Scope, Service};
+use crate::{Core, Scope, Service};
 
 /// The stored name of what an object of `namespace` declares as `name`. What the namespace has, or `adopts`, keeps its name.
 pub fn declared_name<E: Deref<Target = QueueEntry>>(
@@ -40,37 +40,37 @@ pub fn declared_name<E: Deref<Target = QueueEntry>>(
 impl Service {
     /// Sets where names are unique. The first call decides.
     pub fn set_naming(&self, naming: Naming) {
-        _ = self.inner.naming.set(naming);
-        self.update_shares();
+        _ = self.core.naming.set(naming);
+        self.core.update_shares();
     }
 
     /// Where names are unique.
     pub fn naming(&self) -> Naming {
-        self.inner.naming.get().copied().unwrap_or_default()
+        self.core.naming()
     }
 
     /// The stored name of the queue that the caller means.
     pub fn stored_queue_name<'a>(&self, name: &'a str) -> Cow<'a, str> {
-        self.resolve(name, Self::any_queue)
+        self.resolve(name, Core::any_queue)
     }
 
     pub(crate) fn stored_topic_name<'a>(&self, name: &'a str) -> Cow<'a, str> {
-        self.resolve(name, Self::any_topic)
+        self.resolve(name, Core::any_topic)
     }
 
     /// What the caller calls a queue. Frameworks search lists for the names that they know.
     pub fn local_queue_name<'a>(&self, stored: &'a str) -> Cow<'a, str> {
-        self.localize(stored, Self::any_queue)
+        self.localize(stored, Core::any_queue)
     }
 
     /// What the caller calls a topic.
     pub fn local_topic_name<'a>(&self, stored: &'a str) -> Cow<'a, str> {
-        self.localize(stored, Self::any_topic)
+        self.localize(stored, Core::any_topic)
     }
 
     /// The stored name of the queue that `namespace` declares as `name`.
     pub fn declared_queue_name(&self, namespace: &str, name: &str) -> String {
-        declared_name(self.naming(), namespace, name, false, |name| self.any_queue(name))
+        declared_name(self.naming(), namespace, name, false, |name| self.core.any_queue(name))
     }
 
     /// Replaces the names of topics and queues in declarations by their stored names.
@@ -79,7 +79,7 @@ impl Service {
             // Manifests always adopt, so several namespaces would compete for a client's topic.
             let (namespace, adopts) = (&topic.object.namespace, topic.adopt && realm == Realm::Cluster);
             topic.topic_name = declared_name(self.naming(), namespace, &topic.topic_name, adopts, |name| {
-                self.any_topic(name)
+                self.core.any_topic(name)
             });
         }
         for subscription in declarations.subscriptions.iter_mut().map(|item| &mut item.base) {
@@ -145,8 +145,9 @@ impl Service {
         if self.naming() != Naming::PerNamespace && self.directory.scope().is_none() {
             return name.into();
         }
-        let has =
-            |tenant: &str, name: &str| find(self, name).is_some_and(|entry| entry.tenant() == Some(tenant));
+        let has = |tenant: &str, name: &str| {
+            find(&self.core, name).is_some_and(|entry| entry.tenant() == Some(tenant))
+        };
         let mut own = None;
         if let Some(home) = self.home() {
             if has(home, name) {
@@ -159,7 +160,7 @@ impl Service {
             own = Some(qualified).filter(|_| !self.directory.scope().is_some_and(Scope::uses_stored_names));
         }
         match split(name) {
-            Some((tenant, short)) if find(self, name).is_none() => {
+            Some((tenant, short)) if find(&self.core, name).is_none() => {
                 if has(tenant, short) {
                     short.into()
                 } else {
@@ -177,7 +178,7 @@ impl Service {
         let mut names = split(stored).map(|(_, short)| short).into_iter().chain([stored]);
         match names.find(|name| self.resolve(name, find) == stored) {
             Some(name) => name.into(),
-            None => find(self, stored)
+            None => find(&self.core, stored)
                 .and_then(|entry| Some(qualify(entry.tenant()?, stored)))
                 .map_or(stored.into(), Cow::Owned),
         }
@@ -191,10 +192,16 @@ impl Service {
         }
         entry
     }
+}
+
+impl Core {
+    pub(crate) fn naming(&self) -> Naming {
+        self.naming.get().copied().unwrap_or_default()
+    }
 
     /// Refuses a new declared queue or topic while the cluster can roll back to a release that would not resolve its short name.
     pub(crate) fn check_new_name(&self) -> Result<(), &'static str> {
-        if self.naming() == Naming::PerNamespace && !self.inner.node.has_tenants() {
+        if self.naming() == Naming::PerNamespace && !self.node.has_tenants() {
             return Err(
                 "names for each namespace need engine version 3; finish the upgrade: POST /api/v1/upgrade/finish",
             );
@@ -202,9 +209,9 @@ impl Service {
         Ok(())
     }
 
-    /// The queue of a stored name, whatever the caller's scope.
+    /// The queue of a stored name.
     pub(crate) fn any_queue(&self, name: &str) -> Option<Arc<QueueEntry>> {
-        self.directory.unscoped().find(name)
+        self.directory.find(name)
     }
 
     fn any_topic(&self, name: &str) -> Option<Arc<QueueEntry>> {
@@ -212,4 +219,4 @@ impl Service {
     }
 }
 
-type Find = fn(&Service, &str) -> Option<Arc<QueueEntry>>;
+type Find = fn(&Core, &str) -> Option<Arc<QueueEntry>>;

@@ -10,7 +10,7 @@ use cmq_replication::{GroupId, Reply, Request};
 
 use super::reference::{Cursor, MessageRef};
 use super::types::{MessageId, ServiceError};
-use super::{Service, failure, run_to_end};
+use super::{Core, Service, failure, run_to_end};
 
 mod blocked;
 mod browse;
@@ -224,7 +224,7 @@ impl Service {
             self.directory.page_after(after, limit.min(PAGE_QUEUES_MAX), |entry| entry.name.contains(search));
         let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
         let counts = self
-            .inner
+            .core
             .node
             .query(move |driver| ids.into_iter().map(|id| driver.counts(id)).collect::<Vec<Counts>>());
         let counts = counts.await.map_err(ServiceError::from)?;
@@ -244,7 +244,7 @@ impl Service {
     pub async fn details(&self, queue: &str) -> Result<QueueDetails, OperatorError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
-        let shards = self.inner.node.query(move |driver| driver.counts_by_shard(id));
+        let shards = self.core.node.query(move |driver| driver.counts_by_shard(id));
         let shards = shards.await.map_err(ServiceError::from)?;
         let sources = self.directory.list_sources(id, "", 0, DEAD_LETTER_SOURCES_MAX.into());
         Ok(QueueDetails {
@@ -263,7 +263,9 @@ impl Service {
         let log = move |queue: &str| {
             tracing::info!(queue, reference = %found.encode(), "message deleted by an operator");
         };
-        self.operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log).await?;
+        self.core
+            .operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log)
+            .await?;
         Ok(found)
     }
 
@@ -276,33 +278,10 @@ impl Service {
         let log = move |queue: &str| {
             tracing::info!(queue, reference = %found.encode(), "message returned by an operator");
         };
-        self.operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log).await?;
+        self.core
+            .operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log)
+            .await?;
         Ok(found)
-    }
-
-    /// Changes a message, and then calls `log` with the name of its queue. Both go on when the caller leaves.
-    async fn operate(
-        &self,
-        queue: &str,
-        request: Request,
-        log: impl FnOnce(&str) + Send + 'static,
-    ) -> Result<(), OperatorError> {
-        let (node, name) = (self.inner.node.clone(), queue.to_owned());
-        let change = async move {
-            let reply = node.request(request).await;
-            if matches!(reply, Reply::Handled(Handled::Done)) {
-                log(&name);
-            }
-            reply
-        };
-        match run_to_end(change).await? {
-            Reply::Handled(Handled::Done) => Ok(()),
-            Reply::Handled(Handled::Missing) => Err(OperatorError::MessageMissing),
-            Reply::Handled(Handled::Unsuited) => Err(OperatorError::WrongState),
-            Reply::Refused(Refusal::QueueMissing) => Err(ServiceError::QueueMissing(queue.into()).into()),
-            Reply::Refused(_) => Err(TOO_MANY_HOLES.into()),
-            other => Err(failure(other).into()),
-        }
     }
 
     /// Finds out where a message stands.
@@ -320,6 +299,33 @@ impl Service {
                     (None, Some(_)) => Err(OperatorError::NotFoundWithinBound),
                 }
             }
+        }
+    }
+}
+
+impl Core {
+    /// Changes a message, and then calls `log` with the name of its queue. Both go on when the caller leaves.
+    async fn operate(
+        &self,
+        queue: &str,
+        request: Request,
+        log: impl FnOnce(&str) + Send + 'static,
+    ) -> Result<(), OperatorError> {
+        let (node, name) = (self.node.clone(), queue.to_owned());
+        let change = async move {
+            let reply = node.request(request).await;
+            if matches!(reply, Reply::Handled(Handled::Done)) {
+                log(&name);
+            }
+            reply
+        };
+        match run_to_end(change).await? {
+            Reply::Handled(Handled::Done) => Ok(()),
+            Reply::Handled(Handled::Missing) => Err(OperatorError::MessageMissing),
+            Reply::Handled(Handled::Unsuited) => Err(OperatorError::WrongState),
+            Reply::Refused(Refusal::QueueMissing) => Err(ServiceError::QueueMissing(queue.into()).into()),
+            Reply::Refused(_) => Err(TOO_MANY_HOLES.into()),
+            other => Err(failure(other).into()),
         }
     }
 }

@@ -19,7 +19,7 @@ use cmq_admin::removals::RemovalCount;
 use cmq_engine::attributes::QueueId;
 
 use crate::types::ServiceError;
-use crate::{Service, view};
+use crate::{Core, Service, view};
 use survey::Survey;
 
 pub(crate) use log::RemovalLog;
@@ -61,7 +61,7 @@ impl Service {
         if staleness(&cluster).is_some() {
             return Ok(ProblemList::new(&problems, query.limit));
         }
-        let survey = self.problem_survey().await?;
+        let survey = self.core.problem_survey().await?;
         let is_wanted = |namespace: &Option<String>, queue: &Option<String>| {
             let is_own = |own: &String| Some(own) == namespace.as_ref();
             self.directory.scope().is_none_or(|scope| scope.namespaces().iter().any(is_own))
@@ -83,16 +83,17 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn removal_counts(&self, queue: QueueId) -> Result<Vec<RemovalCount>, ServiceError> {
-        let removals = self.inner.node.query(move |driver| readings::removals(driver, queue)).await?;
+        let removals = self.core.node.query(move |driver| readings::removals(driver, queue)).await?;
         Ok(view::removals(&removals).filter(|count| count.messages > 0).collect())
     }
+}
 
+impl Core {
     async fn problem_survey(&self) -> Result<Arc<Survey>, ServiceError> {
-        let mut latest = self.inner.problems.latest.lock().await;
+        let mut latest = self.problems.latest.lock().await;
         if let Some(survey) = latest.as_ref().filter(|survey| survey.is_reusable()) {
             return Ok(survey.clone());
         }
-        let unscoped = Self { directory: self.directory.unscoped(), ..self.clone() };
-        Ok(latest.insert(Arc::new(Survey::take(&unscoped).await?)).clone())
+        Ok(latest.insert(Arc::new(Survey::take(self).await?)).clone())
     }
 }

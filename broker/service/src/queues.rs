@@ -30,8 +30,8 @@ impl Service {
         labels: Labels,
         dead_letter_queue: Option<&str>,
     ) -> Result<QueueId, ServiceError> {
-        if !self.inner.rules.creates_queues {
-            self.refresh().await?;
+        if !self.core.rules.creates_queues {
+            self.core.refresh().await?;
             return Err(if self.directory.has_folded(&self.stored_queue_name(name)) {
                 ServiceError::QueueExists(name.into())
             } else {
@@ -46,7 +46,7 @@ impl Service {
             dead_letter_queue: dead_letter_queue.map(Into::into),
             sources_max: self.sources_max,
             owner: None,
-            recreate_wait_ms: self.inner.rules.waits.recreate.as_millis() as u64,
+            recreate_wait_ms: self.core.rules.waits.recreate.as_millis() as u64,
         };
         let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue created")).await?;
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
@@ -113,7 +113,7 @@ impl Service {
     /// # Errors
     /// Queue missing, purged a moment ago (`--purge-wait`), or the broker cannot take the call now.
     pub async fn purge_queue(&self, name: &str) -> Result<(), ServiceError> {
-        let wait_ms = self.inner.rules.waits.purge.as_millis() as u64;
+        let wait_ms = self.core.rules.waits.purge.as_millis() as u64;
         let command = CatalogueCommand::Purge { name: name.into(), wait_ms };
         self.change_and_log(command, |queue| tracing::info!(queue, "queue purged")).await?;
         Ok(())
@@ -139,7 +139,7 @@ impl Service {
     ) -> Result<Option<QueueId>, ServiceError> {
         if self.naming() == Naming::PerNamespace {
             // Another broker may just have declared the queue that a short name means.
-            self.refresh().await?;
+            self.core.refresh().await?;
             self.resolve_command(&mut command);
         }
         let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
@@ -180,11 +180,11 @@ impl Service {
         // Apart, so that calls about messages do not hold what this needs.
         let command = Box::pin(self.confine(command)).await?;
         check_readable(&command)?;
-        let _reserved = self.reserve_for_queue(&command)?;
-        match self.inner.node.request(Request::Catalogue(command)).await {
+        let _reserved = self.core.reserve_for_queue(&command)?;
+        match self.core.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(refusal)) => {
-                Err(catalogue_error(refusal, name, target, self.inner.rules.waits))
+                Err(catalogue_error(refusal, name, target, self.core.rules.waits))
             }
             other => Err(failure(other)),
         }
@@ -200,7 +200,7 @@ impl Service {
         offset: usize,
         limit: usize,
     ) -> Result<QueuePage, ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         Ok(self.with_local_names(self.directory.list(search, offset, limit)))
     }
 
@@ -236,7 +236,7 @@ impl Service {
         after: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<String>, bool), ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         let home = self.home();
         let matches = |entry: &QueueEntry| {
             entry.name.starts_with(prefix)
@@ -257,7 +257,7 @@ impl Service {
         after: Option<&str>,
         limit: usize,
     ) -> Result<(Vec<String>, bool), ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         let (entries, has_more) = self.directory.page_after(after, limit, |entry| entry.is_source_of(queue));
         Ok((names(&entries), has_more))
     }
@@ -268,19 +268,19 @@ impl Service {
     /// Queue missing, or the broker cannot take the call now.
     pub async fn describe_queue(&self, name: &str) -> Result<QueueDescription, ServiceError> {
         let entry = self.find_latest(name).await?;
-        let counts = match self.inner.node.request(Request::Count(entry.id)).await {
+        let counts = match self.core.node.request(Request::Count(entry.id)).await {
             Reply::Counted(counts) => counts,
             other => return Err(failure(other)),
         };
         let dead_letter = entry.attributes.dead_letter;
         // A program repeats the redrive policy at its start, also without a grant on its namespace's dead-letter queue.
         let is_own = |target: &Arc<QueueEntry>| {
-            self.identity().is_some_and(|identity| target.namespace() == Some(identity.parts().0))
+            self.directory.identity().is_some_and(|identity| target.namespace() == Some(identity.parts().0))
         };
         let dead_letter_queue = dead_letter.and_then(|policy| {
             self.directory
                 .find_id(policy.queue)
-                .or_else(|| self.directory.unscoped().find_id(policy.queue).filter(is_own))
+                .or_else(|| self.core.directory.find_id(policy.queue).filter(is_own))
         });
         Ok(QueueDescription {
             id: entry.id,

@@ -19,7 +19,7 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_metrics::quotas::QuotaStats;
 use tokio::time::Instant;
 
-use crate::Service;
+use crate::Core;
 use crate::topics::faults::Fault;
 use ledger::Ledger;
 
@@ -90,19 +90,19 @@ fn lock(ledger: &Mutex<Ledger>) -> MutexGuard<'_, Ledger> {
     ledger.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Service {
+impl Core {
     /// Charges new messages to the namespace that declares a queue or topic.
     pub(crate) fn admit_messages(&self, target: &QueueEntry, count: usize) -> Result<(), QuotaExceeded> {
-        let Some((namespace, mut ledger)) = target.namespace().zip(self.inner.quotas.ledger()) else {
+        let Some((namespace, mut ledger)) = target.namespace().zip(self.quotas.ledger()) else {
             return Ok(());
         };
         ledger.check_backlog(namespace)?;
         ledger.take_rate(namespace, count, self.directory.wanted(), Instant::now())
     }
 
-    /// As [`Service::admit_messages`], without the rate.
+    /// As [`Core::admit_messages`], without the rate.
     pub(crate) fn check_backlog_quota(&self, target: &QueueEntry) -> Result<(), QuotaExceeded> {
-        let charged = target.namespace().zip(self.inner.quotas.ledger());
+        let charged = target.namespace().zip(self.quotas.ledger());
         charged.map_or(Ok(()), |(namespace, mut ledger)| ledger.check_backlog(namespace))
     }
 
@@ -119,7 +119,7 @@ impl Service {
         else {
             return self.admit_messages(target, 1);
         };
-        let quotas = &self.inner.quotas;
+        let quotas = &self.quotas;
         quotas.ledger().map_or(Ok(()), |mut ledger| {
             ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
         })?;

@@ -98,7 +98,7 @@ impl Service {
     pub fn within(&self, scope: Arc<Scope>) -> Self {
         let directory = self.directory.within(scope);
         Self {
-            inner: self.inner.clone(),
+            core: self.core.clone(),
             directory,
             trail: self.trail.clone(),
             caller: self.caller.clone(),
@@ -145,11 +145,11 @@ impl Service {
         }
         let is_redrive = matches!(command, C::Redrive { .. });
         let command = C::IfOwned { owners, command: Box::new(command) };
-        if is_redrive { self.with_note(command, &scope.starter()).await } else { Ok(command) }
+        if is_redrive { self.core.with_note(command, &scope.starter()).await } else { Ok(command) }
     }
 
     fn out_of_scope(&self, what: &'static str) -> ServiceError {
-        match self.identity() {
+        match self.directory.identity() {
             Some(identity) => ServiceError::AccessDenied(format!("{identity} may not {what}")),
             None => ServiceError::OutOfScope(what),
         }

@@ -15,9 +15,10 @@ use futures_util::future::join_all;
 use sha2::{Digest, Sha256};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-use super::trace::Notes;
+use super::directory::Directory;
+use super::trace::{Caller, Notes};
 use super::types::{MessageId, Outgoing, ServiceError};
-use super::{Service, failure};
+use super::{Core, Service, failure};
 
 impl Service {
     /// Stores up to [`super::types::BATCH_MESSAGES_MAX`] messages of one group, or without any, durably; all or none.
@@ -27,8 +28,8 @@ impl Service {
     pub async fn send(&self, queue: &str, messages: Vec<Outgoing>) -> Result<Vec<MessageId>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
         messages.iter().try_for_each(|message| check(&entry, message))?;
-        self.admit_messages(&entry, messages.len())?;
-        self.store(&entry, messages).await
+        self.core.admit_messages(&entry, messages.len())?;
+        self.core.store(&self.directory, self.caller.as_ref(), &entry, messages).await
     }
 
     /// Stores up to [`super::types::BATCH_MESSAGES_MAX`] messages durably, and says of each what became of it, in order. Those of
@@ -42,7 +43,7 @@ impl Service {
         messages: Vec<Outgoing>,
     ) -> Result<Vec<Result<MessageId, ServiceError>>, ServiceError> {
         let entry = self.find_for_send(queue).await?;
-        self.admit_messages(&entry, messages.len())?;
+        self.core.admit_messages(&entry, messages.len())?;
         let mut sent: Vec<_> = messages.iter().map(|_| Err(ServiceError::Unknown)).collect();
         let mut together: BTreeMap<_, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
         for (at, message) in messages.into_iter().enumerate() {
@@ -59,10 +60,10 @@ impl Service {
                 }
             }
         }
-        let entry = &entry;
-        let stored = together
-            .into_values()
-            .map(|(places, messages)| async move { (places, self.store(entry, messages).await) });
+        let (entry, caller) = (&entry, self.caller.as_ref());
+        let stored = together.into_values().map(|(places, messages)| async move {
+            (places, self.core.store(&self.directory, caller, entry, messages).await)
+        });
         for (places, outcome) in join_all(stored).await {
             for (number, at) in places.into_iter().enumerate() {
                 sent[at] = outcome.as_ref().map(|ids| ids[number]).map_err(Clone::clone);
@@ -76,24 +77,28 @@ impl Service {
         queue: &str,
     ) -> Result<std::sync::Arc<QueueEntry>, ServiceError> {
         let entry = self.find(queue).await?;
-        if self.inner.limiter.send(entry.id) { Ok(entry) } else { Err(ServiceError::QueueRate) }
+        if self.core.limiter.send(entry.id) { Ok(entry) } else { Err(ServiceError::QueueRate) }
     }
+}
 
+impl Core {
     /// Stores messages that have the same home, all or none.
     pub(super) async fn store(
         &self,
+        directory: &Directory,
+        caller: Option<&Caller>,
         entry: &QueueEntry,
         messages: Vec<Outgoing>,
     ) -> Result<Vec<MessageId>, ServiceError> {
         let home = messages.first().and_then(|message| home(entry, message));
-        let notes = Notes::before_send(self, entry.id, &messages);
+        let notes = Notes::before_send(self, caller, entry.id, &messages);
         let (messages, bodies) = messages.into_iter().map(|message| parts(entry, message)).unzip();
-        match self.inner.node.send(entry.id, messages, bodies, home).await {
+        match self.node.send(entry.id, messages, bodies, home).await {
             Reply::Sent(shard, bodies) => {
                 notes.inspect(|notes| notes.sent(shard, &bodies));
                 Ok(bodies.into_iter().map(|body| MessageId::of(shard, body)).collect())
             }
-            Reply::Refused(refusal) => Err(self.refused(refusal, entry).await),
+            Reply::Refused(refusal) => Err(self.refused(directory, refusal, entry).await),
             other => Err(failure(other)),
         }
     }

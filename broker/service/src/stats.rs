@@ -71,25 +71,15 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn stats_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<QueueStats>, ServiceError> {
-        let mut stats = Vec::with_capacity(queues.len());
-        for page in queues.chunks(SURVEY_QUEUES) {
-            let ids = Vec::from_iter(page.iter().map(|queue| queue.id));
-            let page = self.inner.node.query(move |driver| {
-                Vec::from_iter(ids.into_iter().map(|id| {
-                    let mut totals = Totals::default();
-                    for shard in driver.shard_machines() {
-                        totals += shard.replica_totals(id).unwrap_or_default();
-                    }
-                    QueueStats {
-                        counts: driver.counts(id),
-                        totals,
-                        waiting: driver.waiting_receives(id) as u64,
-                    }
-                }))
-            });
-            stats.extend(page.await?);
-        }
-        Ok(stats)
+        let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
+        let stats = self.core.read_queues(&ids, SURVEY_QUEUES, |driver, id| {
+            let mut totals = Totals::default();
+            for shard in driver.shard_machines() {
+                totals += shard.replica_totals(id).unwrap_or_default();
+            }
+            QueueStats { counts: driver.counts(id), totals, waiting: driver.waiting_receives(id) as u64 }
+        });
+        stats.await
     }
 }
 
@@ -117,7 +107,7 @@ impl Monitor {
     pub async fn record(&self) -> Infallible {
         tokio::select! {
             never = self.record_history() => never,
-            never = RemovalLog::default().run(&self.service) => never,
+            never = RemovalLog::default().run(&self.service.core) => never,
         }
     }
 
@@ -143,12 +133,12 @@ impl Monitor {
         &self,
         (queues, stats): (&[Arc<QueueEntry>], &[QueueStats]),
     ) -> Result<Sample, ServiceError> {
-        let terms = self.service.inner.node.query(|driver| {
+        let terms = self.service.core.node.query(|driver| {
             let shards = driver.leaders().into_iter().zip(driver.figures().groups).skip(1);
             shards.map(|(leader, shard)| leader.map(|_| shard.term)).collect()
         });
         let terms = terms.await?;
-        let dead_letters = self.service.subscription_dead_letters().await;
+        let dead_letters = self.service.core.subscription_dead_letters().await;
         let queues = queues.iter().zip(stats).map(|(queue, stats)| Reading {
             id: queue.id,
             stats: *stats,

@@ -63,7 +63,7 @@ pub struct TestNode {
 impl TestNode {
     /// Measures the backlogs of subscriptions, as the dispatcher does periodically.
     pub async fn measure_backlogs(&self) {
-        self.service.measure_backlogs().await.unwrap();
+        self.service.core.measure_backlogs().await.unwrap();
     }
 
     /// Starts one on a directory of its own, and waits until it is ready.

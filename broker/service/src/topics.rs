@@ -84,7 +84,7 @@ use std::fmt::Debug;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use super::Service;
+use super::{Core, Service};
 use crate::account::Region;
 use crate::envelope::Signer;
 
@@ -103,6 +103,7 @@ pub(crate) use copy::origin::take_origin;
 pub use copy::{MessageKind, PushMessage};
 pub use deactivate::with_unsubscribe_token;
 pub use declare::{check_declared_subscription, check_declared_topic};
+pub(crate) use deliver::CopySender;
 pub use entry::{BACKLOG_MESSAGES_MAX, BACKLOG_RETENTION, OUTBOX_IN_FLIGHT_MAX, Subscription, Topic};
 pub use error::TopicError;
 pub(crate) use fifo::{FifoGroup, FifoTopic};
@@ -151,19 +152,21 @@ pub(super) struct Shared {
 impl Service {
     /// What signs SNS messages.
     pub fn signer(&self) -> &Signer {
-        &self.inner.topics.signer
+        &self.core.topics.signer
     }
 
     /// Says who checks endpoints. The first one stays.
     pub fn set_endpoints(&self, endpoints: Arc<dyn Endpoints>) {
-        _ = self.inner.topics.endpoints.set(endpoints);
+        _ = self.core.topics.endpoints.set(endpoints);
     }
 
     /// The origin of subscriptions that no SNS call made.
     pub fn default_origin(&self) -> Origin {
         Origin::of_account(self.account())
     }
+}
 
+impl Core {
     fn index(&self) -> &Index {
         self.directory.topics()
     }

@@ -133,7 +133,7 @@ impl<'a> Tracer<'a> {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn message(&self, id: AnyId, within: Option<QueueId>) -> Result<Trace, OperatorError> {
-        let _permit = self.service.walk_permit()?;
+        let _permit = self.service.core.walk_permit()?;
         let (view, timeline) = self.scan(move |view| Timeline::of_id(view, id)).await?;
         let mut search = Search::new(self.service, &view, within);
         search.run(id, &timeline).await?;
@@ -153,7 +153,7 @@ impl<'a> Tracer<'a> {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn latest(&self, of: QueueId, limit: usize) -> Result<Trace, ServiceError> {
-        let _permit = self.service.walk_permit()?;
+        let _permit = self.service.core.walk_permit()?;
         let (view, timeline) =
             self.scan(move |view| Timeline::latest(view, of, limit.min(EVENTS_MAX))).await?;
         let mut trace = Trace::default();
@@ -171,7 +171,7 @@ impl<'a> Tracer<'a> {
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
     pub async fn consumers(&self, queue: &str) -> Result<Consumers, OperatorError> {
-        let (queue, recorder) = (self.service.find(queue).await?.id, &self.service.inner.recorder);
+        let (queue, recorder) = (self.service.find(queue).await?.id, &self.service.core.recorder);
         let in_flight = locate::in_flight(self.service, queue).await?;
         let mut list = Consumers::default();
         list.now_ms = self.service.clock().0;
@@ -193,9 +193,9 @@ impl<'a> Tracer<'a> {
         mut leaving: watch::Receiver<bool>,
         mut stop: watch::Receiver<bool>,
     ) -> io::Result<impl Future<Output = ()>> {
-        service.inner.recorder.store().set_limit(memory_bytes);
+        service.core.recorder.store().set_limit(memory_bytes);
         let log = log.map(|output| Log::start(service.clone(), output)).transpose()?;
-        let (mut gossip, mut ticks) = (Gossip::new(service.clone()), interval(TICK));
+        let (mut gossip, mut ticks) = (Gossip::new(service.core.clone()), interval(TICK));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Ok(async move {
             loop {
@@ -220,10 +220,10 @@ impl<'a> Tracer<'a> {
         scan: impl FnOnce(&View) -> Timeline + Send + 'static,
     ) -> Result<(View, Timeline), ServiceError> {
         let is_behind = self.service.catch_up().await.is_err();
-        let entries = self.service.inner.node.query(|driver| {
+        let entries = self.service.core.node.query(|driver| {
             Vec::from_iter(driver.catalogue().into_iter().flat_map(|catalogue| catalogue.queues().cloned()))
         });
-        let (entries, store) = (entries.await?, self.service.inner.recorder.store().clone());
+        let (entries, store) = (entries.await?, self.service.core.recorder.store().clone());
         let mut view = View::new(self.service, store, entries, self.shows_bodies)?;
         view.is_behind = is_behind;
         let scanning = tokio::task::spawn_blocking(move || {

@@ -8,8 +8,8 @@ use cmq_replication::NodeId;
 use cmq_replication::upgrade::EngineWait;
 use tokio::time::{Instant, sleep};
 
-use super::Service;
 use super::types::ServiceError;
+use super::{Core, Service};
 
 /// Time for the shards to follow the catalogue to a new engine version.
 const SHARDS_FOLLOW_WITHIN: Duration = Duration::from_secs(3);
@@ -35,7 +35,7 @@ impl Service {
     /// A member does not know that version or is unreachable, or the broker cannot take the call now.
     pub async fn finish_upgrade(&self) -> Result<u32, FinishError> {
         // A stale catalogue could lack a member.
-        self.refresh().await?;
+        self.core.refresh().await?;
         let version = match self.engine().await? {
             (ruling, None) => ruling,
             (_, Some(EngineWait { version, members, .. })) if members.is_empty() => {
@@ -46,13 +46,15 @@ impl Service {
             }
             (_, Some(wait)) => return Err(FinishError::MembersNotReady(wait.members)),
         };
-        self.wait_for_engine(version).await?;
+        self.core.wait_for_engine(version).await?;
         Ok(version)
     }
+}
 
+impl Core {
     async fn wait_for_engine(&self, version: u32) -> Result<(), ServiceError> {
         let deadline = Instant::now() + SHARDS_FOLLOW_WITHIN;
-        while !self.inner.node.query(move |driver| driver.has_reached_engine(version)).await? {
+        while !self.node.query(move |driver| driver.has_reached_engine(version)).await? {
             if Instant::now() > deadline {
                 return Err(ServiceError::Busy("the upgrade is final, but some shards have yet to follow"));
             }

@@ -3,8 +3,8 @@
 use siphasher::sip::SipHasher24;
 use uuid::Uuid;
 
-use super::Service;
 use super::types::{MessageId, ServiceError};
+use super::{Core, Service};
 
 /// Bits of a UUID that are left for the hash, beside version, variant and the number.
 const HASH_BITS: u32 = 122 - 63;
@@ -60,6 +60,12 @@ impl Service {
     /// # Errors
     /// The cluster is not founded yet.
     pub fn uuids(&self) -> Result<Uuids, ServiceError> {
+        self.core.uuids()
+    }
+}
+
+impl Core {
+    pub(crate) fn uuids(&self) -> Result<Uuids, ServiceError> {
         Ok(self.handles()?.uuids())
     }
 }

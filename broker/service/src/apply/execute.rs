@@ -84,7 +84,8 @@ impl Run<'_> {
                 self.open_topic_of(&it.object).is_some_and(|it| unreplaced.contains(&it))
             });
         self.remove_subscriptions(call, &due).await;
-        for (step, is_gone) in self.each(&work.removed_topics, |it| service.delete_drained_topic(it.id)).await
+        for (step, is_gone) in
+            self.each(&work.removed_topics, |it| service.core.delete_drained_topic(it.id)).await
         {
             self.steps[step].base.action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
         }
@@ -179,8 +180,9 @@ impl Run<'_> {
             kept.remove(&queue.name);
         }
         for checks_left in (0..CLOSING_CHECKS).rev() {
-            let due =
-                Vec::from_iter(dropped.extract_if(.., |it| checks_left == 0 || !service.has_sources(it)));
+            let due = Vec::from_iter(
+                dropped.extract_if(.., |it| checks_left == 0 || !service.directory.has_sources(it)),
+            );
             self.fail_queues(steps, service.withdraw_declared(&due).await);
             service.delete_closed_except(REALM, &kept).await?;
             left.retain(|queue| {

@@ -60,10 +60,10 @@ impl Service {
             if old.is_some_and(|old| old.settings.target == *target) {
                 return None;
             }
-            Some((object.clone(), self.check_target(target, Some(&owner)).err()?.to_string()))
+            Some((object.clone(), self.core.check_target(target, Some(&owner)).err()?.to_string()))
         });
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
-        let (has_topics, account) = (self.has_topics().await?, self.account());
+        let (has_topics, account) = (self.core.has_topics().await?, self.account());
         Ok(Present { queues, counts, topics, subscriptions, copies, refused_endpoints, has_topics, account })
     }
 }

@@ -11,8 +11,9 @@ use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, ObjectRef, QueueEn
 use tokio::time::sleep;
 
 use super::{Problem, Withdrawal, in_parallel};
-use crate::Service;
+use crate::directory::Directory;
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 /// Queues in one look at the shards.
 pub(super) const LOOK_QUEUES: usize = 256;
@@ -95,7 +96,7 @@ impl Service {
         closed.retain(|entry| entry.attributes.closed && is_ours(entry));
         let mut closing = Closing { deleted: 0, waiting: closed.len() };
         closed.retain(|entry| !kept.contains(&entry.name));
-        let seen = self.look_at(&closed).await?;
+        let seen = self.core.look_at(&closed).await?;
         let drained = closed.into_iter().zip(seen).filter(|(_, (is_drained, _))| *is_drained);
         for (_, state) in self.delete_drained(drained.map(|(entry, _)| entry)).await {
             if state? == State::Gone {
@@ -166,7 +167,7 @@ impl Service {
         waiting: Vec<Arc<QueueEntry>>,
         is_last: bool,
     ) -> (Vec<(Arc<QueueEntry>, Result<State, ServiceError>)>, Vec<Arc<QueueEntry>>) {
-        let seen = match self.look_at(&waiting).await {
+        let seen = match self.core.look_at(&waiting).await {
             Ok(seen) => seen,
             Err(error) => {
                 return (waiting.into_iter().map(|queue| (queue, Err(error.clone()))).collect(), Vec::new());
@@ -177,33 +178,15 @@ impl Service {
             match queue.attributes.closed {
                 false => settled.push((queue, Ok(State::InUse { messages }))),
                 true if is_drained => drained.push(queue),
-                true if self.has_sources(&queue) => settled.push((queue, Ok(State::InUse { messages }))),
+                true if self.directory.has_sources(&queue) => {
+                    settled.push((queue, Ok(State::InUse { messages })))
+                }
                 true if messages > 0 || is_last => settled.push((queue, Ok(State::NotEmpty { messages }))),
                 true => behind.push(queue),
             }
         }
         settled.extend(self.delete_drained(drained).await);
         (settled, behind)
-    }
-
-    pub(crate) fn has_sources(&self, queue: &QueueEntry) -> bool {
-        self.directory.list_sources(queue.id, "", 0, 1).total > 0
-    }
-
-    async fn look_at(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Seen>, ServiceError> {
-        let mut seen = Vec::with_capacity(queues.len());
-        for page in queues.chunks(LOOK_QUEUES) {
-            let page: Vec<_> = page.iter().map(|entry| entry.id).collect();
-            let looked = self.inner.node.query(move |driver| {
-                let look = |id| {
-                    let counts = driver.counts(id);
-                    (driver.is_drained(id), counts.active + counts.in_flight + counts.delayed)
-                };
-                page.into_iter().map(look).collect::<Vec<Seen>>()
-            });
-            seen.extend(looked.await?);
-        }
-        Ok(seen)
     }
 
     /// Deletes queues that are closed and were found empty.
@@ -234,5 +217,22 @@ impl Service {
             }
         });
         done.await
+    }
+}
+
+impl Directory {
+    pub(crate) fn has_sources(&self, queue: &QueueEntry) -> bool {
+        self.list_sources(queue.id, "", 0, 1).total > 0
+    }
+}
+
+impl Core {
+    async fn look_at(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Seen>, ServiceError> {
+        let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
+        self.read_queues(&ids, LOOK_QUEUES, |driver, id| {
+            let counts = driver.counts(id);
+            (driver.is_drained(id), counts.active + counts.in_flight + counts.delayed)
+        })
+        .await
     }
 }

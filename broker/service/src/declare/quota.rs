@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use super::plan::Step;
 use crate::Service;
+use crate::directory::Directory;
 use crate::types::ServiceError;
 
 impl Service {
@@ -16,8 +17,9 @@ impl Service {
             if self.directory.find(queue).is_some_and(|existing| existing.tenant() == Some(namespace)) {
                 return Ok(());
             }
-            let count = counts.entry(namespace.into()).or_insert_with(|| self.queues_charged_to(namespace));
-            self.inner.quotas.admit_queue(namespace, *count)?;
+            let count =
+                counts.entry(namespace.into()).or_insert_with(|| self.directory.queues_charged_to(namespace));
+            self.core.quotas.admit_queue(namespace, *count)?;
             *count += 1;
             Ok(())
         };
@@ -30,8 +32,10 @@ impl Service {
         }
         refused
     }
+}
 
+impl Directory {
     fn queues_charged_to(&self, namespace: &str) -> u64 {
-        self.queues().iter().filter(|queue| queue.tenant() == Some(namespace)).count() as u64
+        self.all().iter().filter(|queue| queue.tenant() == Some(namespace)).count() as u64
     }
 }

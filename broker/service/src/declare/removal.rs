@@ -14,14 +14,8 @@ use crate::types::ServiceError;
 impl Service {
     /// The counts of each queue, over all shards.
     pub async fn counts_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Counts>, ServiceError> {
-        let mut counts = Vec::with_capacity(queues.len());
-        for page in queues.chunks(LOOK_QUEUES) {
-            let ids = Vec::from_iter(page.iter().map(|queue| queue.id));
-            let node = &self.inner.node;
-            let page = node.query(move |driver| Vec::from_iter(ids.into_iter().map(|id| driver.counts(id))));
-            counts.extend(page.await?);
-        }
-        Ok(counts)
+        let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
+        self.core.read_queues(&ids, LOOK_QUEUES, |driver, id| driver.counts(id)).await
     }
 
     /// Makes declared queues refuse sends. Unlike a withdrawal, this keeps their deletion policy in the catalogue.
@@ -70,7 +64,7 @@ impl Service {
 
     async fn carry_out_all(&self, steps: Vec<Step>) -> Vec<(Step, Result<(), ServiceError>)> {
         if !steps.is_empty() {
-            self.note_queue_owners().await;
+            self.core.note_queue_owners().await;
         }
         let done = in_parallel(steps, |step: Step| {
             let service = self.clone();

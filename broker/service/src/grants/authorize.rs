@@ -8,6 +8,7 @@ use std::sync::Arc;
 use cmq_admin::access::{Decision, Identity, Right};
 use cmq_engine::catalogue::{QueueEntry, Role};
 
+use crate::directory::Directory;
 use crate::topics::{Topic, TopicError};
 use crate::trail::Object;
 use crate::types::ServiceError;
@@ -43,7 +44,7 @@ impl Service {
             Object::Queue(name) => self.find_latest(name).await?,
             Object::Topic(name) if right == Right::Receive => {
                 let (topic, (namespace, _)) = (self.topic(name).await?, identity.parts());
-                if !self.inner.denied.has_namespace(namespace) {
+                if !self.core.denied.has_namespace(namespace) {
                     return Ok(decide_subscriptions(&topic, namespace));
                 }
                 topic.entry().clone()
@@ -57,14 +58,9 @@ impl Service {
         })
     }
 
-    /// None: grants do not apply to the caller.
-    pub(crate) fn identity(&self) -> Option<&Identity> {
-        self.directory.scope()?.identity()
-    }
-
     /// Checks the right of the call on an entry that the caller can see.
     pub(crate) fn authorize(&self, entry: &QueueEntry) -> Result<(), ServiceError> {
-        match (self.identity(), self.right) {
+        match (self.directory.identity(), self.right) {
             (None, _) => Ok(()),
             (Some(identity), Some(right)) if super::allow(entry, identity, right) => Ok(()),
             (Some(identity), Some(right)) => Err(lacks_right(entry, identity, right)),
@@ -78,7 +74,7 @@ impl Service {
         source: &str,
         target: Option<&str>,
     ) -> Result<(), ServiceError> {
-        let Some(identity) = self.identity() else { return Ok(()) };
+        let Some(identity) = self.directory.identity() else { return Ok(()) };
         let (source, sender) = (self.find_stored(source).await?, self.needing(Right::Send));
         let destinations = match target {
             Some(target) => vec![sender.find_stored(target).await?],
@@ -91,6 +87,13 @@ impl Service {
             )));
         }
         Ok(())
+    }
+}
+
+impl Directory {
+    /// None: grants do not apply to the caller.
+    pub(crate) fn identity(&self) -> Option<&Identity> {
+        self.scope()?.identity()
     }
 }
 

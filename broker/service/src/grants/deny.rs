@@ -41,14 +41,14 @@ impl Service {
     pub fn deny(&self, subjects: &[Subject]) {
         let entries =
             subjects.iter().map(|subject| subject.as_str().trim_end_matches('*').to_owned()).collect();
-        *self.inner.denied.0.write().unwrap_or_else(PoisonError::into_inner) = entries;
+        *self.core.denied.0.write().unwrap_or_else(PoisonError::into_inner) = entries;
         self.directory.announce_rights_change();
         self.directory.topics().announce_change();
     }
 
     /// The deny list, sorted.
     pub fn denied(&self) -> Vec<String> {
-        let entries = self.inner.denied.0.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.core.denied.0.read().unwrap_or_else(PoisonError::into_inner);
         entries
             .iter()
             .map(|entry| if entry.ends_with('/') { format!("{entry}*") } else { entry.clone() })
@@ -60,7 +60,7 @@ impl Service {
     /// # Errors
     /// The identity or its namespace is on the list.
     pub fn check_not_denied(&self, identity: &Identity) -> Result<(), ServiceError> {
-        if self.inner.denied.has(identity.as_str()) {
+        if self.core.denied.has(identity.as_str()) {
             return Err(ServiceError::AccessDenied(format!(
                 "{identity} is denied on this broker; its owner can change that in spec.access.deny of the Broker, or in the file of --deny"
             )));

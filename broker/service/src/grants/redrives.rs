@@ -18,9 +18,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use super::{allow, is_among, possible_forwarders};
-use crate::Service;
 use crate::operator::OperatorError;
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 /// Pause after a check, in which changes of rights gather.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -162,7 +162,7 @@ impl<'a> Task<'a> {
     }
 
     fn revocation(&self, starter: &Starter, service: &Service) -> Option<Cause> {
-        let (denied, credentials) = (&service.inner.denied, service.inner.credentials.get());
+        let (denied, credentials) = (&service.core.denied, service.core.credentials.get());
         match starter {
             Starter::Console if denied.has(&format!("{}/{CONSOLE_ACCOUNT}", self.namespace)) => {
                 Some(Cause::Denied)
@@ -194,7 +194,7 @@ impl<'a> Task<'a> {
             owners: vec![(name.clone(), self.namespace.into())],
             command: Box::new(CatalogueCommand::StopRedrive { name: name.clone(), number: self.number }),
         };
-        service.change_catalogue(service.with_note(command, &cause).await?).await?;
+        service.change_catalogue(service.core.with_note(command, &cause).await?).await?;
         let starter =
             self.source.labels.redrive_starter().unwrap_or("unknown, so anybody with the grants counts");
         tracing::warn!(queue = &**name, starter, reason = cause.text(), "redrive revoked");
@@ -205,7 +205,7 @@ impl<'a> Task<'a> {
 impl Service {
     /// Says who knows the keys and tokens. The first one stays.
     pub fn set_credentials(&self, credentials: Arc<dyn Credentials>) {
-        _ = self.inner.credentials.set(credentials);
+        _ = self.core.credentials.set(credentials);
     }
 
     /// Why a broker stopped a recent redrive of a queue, for people. None: it did not.
@@ -213,7 +213,9 @@ impl Service {
         let entry = self.known_queue(queue).ok()?;
         serde_json::from_str(entry.labels.redrive_stop_cause(number)?).ok().map(Cause::text)
     }
+}
 
+impl Core {
     /// Adds a note to a command, unless a member may run a release that could not read it.
     pub(crate) async fn with_note(
         &self,

@@ -51,18 +51,18 @@ impl Service {
         if request.grants.len() > GRANTS_MAX {
             return Err(TopicError::Invalid(format!("an object may have {GRANTS_MAX} grants")));
         }
-        self.refresh().await?;
+        self.core.refresh().await?;
         match request.kind {
             HandoverKind::Queue => {
                 let Some((command, grants)) = queue_change(&self.queues(), request) else { return Ok(false) };
-                self.check_engine_has_grants().await?;
+                self.core.check_engine_has_grants().await?;
                 self.change_declared_queue(command, grants.as_deref()).await?;
                 Ok(true)
             }
             HandoverKind::Topic if request.keep_grants => {
                 Err(TopicError::Invalid("keepGrants is for a Queue; leave it out".into()))
             }
-            HandoverKind::Topic => self.replace_topic_rights(request).await,
+            HandoverKind::Topic => self.core.replace_topic_rights(request).await,
             other => Err(TopicError::Invalid(format!("a {other:?} has no grants; name a Queue or a Topic"))),
         }
     }
@@ -82,7 +82,11 @@ impl Service {
         {
             self.change_catalogue(revocation).await?;
         }
-        self.report_grants(Object::Queue(&name), before.as_deref(), self.directory.find(&name).as_deref());
+        self.core.report_grants(
+            Object::Queue(&name),
+            before.as_deref(),
+            self.directory.find(&name).as_deref(),
+        );
         outcome.map(drop)
     }
 }

@@ -31,7 +31,7 @@ impl Service {
             let (mut seen, mut next) = (HashSet::new(), Some(Blockage::FIRST));
             while let Some(from) = next {
                 let (index, id) = (usize::from(shard.0) - 1, entry.id);
-                let step = self.inner.node.query(move |driver| {
+                let step = self.core.node.query(move |driver| {
                     Some(driver.shard_machines().nth(index)?.blockages(id, from, STEP_LOOKS_MAX))
                 });
                 let (found, rest) = step.await?.unwrap_or_default();

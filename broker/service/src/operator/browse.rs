@@ -58,12 +58,14 @@ impl Service {
         selection: impl Into<Selection>,
         order: MessageOrder,
     ) -> Result<MessageList, OperatorError> {
-        let (uuids, mut page) = (self.uuids()?, self.begin_page(selection.into())?);
+        let (uuids, mut page) = (self.uuids()?, self.core.begin_page(&self.directory, selection.into())?);
         let query = &page.query().clone();
         let (cursor, partial) = match order {
-            MessageOrder::Stored => (self.fill(entry, &mut page).await?.map(|cursor| cursor.encode()), false),
+            MessageOrder::Stored => {
+                (self.core.fill(entry, &mut page).await?.map(|cursor| cursor.encode()), false)
+            }
             MessageOrder::Newest(below) => {
-                let (cursor, partial) = self.fill_newest(entry.id, query, below, &mut page).await?;
+                let (cursor, partial) = self.core.fill_newest(entry.id, query, below, &mut page).await?;
                 (cursor.map(SortKey::encode), partial)
             }
         };
@@ -71,7 +73,7 @@ impl Service {
         if page.searches() {
             let (id, visited) = (entry.id, query.visited);
             let counts =
-                self.inner.node.query(move |driver| driver.counts(id)).await.map_err(ServiceError::from)?;
+                self.core.node.query(move |driver| driver.counts(id)).await.map_err(ServiceError::from)?;
             let states = [
                 (visited.ready, counts.active),
                 (visited.in_flight, counts.in_flight),
@@ -124,8 +126,8 @@ impl Service {
         self.catch_up().await?;
         let (entry, wanted) = (self.find(queue).await?, self.locate(queue, name).await?);
         selection.query.cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
-        let mut page = self.begin_page(selection)?;
-        match self.fill(&entry, &mut page).await {
+        let mut page = self.core.begin_page(&self.directory, selection)?;
+        match self.core.fill(&entry, &mut page).await {
             Ok(_) | Err(OperatorError::CursorOutdated) => {}
             Err(error) => return Err(error),
         }

@@ -15,9 +15,10 @@ use futures_util::future::join_all;
 
 use super::walk::batches;
 use super::{BodyPart, MessageRef, OperatorError, SEARCHED_BYTES_MAX, SeenMessage, Selection, StoredMessage};
+use crate::directory::Directory;
 use crate::stats::backlog;
 use crate::trail::Object;
-use crate::{Service, view};
+use crate::{Core, Service, view};
 
 /// Messages and lanes that are counted for the groups of one queue.
 ///
@@ -52,7 +53,7 @@ impl Service {
         queue: &QueueEntry,
         groups: &mut Groups,
     ) -> Result<bool, OperatorError> {
-        let (_permit, mut looks, mut bytes) = (self.walk_permit()?, 0, 0);
+        let (_permit, mut looks, mut bytes) = (self.core.walk_permit()?, 0, 0);
         for shard in (1..=self.shards()).map(GroupId) {
             let mut next = Some(Place::FIRST);
             while let Some(from) = next {
@@ -66,7 +67,7 @@ impl Service {
                     visited: Visited::STORED,
                     filter: Filter::default(),
                 };
-                let mut stretch = self.inner.node.browse(walk, STEP_LOOKS_MAX, STEP_LOOKS_MAX).await?;
+                let mut stretch = self.core.node.browse(walk, STEP_LOOKS_MAX, STEP_LOOKS_MAX).await?;
                 (next, looks) = (stretch.next, looks + stretch.looked_at);
                 // The engine knows what a queue gave up. Of the other messages, only the head tells.
                 for view in stretch.found.extract_if(.., |view| view.slot.dead_letter.is_some()) {
@@ -78,7 +79,7 @@ impl Service {
                         return Ok(false);
                     }
                     let bodies = batch.iter().map(|view| view.slot.body).collect();
-                    let read = self.inner.node.look_up_with_heads(&stretch, bodies).await?;
+                    let read = self.core.node.look_up_with_heads(&stretch, bodies).await?;
                     for (view, (body, head)) in
                         batch.iter().zip(read).filter(|(_, (body, _))| *body != LookedUp::Gone)
                     {
@@ -95,16 +96,18 @@ impl Service {
     fn count_in(&self, groups: &mut Groups, queue: &QueueEntry, message: &StoredMessage) {
         let (view, origin) = (&message.seen.view, message.copy_origin());
         let arrived_ms = view.slot.dead_letter.map_or(view.slot.sent_ms, |moved| moved.moved_ms);
-        let group = groups.entry(self.source_and_cause(view, origin.as_ref())).or_insert_with_key(|key| {
-            let mut group = DeadLetterGroup::default();
-            (group.source, group.cause) = key.clone();
-            (group.explanation, group.oldest_ms) = (explain(&group.cause).into(), arrived_ms);
-            group.obstacle = self
-                .obstacle(queue, view, origin.as_ref())
-                .or_else(|| self.copy_obstacle(message))
-                .map(Into::into);
-            group
-        });
+        let group =
+            groups.entry(self.directory.source_and_cause(view, origin.as_ref())).or_insert_with_key(|key| {
+                let mut group = DeadLetterGroup::default();
+                (group.source, group.cause) = key.clone();
+                (group.explanation, group.oldest_ms) = (explain(&group.cause).into(), arrived_ms);
+                group.obstacle = self
+                    .directory
+                    .obstacle(queue, view, origin.as_ref())
+                    .or_else(|| self.copy_obstacle(message))
+                    .map(Into::into);
+                group
+            });
         group.count += 1;
         group.oldest_ms = group.oldest_ms.min(arrived_ms);
         if arrived_ms >= group.newest_ms {
@@ -115,6 +118,54 @@ impl Service {
         }
     }
 
+    /// Moves one page of chosen messages to `to`, or each to the queue or subscription that gave it up.
+    ///
+    /// # Errors
+    /// A queue missing, a `to` that can take none of them, or as [`Service::redrive_parked`].
+    pub async fn redrive_selected(
+        &self,
+        queue: &str,
+        to: Option<&str>,
+        selection: Selection,
+    ) -> Result<CopiesDone, OperatorError> {
+        self.catch_up().await?;
+        let queue = self.find(queue).await?;
+        let target = match to {
+            Some(to) => Some(redrive_target(&queue, &*self.find(to).await?)?),
+            None => None,
+        };
+        let (page, mut progress) =
+            self.core.step(&self.directory, &queue, selection, BodyPart::Whole, |_| true).await?;
+        let is_fifo = queue.attributes.kind != QueueKind::Standard;
+        let (mut copies, mut moves) = (Vec::new(), Vec::new());
+        for message in page {
+            let source = message.seen.view.slot.dead_letter.map(|moved| moved.source);
+            let to = target.or(source).filter(|to| !is_fifo || source == Some(*to));
+            // The source may belong to another team by now.
+            if let Some((to, name)) = to.and_then(|to| Some((to, self.name_of(to)?))) {
+                self.add_to_trail(Object::Queue(&name));
+                moves.push((message, to));
+            } else if target.is_none() && message.copy_origin().is_some() {
+                copies.push(message);
+            } else {
+                progress.kept += 1;
+            }
+        }
+        let runs = Vec::from_iter(moves.chunk_by(|one, next| is_fifo && one.0.lane() == next.0.lane()));
+        let runs = Vec::from_iter(runs.into_iter().map(|run| self.core.redrive_in_order(&queue.name, run)));
+        for outcome in join_all(runs).await {
+            let (done, kept) = outcome?;
+            progress.done += done;
+            progress.kept += kept.len() as u64;
+            if let Some((first, _)) = kept.first().filter(|_| is_fifo) {
+                first.skip_group(&mut progress);
+            }
+        }
+        self.redrive_page(&queue, None, copies, progress).await
+    }
+}
+
+impl Directory {
     /// A source that the caller does not see is None, as is a deleted one.
     pub(super) fn source_and_cause(
         &self,
@@ -138,7 +189,7 @@ impl Service {
         origin: Option<&CopyOrigin>,
     ) -> Option<&'static str> {
         let is_open = match (view.slot.dead_letter, origin) {
-            (Some(moved), _) => self.directory.find_id(moved.source).map(|source| !source.attributes.closed),
+            (Some(moved), _) => self.find_id(moved.source).map(|source| !source.attributes.closed),
             (None, Some(origin)) => self
                 .visible_subscription(&origin.topic, &origin.subscription)
                 .map(|it| it.takes_redrive(queue)),
@@ -153,52 +204,9 @@ impl Service {
             (None, _) => Some("They have no source to go back to. Export them, and load them into a queue."),
         }
     }
+}
 
-    /// Moves one page of chosen messages to `to`, or each to the queue or subscription that gave it up.
-    ///
-    /// # Errors
-    /// A queue missing, a `to` that can take none of them, or as [`Service::redrive_parked`].
-    pub async fn redrive_selected(
-        &self,
-        queue: &str,
-        to: Option<&str>,
-        selection: Selection,
-    ) -> Result<CopiesDone, OperatorError> {
-        self.catch_up().await?;
-        let queue = self.find(queue).await?;
-        let target = match to {
-            Some(to) => Some(redrive_target(&queue, &*self.find(to).await?)?),
-            None => None,
-        };
-        let (page, mut progress) = self.step(&queue, selection, BodyPart::Whole, |_| true).await?;
-        let is_fifo = queue.attributes.kind != QueueKind::Standard;
-        let (mut copies, mut moves) = (Vec::new(), Vec::new());
-        for message in page {
-            let source = message.seen.view.slot.dead_letter.map(|moved| moved.source);
-            let to = target.or(source).filter(|to| !is_fifo || source == Some(*to));
-            // The source may belong to another team by now.
-            if let Some((to, name)) = to.and_then(|to| Some((to, self.name_of(to)?))) {
-                self.add_to_trail(Object::Queue(&name));
-                moves.push((message, to));
-            } else if target.is_none() && message.copy_origin().is_some() {
-                copies.push(message);
-            } else {
-                progress.kept += 1;
-            }
-        }
-        let runs = Vec::from_iter(moves.chunk_by(|one, next| is_fifo && one.0.lane() == next.0.lane()));
-        let runs = Vec::from_iter(runs.into_iter().map(|run| self.redrive_in_order(&queue.name, run)));
-        for outcome in join_all(runs).await {
-            let (done, kept) = outcome?;
-            progress.done += done;
-            progress.kept += kept.len() as u64;
-            if let Some((first, _)) = kept.first().filter(|_| is_fifo) {
-                first.skip_group(&mut progress);
-            }
-        }
-        self.redrive_page(&queue, None, copies, progress).await
-    }
-
+impl Core {
     /// Returns how many went, and those that stay. Each waits for the one before, so that none overtakes one that failed.
     async fn redrive_in_order<'a>(
         &self,

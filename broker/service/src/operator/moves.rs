@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 
 use super::{OperatorError, SeenMessage, StoredMessage, TOO_MANY_HOLES};
 use crate::types::ServiceError;
-use crate::{Service, failure};
+use crate::{Core, failure};
 
 /// Deletes of one message whose state consumers keep changing.
 const DELETE_ATTEMPTS: usize = 4;
@@ -25,7 +25,7 @@ pub(super) enum IfInFlight {
     Keep,
 }
 
-impl Service {
+impl Core {
     /// Deletes the sources of moves, also those in flight, and returns how many this call deleted.
     pub(crate) async fn finish_moves(&self, sources: &[StoredMessage]) -> Result<usize, OperatorError> {
         let has_ledgers = self.has_ledgers().await?;
@@ -36,7 +36,7 @@ impl Service {
 
     /// Whether the engine version in force keeps ledgers.
     pub(crate) async fn has_ledgers(&self) -> Result<bool, ServiceError> {
-        Ok(self.inner.node.query(|driver| driver.has_reached_engine(LEDGER_SINCE)).await?)
+        Ok(self.node.query(|driver| driver.has_reached_engine(LEDGER_SINCE)).await?)
     }
 
     /// Deletes the source of one move. [`Handled::Unsuited`]: it is in flight, and stays.
@@ -70,8 +70,7 @@ impl Service {
     async fn delete_viewed(&self, shard: GroupId, view: &MessageView) -> Result<Deleted, ServiceError> {
         let is_leased = matches!(view.state, MessageState::InFlight { .. });
         let deliveries = vec![if is_leased { view.id } else { DeliveryId { generation: 0, ..view.id } }];
-        match self.inner.node.request(Request::Delete { shard, deliveries, stale: StaleHandle::Accept }).await
-        {
+        match self.node.request(Request::Delete { shard, deliveries, stale: StaleHandle::Accept }).await {
             Reply::Deleted(mut verdicts) => verdicts.pop().ok_or(ServiceError::Unknown),
             Reply::Refused(_) => Err(TOO_MANY_HOLES),
             other => Err(failure(other)),
@@ -82,7 +81,7 @@ impl Service {
         let from = Place { lane: id.lane, sequence: id.sequence };
         let walk =
             Walk { shard, queue: id.queue.queue, from, visited: Visited::STORED, filter: Filter::default() };
-        let found = self.inner.node.browse(walk, 1, STEP_LOOKS_MAX).await?.found.pop();
+        let found = self.node.browse(walk, 1, STEP_LOOKS_MAX).await?.found.pop();
         Ok(found.filter(|view| DeliveryId { generation: id.generation, ..view.id } == id))
     }
 }

@@ -12,7 +12,7 @@ use cmq_replication::browse::{STEP_LOOKS_MAX, Stretch, Walk};
 
 use super::walk::Page;
 use super::{CALL_LOOKS_MAX, MessageQuery, OperatorError, SEARCHED_MESSAGES_MAX};
-use crate::Service;
+use crate::Core;
 use crate::types::{MessageId, ServiceError};
 
 /// The position of a message in the order of sends.
@@ -88,7 +88,7 @@ impl Scan {
     }
 }
 
-impl Service {
+impl Core {
     /// Fills a page. Returns the cursor of the next one, and whether the scan left messages out.
     pub(super) async fn fill_newest(
         &self,
@@ -98,7 +98,7 @@ impl Service {
         page: &mut Page<'_>,
     ) -> Result<(Option<SortKey>, bool), OperatorError> {
         let mut scan = Scan { below, ..Scan::default() };
-        for shard in (1..=self.shards()).map(GroupId) {
+        for shard in (1..=self.directory.shards()).map(GroupId) {
             let walk =
                 Walk { shard, queue, from: Place::FIRST, visited: query.visited, filter: query.filter() };
             self.scan_shard(walk, &mut scan).await?;
@@ -113,11 +113,11 @@ impl Service {
     }
 
     async fn scan_shard(&self, mut walk: Walk, scan: &mut Scan) -> Result<(), OperatorError> {
-        let mut budget = CALL_LOOKS_MAX / usize::from(self.shards());
+        let mut budget = CALL_LOOKS_MAX / usize::from(self.directory.shards());
         let step = STEP_LOOKS_MAX.min(budget / 8);
         let mut measured_lane = None;
         while budget >= step {
-            let stretch = self.inner.node.browse(walk.clone(), step, step).await?;
+            let stretch = self.node.browse(walk.clone(), step, step).await?;
             let next = stretch.next;
             budget = budget.saturating_sub(stretch.looked_at);
             scan.add(walk.shard, stretch);
@@ -137,8 +137,7 @@ impl Service {
     /// The sequence number behind the last message of the lane that a walk is in.
     async fn lane_end(&self, walk: &Walk) -> Result<u64, ServiceError> {
         let (index, queue, lane) = (usize::from(walk.shard.0) - 1, walk.queue, walk.from.lane);
-        let end =
-            self.inner.node.query(move |driver| driver.shard_machines().nth(index)?.lane_end(queue, lane));
+        let end = self.node.query(move |driver| driver.shard_machines().nth(index)?.lane_end(queue, lane));
         Ok(end.await?.unwrap_or(0))
     }
 }

@@ -51,7 +51,7 @@ impl Service {
         if to.is_none() {
             self.add_sources_to_trail(id);
         }
-        let counts = self.query_for_client(move |driver| driver.counts_by_shard(id));
+        let counts = self.core.query_for_client(move |driver| driver.counts_by_shard(id));
         let counts = counts.await.map_err(ServiceError::from)?;
         let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
         let (name, target) = (queue.into(), to.map(Into::into));
@@ -91,7 +91,7 @@ impl Service {
     pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, OperatorError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
-        let progress = self.query_for_client(move |driver| driver.redrive_progress(id));
+        let progress = self.core.query_for_client(move |driver| driver.redrive_progress(id));
         let mut progress = progress.await.map_err(ServiceError::from)?;
         // By the entry from before, a redrive that was stopped meanwhile would seem to be complete.
         let entry = self.directory.find_id(id).unwrap_or(entry);
@@ -161,7 +161,7 @@ impl Service {
         let log = move |queue: &str| {
             tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
         };
-        match self.operate(queue, request, log).await {
+        match self.core.operate(queue, request, log).await {
             Err(OperatorError::WrongState) if target.is_none() => {
                 self.redrive_to_subscription(queue, found).await
             }
@@ -206,6 +206,6 @@ impl Service {
 
     /// Name of the queue that gave a dead letter up; None: it is gone.
     pub fn name_of(&self, queue: QueueId) -> Option<String> {
-        self.directory.find_id(queue).map(|entry| entry.name.to_string())
+        self.directory.name_of(queue)
     }
 }

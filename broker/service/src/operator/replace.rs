@@ -15,7 +15,7 @@ use super::moves::IfInFlight;
 use super::{BodyPart, MessageName, MessageQuery, OperatorError, SeenMessage, StoredMessage};
 use crate::topics::take_origin;
 use crate::types::{Outgoing, ServiceError};
-use crate::{Service, run_to_end, send};
+use crate::{Core, Service, run_to_end, send};
 
 const ORIGINAL_GONE: &str = "The original was deleted or moved meanwhile, so a consumer may get both.";
 const ORIGINAL_RECEIVED: &str = "A consumer received the original meanwhile, so both may be processed. Delete the original if it comes back.";
@@ -64,7 +64,7 @@ impl Service {
         if original.seen.view.state != MessageState::Ready {
             return Err(OperatorError::CannotGo.into());
         }
-        let is_safe = self.inner.node.query(|driver| driver.has_reached_engine(REPLACE_SINCE));
+        let is_safe = self.core.node.query(|driver| driver.has_reached_engine(REPLACE_SINCE));
         if !is_safe.await.map_err(ServiceError::from)? {
             return Err(ReplaceError::NeedsUpgrade);
         }
@@ -88,7 +88,7 @@ impl Service {
                 Some(target) => service.replace_in_queue(target, &original, head, body).await?,
                 None => service.replace_copy(&queue, &original, head, body).await?,
             };
-            replaced.warning = service.delete_original(&original.seen).await;
+            replaced.warning = service.core.delete_original(&original.seen).await;
             tracing::info!(
                 queue = &*queue.name,
                 to = replaced.to,
@@ -143,7 +143,9 @@ impl Service {
         replaced.to = format!("{}/{}", origin.topic, origin.subscription);
         Ok(replaced)
     }
+}
 
+impl Core {
     /// Returns a warning unless it deleted the message. One in flight stays: deleting it would unlock its group while a consumer works.
     async fn delete_original(&self, original: &SeenMessage) -> Option<String> {
         let finish = async { self.finish_move(original, IfInFlight::Keep, self.has_ledgers().await?).await };

@@ -17,7 +17,7 @@ use super::{
     BodyPart, MessageQuery, PAGE_BODY_BYTES_MAX, PAGE_MESSAGES_MAX, SEARCHED_BYTES_MAX,
     SEARCHED_MESSAGES_MAX, SeenMessage, StoredMessage,
 };
-use crate::Service;
+use crate::directory::Directory;
 use crate::topics::take_origin;
 
 /// Stands for the source of a message that has none, or none that the caller sees. No queue has this name.
@@ -87,16 +87,17 @@ pub(super) struct Spent {
 }
 
 pub(super) struct Sieve {
-    service: Service,
+    /// Decides which sources of dead letters have a name.
+    directory: Directory,
     pub(super) selection: Selection,
     /// Of the text of `search`, in lower case.
     finder: Option<Finder<'static>>,
 }
 
 impl Sieve {
-    pub(super) fn new(service: Service, selection: Selection) -> Self {
+    pub(super) fn new(directory: Directory, selection: Selection) -> Self {
         let finder = selection.search.as_ref().map(|text| Finder::new(&folded(text.as_bytes())).into_owned());
-        Self { service, selection, finder }
+        Self { directory, selection, finder }
     }
 
     pub(super) fn limit(&self) -> usize {
@@ -161,7 +162,7 @@ impl Sieve {
         require(&query.group, &|group| view.group.as_deref() == Some(group))?;
         let origin = take_origin(&mut head);
         if source.is_some() || cause.is_some() {
-            let (found_source, found_cause) = self.service.source_and_cause(view, origin.as_ref());
+            let (found_source, found_cause) = self.directory.source_and_cause(view, origin.as_ref());
             require(source, &|source| source == found_source.as_deref().unwrap_or(NO_SOURCE))?;
             require(cause, &|cause| cause == found_cause)?;
         }

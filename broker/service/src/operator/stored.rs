@@ -11,9 +11,10 @@ use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
 
 use super::{Cursor, MessageRef, OperatorError, SeenMessage, Selection, TOO_MANY_HOLES};
+use crate::directory::Directory;
 use crate::topics::take_origin;
 use crate::types::ServiceError;
-use crate::{Service, failure};
+use crate::{Core, failure};
 
 /// A message as its queue stores it.
 #[derive(Debug)]
@@ -50,14 +51,15 @@ impl StoredMessage {
     }
 }
 
-impl Service {
+impl Core {
     /// One page of a walk, and where it goes on.
     pub(crate) async fn stored_messages(
         &self,
+        directory: &Directory,
         queue: &QueueEntry,
         selection: impl Into<Selection>,
     ) -> Result<(Vec<StoredMessage>, Option<Cursor>), OperatorError> {
-        let mut page = self.begin_page(selection.into())?;
+        let mut page = self.begin_page(directory, selection.into())?;
         let cursor = self.fill(queue, &mut page).await?;
         Ok((page.messages.into_iter().map(|(message, _)| message).collect(), cursor))
     }
@@ -71,7 +73,7 @@ impl Service {
     }
 
     pub(crate) async fn remove(&self, shard: GroupId, message: DeliveryId) -> Result<Handled, ServiceError> {
-        match self.inner.node.request(Request::Remove { shard, message }).await {
+        match self.node.request(Request::Remove { shard, message }).await {
             Reply::Handled(handled) => Ok(handled),
             Reply::Refused(_) => Err(TOO_MANY_HOLES),
             other => Err(failure(other)),

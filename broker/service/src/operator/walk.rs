@@ -15,8 +15,9 @@ use super::{
     BodyPart, CALL_LOOKS_MAX, Cursor, MessagePage, MessageQuery, OperatorError, PAGE_BODY_BYTES_MAX,
     SeenMessage, Selection, SortKey, StoredMessage,
 };
-use crate::Service;
+use crate::directory::Directory;
 use crate::types::{MessageId, ServiceError};
+use crate::{Core, Service};
 
 /// Messages whose bodies are searched at a time.
 const SEARCHED_AT_ONCE: usize = 1_024;
@@ -33,17 +34,23 @@ impl Service {
     pub async fn messages(&self, queue: &str, query: MessageQuery) -> Result<MessagePage, OperatorError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
-        let mut page = self.begin_page(query.into())?;
-        let cursor = self.fill(&entry, &mut page).await?;
+        let mut page = self.core.begin_page(&self.directory, query.into())?;
+        let cursor = self.core.fill(&entry, &mut page).await?;
         let messages = page.messages.into_iter().map(|(message, _)| message.seen).collect();
         Ok(MessagePage { messages, cursor, looked_at: page.looked_at })
     }
+}
 
+impl Core {
     /// An empty page, which holds one of the permits for walks.
-    pub(super) fn begin_page(&self, selection: Selection) -> Result<Page<'_>, ServiceError> {
+    pub(super) fn begin_page(
+        &self,
+        directory: &Directory,
+        selection: Selection,
+    ) -> Result<Page<'_>, ServiceError> {
         Ok(Page {
             _permit: self.walk_permit()?,
-            sieve: Arc::new(Sieve::new(self.clone(), selection)),
+            sieve: Arc::new(Sieve::new(directory.clone(), selection)),
             searches_heads: false,
             spent: Spent::default(),
             looked_at: 0,
@@ -53,10 +60,7 @@ impl Service {
     }
 
     pub(crate) fn walk_permit(&self) -> Result<SemaphorePermit<'_>, ServiceError> {
-        self.inner
-            .walks
-            .try_acquire()
-            .map_err(|_| ServiceError::Busy("as many walks over messages as may be"))
+        self.walks.try_acquire().map_err(|_| ServiceError::Busy("as many walks over messages as may be"))
     }
 
     /// Walks until the page is full, a bound is reached or the queue ends; answers where to go on.
@@ -71,9 +75,9 @@ impl Service {
         }
         let wanted = query.id.map(MessageId::place);
         let shards = match wanted {
-            Some((shard, _)) if shard.0 == 0 || shard.0 > self.shards() => return Ok(None),
+            Some((shard, _)) if shard.0 == 0 || shard.0 > self.directory.shards() => return Ok(None),
             Some((shard, _)) => shard.0..=shard.0,
-            None => 1..=self.shards(),
+            None => 1..=self.directory.shards(),
         };
         let filter = query.filter();
         let first = query.cursor.map_or(*shards.start(), |cursor| cursor.shard.0);
@@ -86,8 +90,7 @@ impl Service {
             while let Some(from) = next {
                 let walk =
                     Walk { shard, queue: entry.id, from, visited: query.visited, filter: filter.clone() };
-                let stretch =
-                    self.inner.node.browse(walk, page.wanted(), CALL_LOOKS_MAX - page.looked_at).await?;
+                let stretch = self.node.browse(walk, page.wanted(), CALL_LOOKS_MAX - page.looked_at).await?;
                 // A shard that does not have the queue yet has no messages of it.
                 let epoch = stretch.epoch.unwrap_or(QueueEpoch { queue: entry.id, epoch: 0 });
                 if start.is_some_and(|cursor| stretch.epoch.is_some() && cursor.place.queue != epoch) {
@@ -116,7 +119,7 @@ impl Service {
         wanted: Option<(GroupId, BodyRef)>,
     ) -> Result<bool, OperatorError> {
         let bodies = wanted.iter().map(|(_, body)| *body).collect();
-        Ok(self.inner.node.look_up(stretch, bodies).await?.contains(&LookedUp::Gone))
+        Ok(self.node.look_up(stretch, bodies).await?.contains(&LookedUp::Gone))
     }
 
     /// Puts what a stretch found on the page; answers where to go on when the page is full.
@@ -141,7 +144,7 @@ impl Service {
                 return Ok(Some(Place { lane: batch[0].id.lane, sequence: batch[0].id.sequence }));
             }
             let bodies = batch.iter().map(|view| view.slot.body).collect();
-            let read = self.inner.node.look_up_with_heads(stretch, bodies).await?;
+            let read = self.node.look_up_with_heads(stretch, bodies).await?;
             let (sieve, before) = (page.sieve.clone(), page.spent);
             let read = batch.iter().cloned().zip(read).collect();
             let sift = move || sieve.sift(shard, read, before);

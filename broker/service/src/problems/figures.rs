@@ -7,9 +7,9 @@ use cmq_metrics::node::NodeFigures;
 use cmq_metrics::problems::ProblemFigures;
 
 use crate::types::ServiceError;
-use crate::{Service, view};
+use crate::{Core, view};
 
-impl Service {
+impl Core {
     /// The queues and subscriptions that have series in `shown` get these too. Of each kind, `shown_max` problems are named.
     pub(crate) async fn problem_figures(
         &self,

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use super::readings::all_removals;
 use super::survey::Survey;
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// The least time between two lines of a cause, and the longest between two surveys, which also notice the refusals of quotas.
@@ -44,31 +44,31 @@ pub(super) struct Growth {
 
 impl RemovalLog {
     /// Logs the growth at most once a minute, while this broker leads the catalogue.
-    pub(crate) async fn run(mut self, service: &Service) -> Infallible {
+    pub(crate) async fn run(mut self, core: &Core) -> Infallible {
         loop {
             // After a failure, the next line includes what this one would have had.
-            if self.write(service).await.unwrap_or(false) {
+            if self.write(core).await.unwrap_or(false) {
                 sleep(PERIOD).await;
             } else {
-                _ = timeout(PERIOD, self.totals_change(service)).await;
+                _ = timeout(PERIOD, self.totals_change(core)).await;
             }
         }
     }
 
-    async fn totals_change(&self, service: &Service) {
+    async fn totals_change(&self, core: &Core) {
         loop {
             sleep(POLL_INTERVAL).await;
-            if service.inner.node.query(all_removals).await.is_ok_and(|now| Some(now) != self.totals) {
+            if core.node.query(all_removals).await.is_ok_and(|now| Some(now) != self.totals) {
                 return;
             }
         }
     }
 
     /// Returns whether anything has grown since the previous call.
-    async fn write(&mut self, service: &Service) -> Result<bool, ServiceError> {
-        let leads = service.inner.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
-        let survey = service.problem_survey().await?;
-        let grown = self.advance(&survey, service.clock().0);
+    async fn write(&mut self, core: &Core) -> Result<bool, ServiceError> {
+        let leads = core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
+        let survey = core.problem_survey().await?;
+        let grown = self.advance(&survey, core.clock().0);
         for Growth { cause, messages, total, from } in grown.iter().filter(|_| leads) {
             if matches!(cause, RemovalCause::Expired | RemovalCause::Corrupted) {
                 tracing::warn!(?cause, messages, total, from, "messages were lost");

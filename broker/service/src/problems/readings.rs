@@ -13,7 +13,7 @@ use cmq_replication::driver::Driver;
 use cmq_replication::figures::SURVEY_QUEUES;
 use cmq_replication::runtime::Token;
 
-use crate::Service;
+use crate::Core;
 use crate::operator::{CALL_LOOKS_MAX, is_stuck};
 use crate::types::ServiceError;
 
@@ -49,10 +49,10 @@ pub(super) struct Deleted {
 }
 
 pub(super) async fn of_queues(
-    service: &Service,
+    core: &Core,
     queues: &[QueueId],
 ) -> Result<HashMap<QueueId, Reading>, ServiceError> {
-    paged(service, queues, SURVEY_QUEUES, |driver, queue| Reading {
+    paged(core, queues, SURVEY_QUEUES, |driver, queue| Reading {
         counts: driver.counts(queue),
         removals: removals(driver, queue),
         expired_uncounted: expired_uncounted(driver, queue),
@@ -63,15 +63,15 @@ pub(super) async fn of_queues(
 
 /// The queues share one budget of groups. Each spends its part on its oldest groups, which is where stuck ones end up.
 pub(super) async fn of_groups(
-    service: &Service,
+    core: &Core,
     queues: &[QueueId],
     now_ms: u64,
 ) -> Result<HashMap<QueueId, Groups>, ServiceError> {
-    let shards = usize::from(service.shards().max(1));
+    let shards = usize::from(core.directory.shards().max(1));
     let examined = (CALL_LOOKS_MAX / (queues.len().max(1) * shards))
         .min(STEP_LOOKS_MAX / shards)
         .max(GROUPS_EXAMINED_MIN);
-    paged(service, queues, STEP_LOOKS_MAX.div_ceil(examined * shards), move |driver, queue| {
+    paged(core, queues, STEP_LOOKS_MAX.div_ceil(examined * shards), move |driver, queue| {
         let mut groups = Groups::default();
         for shard in driver.shard_machines() {
             let (found, rest) = shard.blockages(queue, Blockage::FIRST, examined);
@@ -125,17 +125,10 @@ fn subject_of(stored_name: &str, tenant: Option<&str>) -> Subject {
 }
 
 async fn paged<T: Send + 'static>(
-    service: &Service,
+    core: &Core,
     queues: &[QueueId],
     page_size: usize,
     read: impl Fn(&Driver<Token>, QueueId) -> T + Copy + Send + 'static,
 ) -> Result<HashMap<QueueId, T>, ServiceError> {
-    let mut all = HashMap::with_capacity(queues.len());
-    for page in queues.chunks(page_size) {
-        let page = page.to_vec();
-        let query =
-            move |driver: &Driver<Token>| Vec::from_iter(page.iter().map(|id| (*id, read(driver, *id))));
-        all.extend(service.inner.node.query(query).await?);
-    }
-    Ok(all)
+    Ok(queues.iter().copied().zip(core.read_queues(queues, page_size, read).await?).collect())
 }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::readings::{self, Deleted, Reading};
 use super::rules::Findings;
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// How long a survey of many queues is shared, so that its cost does not grow with the number of consoles.
@@ -61,21 +61,19 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// `service` must have no scope.
-    pub(super) async fn take(service: &Service) -> Result<Self, ServiceError> {
-        let mut findings = Findings::new(service.clock().0);
-        let mut holders = survey_queues(service, &mut findings).await?;
-        holders.extend(survey_topics(service, &mut findings).await?);
-        for queue in service.schedule_page(None, usize::MAX).await?.queues {
+    pub(super) async fn take(core: &Core) -> Result<Self, ServiceError> {
+        let mut findings = Findings::new(core.clock().0);
+        let mut holders = survey_queues(core, &mut findings).await?;
+        holders.extend(survey_topics(core, &mut findings).await?);
+        for queue in core.all_schedules().await? {
             consume_budget().await;
             findings.check_schedules(&queue);
         }
-        let query =
-            service.inner.node.query(|driver| (readings::deleted(driver), readings::all_removals(driver)));
+        let query = core.node.query(|driver| (readings::deleted(driver), readings::all_removals(driver)));
         let (deleted, removals) = query.await?;
         findings.check_deleted(deleted.values());
-        let (quotas, now_ms) = (service.inner.quotas.stats(), findings.now_ms());
-        let mut refusals = service.inner.problems.refusals.lock().unwrap_or_else(PoisonError::into_inner);
+        let (quotas, now_ms) = (core.quotas.stats(), findings.now_ms());
+        let mut refusals = core.problems.refusals.lock().unwrap_or_else(PoisonError::into_inner);
         refusals.refusing(&quotas, now_ms).into_iter().for_each(|quota| findings.add_quota(quota));
         Ok(Self { taken: Instant::now(), problems: findings.into_sorted(), holders, deleted, removals })
     }
@@ -103,17 +101,17 @@ impl Survey {
     }
 }
 
-async fn survey_queues(service: &Service, findings: &mut Findings) -> Result<Vec<Holder>, ServiceError> {
-    let (queues, now_ms) = (service.queues(), findings.now_ms());
-    let readings = readings::of_queues(service, &Vec::from_iter(queues.iter().map(|queue| queue.id))).await?;
+async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holder>, ServiceError> {
+    let (queues, now_ms) = (core.directory.all(), findings.now_ms());
+    let readings = readings::of_queues(core, &Vec::from_iter(queues.iter().map(|queue| queue.id))).await?;
     let busy_fifo = queues.iter().filter(|queue| {
         let counts = &readings[&queue.id].counts;
         queue.attributes.kind != QueueKind::Standard && counts.active + counts.in_flight > 0
     });
     let busy_fifo = Vec::from_iter(busy_fifo.map(|queue| queue.id));
-    let groups = readings::of_groups(service, &busy_fifo, now_ms).await?;
+    let groups = readings::of_groups(core, &busy_fifo, now_ms).await?;
     let targets = queues.iter().filter_map(|queue| Some(queue.attributes.dead_letter?.queue));
-    let dead_letter_queues: HashSet<_> = targets.chain(service.subscription_dead_letter_queues()).collect();
+    let dead_letter_queues: HashSet<_> = targets.chain(core.subscription_dead_letter_queues()).collect();
 
     let mut holders = Vec::with_capacity(queues.len());
     for queue in &queues {
@@ -133,13 +131,13 @@ async fn survey_queues(service: &Service, findings: &mut Findings) -> Result<Vec
     Ok(holders)
 }
 
-async fn survey_topics(service: &Service, findings: &mut Findings) -> Result<Vec<Holder>, ServiceError> {
-    let (subscriptions, now_ms) = (service.subscription_overviews().await?, findings.now_ms());
-    let mut topics = service.directory.topics().topics();
+async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holder>, ServiceError> {
+    let (subscriptions, now_ms) = (core.subscription_overviews().await?, findings.now_ms());
+    let mut topics = core.directory.topics().topics();
     topics.retain(|topic| topic.settings.fifo.is_some());
     let mut hidden = Vec::from_iter(topics.iter().map(|topic| topic.id));
     hidden.extend(subscriptions.iter().flat_map(|one| one.queues()));
-    let readings = readings::of_queues(service, &hidden).await?;
+    let readings = readings::of_queues(core, &hidden).await?;
 
     let mut holders = Vec::new();
     for topic in &topics {

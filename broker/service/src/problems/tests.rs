@@ -204,8 +204,8 @@ async fn many_queues_share_a_survey_and_the_list_has_the_worst_of_a_kind() {
     let list = stage.list(2).await;
     assert_eq!(Vec::from_iter(list.problems.iter().map(|it| it.subject.to_string())), ["z-oldest", "q0"]);
     assert_eq!(list.omitted_of(ProblemKind::OldBacklog), SURVEY_QUEUES as u64 - 1);
-    let survey = service.problem_survey().await.unwrap();
-    let is_shared = Arc::ptr_eq(&survey, &service.problem_survey().await.unwrap());
+    let survey = service.core.problem_survey().await.unwrap();
+    let is_shared = Arc::ptr_eq(&survey, &service.core.problem_survey().await.unwrap());
     assert!(is_shared || !survey.is_reusable());
     stage.node.end().await;
 }
@@ -238,7 +238,7 @@ async fn the_log_has_each_growth_once() {
     let service = &stage.node.service;
     let pass = async |log: &mut RemovalLog| {
         service.catch_up().await.unwrap();
-        log.advance(&service.problem_survey().await.unwrap(), service.clock().0)
+        log.advance(&service.core.problem_survey().await.unwrap(), service.clock().0)
     };
     let growth = |cause, messages, total, from: &str| Growth { cause, messages, total, from: from.into() };
     let mut log = RemovalLog::default();

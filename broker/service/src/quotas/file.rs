@@ -84,8 +84,8 @@ impl QuotaFile {
 
     fn apply(self, service: &Service, metrics: &FileMetrics) {
         let entries = self.policy.entry_count();
-        service.inner.quotas.set_policy(self.policy);
-        service.update_shares();
+        service.core.quotas.set_policy(self.policy);
+        service.core.update_shares();
         metrics.took(entries);
         tracing::info!(file = %self.path.display(), entries, "quotas loaded");
     }

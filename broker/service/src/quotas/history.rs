@@ -9,17 +9,17 @@ use cmq_engine::outcome::Handled;
 use cmq_replication::GroupId;
 
 use super::ledger::Footprint;
-use crate::Service;
+use crate::Core;
 use crate::topics::faults::Fault;
 use crate::types::ServiceError;
 
 /// Segments of one namespace that go in one round.
 const SEGMENTS_AT_ONCE: usize = 256;
 
-impl Service {
+impl Core {
     /// Drops history, oldest segment first, where it would make a subscription miss messages. What fails is left for a later call.
     pub(crate) async fn drop_excess_history(&self) -> Result<(), ServiceError> {
-        let due = self.inner.quotas.ledger().map(|mut ledger| ledger.take_history_due()).unwrap_or_default();
+        let due = self.quotas.ledger().map(|mut ledger| ledger.take_history_due()).unwrap_or_default();
         for (namespace, hard_limit) in due {
             if self.is_suspended_at_hard_limit(&namespace)
                 && !Fault::HistorySuspends.is_active()
@@ -64,13 +64,13 @@ impl Service {
         &self,
         namespace: &str,
     ) -> Result<Option<(u64, GroupId, DeliveryId)>, ServiceError> {
-        let queues = self.directory.unscoped().all().into_iter();
+        let queues = self.directory.all().into_iter();
         let ids: Vec<QueueId> =
             queues.filter(|queue| queue.tenant() == Some(namespace)).map(|queue| queue.id).collect();
         let mut candidates = Vec::new();
         for page in ids.chunks(self.queues_per_query()) {
             let page = page.to_vec();
-            let oldest = self.inner.node.query(move |driver| {
+            let oldest = self.node.query(move |driver| {
                 let segments = (1..).zip(driver.shard_machines()).flat_map(|(number, shard)| {
                     let oldest = page.iter().filter_map(|id| shard.oldest_history(*id));
                     oldest.map(move |(start_ms, segment)| (start_ms, GroupId(number), segment))

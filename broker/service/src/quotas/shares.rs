@@ -5,7 +5,7 @@ use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, TopicPut};
 
 use super::QuotaExceeded;
 use super::holdings::{Charge, Reservation, Resource};
-use crate::Service;
+use crate::Core;
 use crate::topics::{TopicError, subscriber_namespace};
 use crate::types::ServiceError;
 
@@ -13,16 +13,16 @@ pub(crate) const SETTINGS_SHARE_USED: TopicError = TopicError::Forbidden(
     "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some",
 );
 
-impl Service {
+impl Core {
     /// Whether namespaces are held to shares. They are opt-in, because they refuse what a broker without them accepts.
     pub(crate) fn has_shares(&self) -> bool {
-        self.inner.node.has_shares()
+        self.node.has_shares()
     }
 
     /// Follows a change of the two settings that ask for shares.
     pub(crate) fn update_shares(&self) {
-        let has_quotas = self.inner.quotas.ledger().is_some_and(|ledger| ledger.policy().entry_count() > 0);
-        self.inner.node.want_shares(has_quotas || self.naming() == Naming::PerNamespace);
+        let has_quotas = self.quotas.ledger().is_some_and(|ledger| ledger.policy().entry_count() > 0);
+        self.node.want_shares(has_quotas || self.naming() == Naming::PerNamespace);
     }
 
     /// Reserves what a command adds to a declared queue. None: it can add nothing.
@@ -79,10 +79,8 @@ impl Service {
         bytes: usize,
         old: Option<&QueueEntry>,
     ) -> Result<Reservation<'_>, (Resource, usize)> {
-        let (holdings, limits) = (
-            self.directory.holdings(),
-            self.inner.quotas.ledger().map(|ledger| ledger.policy().limits(tenant)),
-        );
+        let (holdings, limits) =
+            (self.directory.holdings(), self.quotas.ledger().map(|ledger| ledger.policy().limits(tenant)));
         let has_quota =
             |resource| resource == Resource::Queues && limits.is_some_and(|limits| limits.queues.is_some());
         holdings.reserve(Charge::new(Some(tenant), kind, bytes).beyond(old), |resource| {

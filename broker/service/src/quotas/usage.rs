@@ -12,8 +12,8 @@ use tokio::time::timeout;
 
 use super::Policy;
 use super::ledger::Footprint;
-use crate::Service;
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 /// Queues times shards in one query. The driver serves requests between two queries.
 const COUNTS_PER_QUERY: usize = 1_024;
@@ -24,7 +24,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn quota_usage(&self) -> Result<QuotaList, ServiceError> {
-        let policy = self.quota_policy();
+        let policy = self.core.quota_policy();
         let row = |(namespace, footprint): (String, Footprint)| {
             let limits = policy.limits(&namespace);
             NamespaceUsage {
@@ -37,28 +37,30 @@ impl Service {
         let is_visible = |namespace: &str| {
             self.directory.scope().is_none_or(|scope| scope.namespaces().iter().any(|own| own == namespace))
         };
-        let mut footprints = self.measure(&policy, is_visible).await?;
+        let mut footprints = self.core.measure(&policy, is_visible).await?;
         footprints.retain(|namespace, _| is_visible(namespace));
         Ok(QuotaList { namespaces: footprints.into_iter().map(row).collect() })
     }
 
     /// Updates the usage by which sends are admitted. If the driver does not respond, the last measurement stays in force.
     pub async fn refresh_quota_usage(&self) {
-        let Some(policy) = self.inner.quotas.ledger().map(|ledger| ledger.policy()) else { return };
+        let Some(policy) = self.core.quotas.ledger().map(|ledger| ledger.policy()) else { return };
         let measured =
-            self.measure(&policy, |namespace| policy.limits(namespace).backlog_bytes.is_some()).await;
-        if let (Ok(footprints), Some(mut ledger)) = (measured, self.inner.quotas.ledger()) {
+            self.core.measure(&policy, |namespace| policy.limits(namespace).backlog_bytes.is_some()).await;
+        if let (Ok(footprints), Some(mut ledger)) = (measured, self.core.quotas.ledger()) {
             ledger.record(&footprints);
         }
     }
+}
 
+impl Core {
     /// How many queues one query of the driver may look at, on all shards.
     pub(super) fn queues_per_query(&self) -> usize {
-        COUNTS_PER_QUERY.div_ceil(self.shards().max(1).into())
+        COUNTS_PER_QUERY.div_ceil(self.directory.shards().max(1).into())
     }
 
     pub(super) fn quota_policy(&self) -> Arc<Policy> {
-        self.inner.quotas.ledger().map(|ledger| ledger.policy()).unwrap_or_default()
+        self.quotas.ledger().map(|ledger| ledger.policy()).unwrap_or_default()
     }
 
     pub(super) async fn measure(
@@ -75,7 +77,7 @@ impl Service {
             None => {}
         };
         self.directory.topics().for_each_charged_queue(&mut charge).await;
-        for queue in self.directory.unscoped().all() {
+        for queue in self.directory.all() {
             consume_budget().await;
             let Some(namespace) = queue.tenant() else { continue };
             let footprint = footprints.entry(namespace.to_owned()).or_default();
@@ -93,7 +95,7 @@ impl Service {
         for page in to_measure.chunks(self.queues_per_query()) {
             let ids = Vec::from_iter(page.iter().map(|(id, _)| *id));
             let query =
-                self.inner.node.query(move |driver| Vec::from_iter(ids.iter().map(|id| driver.counts(*id))));
+                self.node.query(move |driver| Vec::from_iter(ids.iter().map(|id| driver.counts(*id))));
             let counted = timeout(HANGS_AFTER, query).await.unwrap_or(Err(QueryError::Hangs))?;
             for ((_, namespace), counts) in page.iter().zip(counted) {
                 footprints.get_mut(*namespace).expect("it was inserted above").add(&counts);

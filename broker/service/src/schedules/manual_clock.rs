@@ -30,7 +30,7 @@ pub(crate) async fn advance(service: &Service, by_ms: u64) -> Result<u64, Advanc
 
 fn stops(service: &Service, now_ms: u64, end_ms: u64) -> BTreeSet<u64> {
     let mut stops = BTreeSet::new();
-    for state in service.scheduled_queues().iter().flat_map(|queue| State::all_of(queue)) {
+    for state in service.directory.scheduled_queues().iter().flat_map(|queue| State::all_of(queue)) {
         let (Ok(cron), false) = (state.cron(), state.schedule.suspend) else { continue };
         let deadline_ms = u64::from(state.schedule.starting_deadline_seconds) * 1_000;
         let ticks = || cron.ticks_after(now_ms).take_while(|tick_ms| *tick_ms <= end_ms);
@@ -42,11 +42,11 @@ fn stops(service: &Service, now_ms: u64, end_ms: u64) -> BTreeSet<u64> {
 }
 
 async fn step(service: &Service, by_ms: u64) -> Result<u64, AdvanceError> {
-    let now_ms = service.inner.node.advance(by_ms).await?;
-    let queues = Vec::from_iter(service.scheduled_queues().iter().map(|queue| queue.id));
+    let now_ms = service.core.node.advance(by_ms).await?;
+    let queues = Vec::from_iter(service.directory.scheduled_queues().iter().map(|queue| queue.id));
     let all = queues.into_iter().map(|id| async move {
         loop {
-            match service.propose_ticks(id).await {
+            match service.core.propose_ticks(&service.directory, id).await {
                 Ok(Attempt::Moved) => {}
                 Ok(Attempt::WaitsFor(_)) => return,
                 Err(_) => sleep(PAUSE_MIN).await,

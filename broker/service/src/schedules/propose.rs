@@ -12,10 +12,11 @@ use futures_util::future::join_all;
 use super::message::message;
 use super::state::State;
 use super::{Problems, rfc3339};
+use crate::directory::Directory;
 use crate::send::parts;
 use crate::trace::{Caller, Notes};
 use crate::types::ServiceError;
-use crate::{Service, failure};
+use crate::{Core, failure};
 
 const TOO_MANY_NAMES: &str = "the queue has had too many names of schedules within a day; reuse one, or wait";
 
@@ -28,11 +29,16 @@ pub(super) enum Attempt {
     WaitsFor(u64),
 }
 
-impl Service {
-    pub(super) async fn propose_ticks(&self, id: QueueId) -> Result<Attempt, ServiceError> {
-        let shared = &self.inner.schedules;
+impl Core {
+    /// A queue that `directory` does not show has no ticks.
+    pub(super) async fn propose_ticks(
+        &self,
+        directory: &Directory,
+        id: QueueId,
+    ) -> Result<Attempt, ServiceError> {
+        let shared = &self.schedules;
         let _place = shared.places.acquire().await;
-        let Some(queue) = self.directory.find_id(id) else { return Ok(Attempt::WaitsFor(u64::MAX)) };
+        let Some(queue) = directory.find_id(id) else { return Ok(Attempt::WaitsFor(u64::MAX)) };
         let (mut due, mut next_ms) = (Vec::new(), u64::MAX);
         for state in self.read_progress(State::all_of(&queue).collect()).await? {
             let Ok(cron) = state.cron() else { continue };
@@ -49,11 +55,11 @@ impl Service {
         self.refresh().await?;
         let is_current =
             |now: &QueueEntry| now.labels.started_schedules().eq(queue.labels.started_schedules());
-        if !self.directory.find_id(id).is_some_and(|now| is_current(&now)) {
+        if !directory.find_id(id).is_some_and(|now| is_current(&now)) {
             return Ok(Attempt::Moved);
         }
         let refusals = join_all(due.iter().map(async |(state, tick)| {
-            let error = self.propose(&queue, state, *tick).await.err()?;
+            let error = self.propose(directory, &queue, state, *tick).await.err()?;
             Some((state.schedule.name.clone(), error.to_string()))
         }));
         let problems = refusals.await.into_iter().flatten().collect();
@@ -68,7 +74,13 @@ impl Service {
         Ok(attempt)
     }
 
-    async fn propose(&self, queue: &QueueEntry, state: &State, tick: Tick) -> Result<(), ServiceError> {
+    async fn propose(
+        &self,
+        directory: &Directory,
+        queue: &QueueEntry,
+        state: &State,
+        tick: Tick,
+    ) -> Result<(), ServiceError> {
         // The send would wait for its timeout, and keep a place from the queues of healthy shards.
         if !state.has_leader {
             return Err(failure(Reply::NoLeader));
@@ -78,18 +90,17 @@ impl Service {
             self.check_backlog_quota(queue)?;
         }
         let message = message(&state.schedule, &queue.attributes, tick.time_ms());
-        let sender =
-            Caller::new(Some(&format!("schedule {}", state.schedule.name)), None, None).calling(self);
-        let notes = Notes::before_send(&sender, queue.id, slice::from_ref(&message));
+        let sender = Caller::new(Some(&format!("schedule {}", state.schedule.name)), None, None);
+        let notes = Notes::before_send(self, Some(&sender), queue.id, slice::from_ref(&message));
         let (mut message, body) = parts(queue, message);
         message.set_tick(tick);
-        match self.inner.node.send(queue.id, vec![message], vec![body], Some(state.shard)).await {
+        match self.node.send(queue.id, vec![message], vec![body], Some(state.shard)).await {
             Reply::Sent(shard, stored) => {
                 notes.inspect(|notes| notes.sent(shard, &stored));
                 Ok(())
             }
             Reply::Refused(Refusal::ShardFull) => Err(ServiceError::Busy(TOO_MANY_NAMES)),
-            Reply::Refused(refusal) => Err(self.refused(refusal, queue).await),
+            Reply::Refused(refusal) => Err(self.refused(directory, refusal, queue).await),
             other => Err(failure(other)),
         }
     }

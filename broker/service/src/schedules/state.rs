@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::label::{decode, key};
 use super::{Cron, Invalid};
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// The head start of a shard's leader. Followers then mostly find a tick stored, and write nothing.
@@ -30,7 +30,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// The schedules of a queue, before [`Service::read_progress`].
+    /// The schedules of a queue, before [`Core::read_progress`].
     pub(super) fn all_of(queue: &QueueEntry) -> impl Iterator<Item = Self> {
         queue.labels.started_schedules().filter_map(|(line, start_ms)| {
             let schedule = decode(line)?;
@@ -92,18 +92,18 @@ fn home(queue: &QueueEntry, schedule: &Schedule) -> GroupId {
     GroupId(queue.home(group).unwrap_or(1 + (queue.id.0 % u32::from(queue.shards)) as u16))
 }
 
-impl Service {
+impl Core {
     /// The time of day by the clocks of most brokers, or by its own if the driver is busy.
     pub(crate) async fn time_of_day_ms(&self) -> u64 {
         // A query sees the time of the turn before it, and causes the next one.
-        let read = || self.inner.node.query(|driver| driver.time_of_day_ms());
+        let read = || self.node.query(|driver| driver.time_of_day_ms());
         _ = read().await;
         read().await.unwrap_or(self.clock().0)
     }
 
     /// Fills in what the shards know. It may be stale, which a shard notices when it gets the tick.
     pub(super) async fn read_progress(&self, mut states: Vec<State>) -> Result<Vec<State>, ServiceError> {
-        let read = self.inner.node.query(move |driver| {
+        let read = self.node.query(move |driver| {
             let (shards, leaders) = (Vec::from_iter(driver.shard_machines()), driver.leaders());
             let now_ms = driver.time_of_day_ms();
             for state in &mut states {

@@ -8,8 +8,9 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_metrics::schedules::ScheduleFigures;
 
 use super::state::State;
+use crate::directory::Directory;
 use crate::types::ServiceError;
-use crate::{Service, view};
+use crate::{Core, Service, view};
 
 impl Service {
     /// The schedules of a queue, with all that was stored before this call.
@@ -19,13 +20,13 @@ impl Service {
     pub async fn schedules(&self, queue: &str, shows_bodies: bool) -> Result<QueueSchedules, ServiceError> {
         self.catch_up().await?;
         let show = |state: &State| {
-            let mut status = self.schedule_status(state);
+            let mut status = self.core.schedule_status(state);
             if shows_bodies {
                 status.schedule.body.clone_from(&state.schedule.body);
             }
             status
         };
-        Ok(self.schedule_lists(&[self.find(queue).await?], show).await?.remove(0))
+        Ok(self.core.schedule_lists(&[self.find(queue).await?], show).await?.remove(0))
     }
 
     /// The queues with schedules whose names come behind `after`. The cursor is the last name.
@@ -39,17 +40,33 @@ impl Service {
     ) -> Result<SchedulePage, ServiceError> {
         let (queues, has_more) = self.directory.page_after(after, limit, has_schedules);
         let mut page = SchedulePage::default();
-        page.queues = self.schedule_lists(&queues, |state| self.schedule_status(state)).await?;
+        page.queues = self.core.schedule_lists(&queues, |state| self.core.schedule_status(state)).await?;
         page.cursor = queues.last().filter(|_| has_more).map(|last| last.name.to_string());
         Ok(page)
     }
+}
 
-    pub(crate) async fn schedule_figures(&self, shown_max: usize) -> Result<ScheduleFigures, ServiceError> {
-        Ok(ScheduleFigures::new(&self.schedule_lists(&self.scheduled_queues(), recorded).await?, shown_max))
+impl Directory {
+    pub(super) fn scheduled_queues(&self) -> Vec<Arc<QueueEntry>> {
+        self.page_after(None, usize::MAX, has_schedules).0
+    }
+}
+
+impl Core {
+    pub(crate) async fn schedule_figures(
+        &self,
+        directory: &Directory,
+        shown_max: usize,
+    ) -> Result<ScheduleFigures, ServiceError> {
+        Ok(ScheduleFigures::new(
+            &self.schedule_lists(&directory.scheduled_queues(), recorded).await?,
+            shown_max,
+        ))
     }
 
-    pub(super) fn scheduled_queues(&self) -> Vec<Arc<QueueEntry>> {
-        self.directory.page_after(None, usize::MAX, has_schedules).0
+    /// The schedules of all queues.
+    pub(crate) async fn all_schedules(&self) -> Result<Vec<QueueSchedules>, ServiceError> {
+        self.schedule_lists(&self.directory.scheduled_queues(), |state| self.schedule_status(state)).await
     }
 
     async fn schedule_lists(
@@ -75,7 +92,7 @@ impl Service {
                 "the clock was set back, and no tick is sent twice; wait, or rename the schedule".into(),
             );
         }
-        let problems = self.inner.schedules.problems();
+        let problems = self.schedules.problems();
         status.problem =
             status.problem.or_else(|| problems.get(&state.queue)?.get(&state.schedule.name).cloned());
         status

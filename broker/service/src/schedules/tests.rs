@@ -9,11 +9,11 @@ use cmq_replication::driver::Config;
 use tempfile::TempDir;
 
 use super::*;
-use crate::Rules;
 use crate::declare::{Extras, Leaving, NEEDS_UPGRADE, Takeover, WantedQueue};
 use crate::quotas::Policy;
 use crate::testing::TestNode;
 use crate::types::{ReceivedMessage, ServiceError};
+use crate::{Rules, Scope};
 
 /// One queue under a manual clock, which is a second past a minute.
 struct Stage {
@@ -151,7 +151,7 @@ async fn a_fifo_queue_takes_equal_bodies_in_the_group_of_their_schedule() {
 async fn ticks_obey_the_backlog_quota_and_not_the_rate() {
     let stage = Stage::start().await;
     stage.declare(|_| ()).await.unwrap();
-    let quotas = &stage.node.service.inner.quotas;
+    let quotas = &stage.node.service.core.quotas;
     quotas.set_policy(Policy::parse("[{namespace: shop, sendsPerSecond: 1, backlog: 10}]").unwrap());
     assert_eq!(stage.after(5).await.len(), 5);
     stage.node.service.refresh_quota_usage().await;
@@ -193,4 +193,16 @@ fn a_schedule_that_could_never_send_is_refused() {
         let errors = check(&schedules, &attributes);
         assert!(matches!(&errors[..], [it] if it.index == 1 && it.to_string().contains(cause)), "{errors:?}");
     }
+}
+
+#[tokio::test]
+async fn a_handle_that_advances_the_clock_sends_only_the_ticks_of_its_scope() {
+    let stage = Stage::start().await;
+    stage.declare(|_| ()).await.unwrap();
+    for (namespace, has_ticked) in [("bank", false), ("shop", true)] {
+        let service = stage.node.service.within(Scope::new(vec![namespace.into()]).into());
+        service.advance_clock(Duration::from_mins(1)).await.unwrap();
+        assert_eq!(stage.status().await.last_tick_ms.is_some(), has_ticked, "{namespace}");
+    }
+    stage.node.end().await;
 }

@@ -27,11 +27,12 @@ pub(crate) async fn run(service: &Service) {
     let (minute, mut tasks) = (watch::Sender::new(0), JoinSet::new());
     let mut running: BTreeMap<QueueId, (u64, AbortHandle)> = BTreeMap::new();
     loop {
-        let revisions = BTreeMap::from_iter(service.scheduled_queues().iter().map(|it| (it.id, it.revision)));
+        let revisions =
+            BTreeMap::from_iter(service.directory.scheduled_queues().iter().map(|it| (it.id, it.revision)));
         for (id, (_, task)) in running.extract_if(.., |id, (revision, _)| revisions.get(id) != Some(revision))
         {
             task.abort();
-            service.inner.schedules.problems().remove(&id);
+            service.core.schedules.problems().remove(&id);
         }
         for (id, revision) in revisions {
             running
@@ -51,7 +52,7 @@ pub(crate) async fn run(service: &Service) {
 
 /// Publishes the start of the current minute, and returns when to look again.
 async fn announce(service: &Service, minute: &watch::Sender<u64>) -> Duration {
-    let now_ms = service.time_of_day_ms().await;
+    let now_ms = service.core.time_of_day_ms().await;
     let start_ms = now_ms - now_ms % MINUTE_MS;
     minute.send_if_modified(|shown_ms| std::mem::replace(shown_ms, start_ms) != start_ms);
     // A manual clock may stand just before a minute.
@@ -61,7 +62,7 @@ async fn announce(service: &Service, minute: &watch::Sender<u64>) -> Duration {
 async fn follow(service: Service, queue: QueueId, mut minute: watch::Receiver<u64>) {
     let mut pause = PAUSE_MIN;
     loop {
-        match service.propose_ticks(queue).await {
+        match service.core.propose_ticks(&service.directory, queue).await {
             Ok(Attempt::Moved) => pause = PAUSE_MIN,
             Ok(Attempt::WaitsFor(tick_ms)) if tick_ms > *minute.borrow() => {
                 pause = PAUSE_MIN;

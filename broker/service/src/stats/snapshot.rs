@@ -65,7 +65,7 @@ impl Snapshot {
             at_ms: wall_clock::now_ms(),
         };
         let of_queues = queues.iter().filter_map(|queue| Some(queue.attributes.dead_letter?.queue));
-        let dead_letter_queues = of_queues.chain(service.subscription_dead_letter_queues()).collect();
+        let dead_letter_queues = of_queues.chain(service.core.subscription_dead_letter_queues()).collect();
         Ok(Self {
             taken: Instant::now(),
             queues,

@@ -8,8 +8,8 @@ use cmq_engine::catalogue::Labels;
 use super::labels::BY_ADMIN_API;
 use super::settings::DEFAULT_BASE_URL;
 use super::{Dialect, PushMessage, Subscription};
-use crate::Service;
 use crate::account::Region;
+use crate::{Core, Service};
 
 /// Begins the tag of a copy whose push headers need another ARN than its subscription has. A publisher's tags are shorter.
 pub(super) const ARN_TAG: &str = "x-amz-sns-topic-arn=";
@@ -42,12 +42,23 @@ impl PushMessage {
 impl Service {
     /// Gives all ARNs this region, whichever a caller names. The first one stays. Like the address, it is not stored.
     pub fn set_region(&self, region: Region) {
-        _ = self.inner.topics.region.set(region);
+        _ = self.core.topics.region.set(region);
     }
 
     /// The region of all ARNs. None: each caller has its own.
     pub fn region(&self) -> Option<&str> {
-        self.inner.topics.region.get().map(Region::as_str)
+        self.core.region()
+    }
+
+    /// Says where clients reach this broker, for subscriptions that were given no address. The first one stays.
+    pub fn set_client_url(&self, url: &str) {
+        _ = self.core.topics.client_url.set(url.trim_end_matches('/').into());
+    }
+}
+
+impl Core {
+    pub(crate) fn region(&self) -> Option<&str> {
+        self.topics.region.get().map(Region::as_str)
     }
 
     /// The ARN for a `name` of the topic, in the copy of a message whose publisher named a `region`.
@@ -77,16 +88,11 @@ impl Service {
             .then(|| format!("{ARN_TAG}{arn}").into())
     }
 
-    /// Says where clients reach this broker, for subscriptions that were given no address. The first one stays.
-    pub fn set_client_url(&self, url: &str) {
-        _ = self.inner.topics.client_url.set(url.trim_end_matches('/').into());
-    }
-
     /// What the links in a subscription's messages begin with. The broker's own address is not stored: brokers that read the same
     /// manifests would overwrite each other's.
     pub(super) fn base_url<'a>(&'a self, subscription: &'a Subscription) -> &'a str {
         let stored = &subscription.settings.origin.base_url;
         let is_unset = stored == DEFAULT_BASE_URL && !subscription.has_own_origin();
-        self.inner.topics.client_url.get().filter(|_| is_unset).unwrap_or(stored)
+        self.topics.client_url.get().filter(|_| is_unset).unwrap_or(stored)
     }
 }

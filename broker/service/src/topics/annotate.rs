@@ -48,13 +48,13 @@ impl Service {
         if !old_rest.eq(new_rest) || draft.settings != topic.settings {
             check_undeclared("Topic", topic.owner.as_ref())?;
         }
-        let is_allowed = match self.identity() {
+        let is_allowed = match self.directory.identity() {
             // Signatures change what every subscriber gets.
             Some(identity) => {
                 topic.namespace() == Some(identity.parts().0)
                     || SIGNATURE_VERSION.read(old) == SIGNATURE_VERSION.read(new)
             }
-            None => self.has_namespace(topic.namespace()),
+            None => self.directory.has_namespace(topic.namespace()),
         };
         if !is_allowed {
             return Err(TopicError::Forbidden(

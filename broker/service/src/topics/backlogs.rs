@@ -14,7 +14,7 @@ use tokio::task::coop::consume_budget;
 
 use super::bounds::{Bounds, Intake, Usage, stored};
 use super::{Shared, Subscription, Target, Topic};
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// What some hidden queues hold, and what their ledgers count as removed.
@@ -88,7 +88,7 @@ impl Subscription {
     }
 }
 
-impl Service {
+impl Core {
     /// The hidden queues of a topic and of its subscriptions.
     pub(super) fn queues_of(&self, topic: &Topic) -> Vec<QueueId> {
         let subscriptions = self.index().subscriptions_of(topic);
@@ -102,7 +102,7 @@ impl Service {
         self.local_backlogs(queues).await
     }
 
-    /// As [`Service::backlogs`], for all queues of some subscriptions.
+    /// As [`Core::backlogs`], for all queues of some subscriptions.
     pub(super) async fn backlogs_of(
         &self,
         subscriptions: &[Arc<Subscription>],
@@ -113,22 +113,13 @@ impl Service {
 
     /// The counts, as far as this broker has heard.
     pub(super) async fn local_backlogs(&self, queues: &[QueueId]) -> Result<Backlogs, ServiceError> {
-        let mut backlogs = Backlogs::default();
-        for page in queues.chunks(SURVEY_QUEUES) {
-            let page = page.to_vec();
-            let counted = self.inner.node.query(move |driver| {
-                let removals = |id| {
-                    let ledgers = driver.shard_machines().filter_map(|shard| shard.ledger(id));
-                    ledgers.fold(Removals::default(), |sum, ledger| sum.plus(&ledger.removals))
-                };
-                Vec::from_iter(page.into_iter().map(|id| (id, driver.counts(id), removals(id))))
-            });
-            for (id, counts, removals) in counted.await? {
-                backlogs.counts.insert(id, counts);
-                backlogs.removals.insert(id, removals);
-            }
-        }
-        Ok(backlogs)
+        let counted = self.read_queues(queues, SURVEY_QUEUES, |driver, id| {
+            let ledgers = driver.shard_machines().filter_map(|shard| shard.ledger(id));
+            let removals = ledgers.fold(Removals::default(), |sum, ledger| sum.plus(&ledger.removals));
+            ((id, driver.counts(id)), (id, removals))
+        });
+        let (counts, removals) = counted.await?.into_iter().unzip();
+        Ok(Backlogs { counts, removals })
     }
 
     /// Gives each subscription its allowance, by what all of them hold now.
@@ -138,7 +129,7 @@ impl Service {
             return Ok(());
         }
         let reported_space = self.reported_space().await?;
-        let leads = self.inner.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
+        let leads = self.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
         let mut all = Vec::with_capacity(subscriptions.len());
         for subscription in &subscriptions {
@@ -148,7 +139,7 @@ impl Service {
             // The counters of all brokers add up, so only one of them counts what every ledger shows.
             subscription.activity.follow_expired(expired, self.clock().0, leads);
         }
-        let Shared { bounds, recent_space, .. } = &self.inner.topics;
+        let Shared { bounds, recent_space, .. } = &self.topics;
         let space = recent_space.smooth(reported_space, all.iter().map(Usage::pooled_bytes).sum());
         let allowances = bounds.get().unwrap_or(&Bounds::HIGHEST).allowances(space, &all);
         for ((subscription, usage), allowance) in subscriptions.iter().zip(&all).zip(allowances) {
@@ -185,7 +176,7 @@ impl Service {
             quota_percent: subscription
                 .recipient()
                 .filter(|_| yields)
-                .map_or(0, |namespace| self.inner.quotas.undeleted_percent(namespace)),
+                .map_or(0, |namespace| self.quotas.undeleted_percent(namespace)),
             backlog,
             parked: backlogs.parked_by(subscription),
             age: backlog.oldest_ms.map(since).unwrap_or_default(),

@@ -17,12 +17,12 @@ use subtle::ConstantTimeEq;
 use super::copy::MessageCopy;
 use super::labels::{ACTIVATION, Activation};
 use super::{
-    Dialect, MessageKind, PublishId, PushMessage, PushSettings, Subscription, SubscriptionKey, Topic,
-    TopicError,
+    CopySender, Dialect, MessageKind, PublishId, PushMessage, PushSettings, Subscription, SubscriptionKey,
+    Topic, TopicError,
 };
-use crate::Service;
 use crate::envelope::{Confirmation, ConfirmationKind};
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 /// How long a token is valid, and a pending subscription stays.
 pub const CONFIRM_WITHIN: Duration = Duration::from_secs(2 * 86_400);
@@ -90,7 +90,11 @@ impl Service {
         edit: impl Fn(&mut Labels, bool),
     ) -> Result<Arc<Subscription>, TopicError> {
         let stored = self.topic(topic).await?;
-        let named = self.tokens()?.verify(token, self.clock().0).and_then(|id| self.index().subscription(id));
+        let named = self
+            .core
+            .tokens()?
+            .verify(token, self.clock().0)
+            .and_then(|id| self.core.index().subscription(id));
         let named = named.filter(|named| named.topic_name == stored.name).ok_or(TopicError::TokenInvalid)?;
         let key = SubscriptionKey::Uuid(&named.uuid);
         self.update_subscription::<TopicError>(topic, key, |settings, labels| {
@@ -102,7 +106,9 @@ impl Service {
         .await?;
         self.subscription(topic, key).await
     }
+}
 
+impl Core {
     /// Deletes the subscriptions that were not confirmed or restored in time.
     pub(crate) async fn expire_pending_subscriptions(&self) -> Result<(), TopicError> {
         let expired_before_ms = self.clock().0.saturating_sub(CONFIRM_WITHIN.as_millis() as u64);
@@ -115,11 +121,6 @@ impl Service {
         Ok(())
     }
 
-    pub(super) async fn request_confirmation(&self, subscription: &Subscription) -> Result<(), ServiceError> {
-        let request = self.confirmation(subscription, ConfirmationKind::Subscribe)?;
-        self.store_in_outbox(subscription, &[MessageCopy::new(request)]).await
-    }
-
     /// Tells a confirmed SNS endpoint that its subscription is gone.
     pub(super) fn announce_unsubscription(&self, topic: &Topic, subscription: &Subscription) {
         if !subscription.settings.is_pending {
@@ -130,7 +131,7 @@ impl Service {
     pub(super) fn push_unsubscription(&self, topic: &Topic, subscription: &Subscription) {
         if subscription.settings.dialect == Dialect::Sns
             && !self.are_pushes_paused()
-            && let Some(endpoints) = self.inner.topics.endpoints.get()
+            && let Some(endpoints) = self.topics.endpoints.get()
             && let Some(settings) = PushSettings::of(self, topic, subscription)
             && let Ok(message) = self.confirmation(subscription, ConfirmationKind::Unsubscribe)
         {
@@ -153,7 +154,7 @@ impl Service {
             timestamp_ms: now_ms,
         };
         let (can_restore, base_url) = (subscription.is_deactivated(), self.base_url(subscription));
-        let body = confirmation.render_offering(can_restore, base_url, self.signer()).into();
+        let body = confirmation.render_offering(can_restore, base_url, &self.topics.signer).into();
         let kind = match kind {
             ConfirmationKind::Subscribe => MessageKind::SubscriptionConfirmation,
             ConfirmationKind::Unsubscribe => MessageKind::UnsubscribeConfirmation,
@@ -163,6 +164,13 @@ impl Service {
 
     pub(super) fn tokens(&self) -> Result<Tokens, ServiceError> {
         self.index().tokens().ok_or(ServiceError::Busy("the cluster is being founded"))
+    }
+}
+
+impl CopySender {
+    pub(super) async fn request_confirmation(&self, subscription: &Subscription) -> Result<(), ServiceError> {
+        let request = self.core.confirmation(subscription, ConfirmationKind::Subscribe)?;
+        self.store_in_outbox(subscription, &[MessageCopy::new(request)]).await
     }
 }
 

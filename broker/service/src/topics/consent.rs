@@ -13,7 +13,7 @@ use super::declare::ITEMS_AT_ONCE;
 use super::entry::Draft;
 use super::labels::{AUTHORIZED_QUEUES, CONFINED, PerQueue, QUEUE_OWNERS, QueueOwner, SUBSCRIBER};
 use super::{Subscription, SubscriptionSettings, Topic};
-use crate::{Service, grants};
+use crate::{Core, Service, grants};
 
 /// Labels with the owner of each queue of the settings. `find` gets its name and its recorded owner, which stays if nothing is found.
 fn record_owners(
@@ -88,6 +88,16 @@ impl Topic {
 }
 
 impl Service {
+    /// The labels of a subscription that the caller makes, or makes its own.
+    pub(super) fn subscribed_by_caller(&self, labels: &Labels) -> Labels {
+        let mut labels =
+            SUBSCRIBER.with(labels, self.directory.identity().map(|identity| identity.as_str().into()));
+        AUTHORIZED_QUEUES.write(&mut labels, None);
+        QUEUE_OWNERS.with(&labels, None)
+    }
+}
+
+impl Core {
     /// The queue that a subscription means by a name, if it may send there.
     pub(super) fn agreed_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
         self.queue_of_agreed_owner(subscription, name)
@@ -139,7 +149,7 @@ impl Service {
             old.namespace() == Some(&*owner.namespace)
                 && old.settings.target.endpoint() == draft.settings.target.endpoint()
         });
-        let is_confined = owner.realm == Realm::Cluster || !self.inner.rules.has_manifests;
+        let is_confined = owner.realm == Realm::Cluster || !self.rules.has_manifests;
         if kept.map_or(is_confined, |old| old.state.is_confined) {
             CONFINED.write(&mut draft.labels, true);
         }
@@ -153,7 +163,7 @@ impl Service {
     ) -> Option<&'a str> {
         let namespace = &*owner?.namespace;
         let has_reach = same.is_some_and(|it| it.namespace() == Some(namespace) && !it.state.is_confined);
-        (has_reach || owner?.realm == Realm::Cluster || self.inner.rules.has_manifests).then_some(namespace)
+        (has_reach || owner?.realm == Realm::Cluster || self.rules.has_manifests).then_some(namespace)
     }
 
     /// Whether a subscription may get no new copies.
@@ -163,7 +173,7 @@ impl Service {
 
     /// Whether the deny list has whoever made a subscription, or the namespace of its queue. Its backlog waits then.
     pub(super) fn is_denied(&self, subscription: &Subscription) -> bool {
-        let denied = &self.inner.denied;
+        let denied = &self.denied;
         !denied.is_empty()
             && (subscription.tenant().is_some_and(|namespace| denied.has_namespace(namespace))
                 || subscription.state.subscriber.as_ref().is_some_and(|identity| denied.has(identity))
@@ -175,7 +185,7 @@ impl Service {
         let name = subscription.settings.target.endpoint();
         let queue = self.agreed_queue(subscription, name);
         let namespace = queue.as_deref().map_or(subscription.queue_namespace(name), QueueEntry::namespace);
-        namespace.is_some_and(|namespace| self.inner.denied.has_namespace(namespace))
+        namespace.is_some_and(|namespace| self.denied.has_namespace(namespace))
     }
 
     /// Whether one side no longer agrees to a subscription.
@@ -183,13 +193,6 @@ impl Service {
         let name = subscription.settings.target.endpoint();
         self.is_revoked(topic, subscription)
             || self.any_queue(name).is_some() && self.agreed_queue(subscription, name).is_none()
-    }
-
-    /// The labels of a subscription that the caller makes, or makes its own.
-    pub(super) fn subscribed_by_caller(&self, labels: &Labels) -> Labels {
-        let mut labels = SUBSCRIBER.with(labels, self.identity().map(|identity| identity.as_str().into()));
-        AUTHORIZED_QUEUES.write(&mut labels, None);
-        QUEUE_OWNERS.with(&labels, None)
     }
 
     /// The labels of a client's subscription that replaces `old`, with the owners of the queues that rightly have its names now.
@@ -221,7 +224,7 @@ impl Service {
 
     /// None: no namespace has queues or topics, or several have.
     fn only_namespace(&self) -> Option<String> {
-        let (queues, topics) = (self.directory.unscoped().all(), self.index().topics());
+        let (queues, topics) = (self.directory.all(), self.index().topics());
         let entries = queues.iter().chain(topics.iter().map(|topic| &topic.entry));
         let all = BTreeSet::from_iter(entries.filter_map(|entry| entry.tenant()));
         all.first().filter(|_| all.len() == 1).map(|only| (*only).to_owned())

@@ -15,9 +15,9 @@ use cmq_replication::{GroupId, Receive, Received, Reply, Request};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::Job;
 use super::memory::{Account, Charge, PUSH_BYTES_MIN};
-use crate::Service;
+use super::{CopySender, Job};
+use crate::Core;
 
 /// How long a dispatcher has for a message before another one gets it.
 pub const LEASE: Duration = Duration::from_secs(20);
@@ -35,7 +35,7 @@ const CLOSE_GRACE: Duration = Duration::from_millis(200);
 /// One dispatcher's access to a hidden queue; cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct Consumer {
-    service: Service,
+    sender: CopySender,
     queue: QueueId,
     open: watch::Receiver<()>,
     memory: Arc<Account>,
@@ -53,18 +53,19 @@ pub(super) struct Lease {
 
 impl Consumer {
     /// It is closed when the sender of `open` is dropped.
-    pub(super) fn new(service: Service, queue: QueueId, job: &Job, open: watch::Receiver<()>) -> Self {
-        let subscription = service.index().subscription(queue);
+    pub(super) fn new(sender: CopySender, queue: QueueId, job: &Job, open: watch::Receiver<()>) -> Self {
+        let core = &sender.core;
+        let subscription = core.index().subscription(queue);
         let topic_id = subscription.as_ref().and_then(|one| one.entry.role.topic()).unwrap_or(queue);
-        let topic = service.index().topic_by_id(topic_id);
+        let topic = core.index().topic_by_id(topic_id);
         let namespace =
             subscription.as_ref().and_then(|one| one.tenant()).or_else(|| topic.as_ref()?.namespace());
         let (pool, message_bytes_min) = match job {
-            Job::Push(_) => (&service.inner.topics.push_memory, PUSH_BYTES_MIN),
-            Job::FanOut | Job::Forward => (&service.inner.topics.queue_memory, 0),
+            Job::Push(_) => (&core.topics.push_memory, PUSH_BYTES_MIN),
+            Job::FanOut | Job::Forward => (&core.topics.queue_memory, 0),
         };
         let memory = Account::new(pool, namespace, topic_id, message_bytes_min);
-        Self { service, queue, open, memory, is_slow: Arc::default() }
+        Self { sender, queue, open, memory, is_slow: Arc::default() }
     }
 
     /// None without a message.
@@ -78,8 +79,12 @@ impl Consumer {
         })
     }
 
-    pub(super) fn service(&self) -> &Service {
-        &self.service
+    pub(super) fn sender(&self) -> &CopySender {
+        &self.sender
+    }
+
+    pub(super) fn core(&self) -> &Core {
+        &self.sender.core
     }
 
     pub(super) fn queue(&self) -> QueueId {
@@ -120,8 +125,7 @@ impl Consumer {
             attempt: None,
         };
         loop {
-            let reply =
-                self.service.inner.node.receive(receive, &mut AnswerShare::new(self.memory.clone())).await;
+            let reply = self.core().node.receive(receive, &mut AnswerShare::new(self.memory.clone())).await;
             match reply {
                 Reply::Received(messages) if !messages.is_empty() => return messages,
                 Reply::Received(_) => {}
@@ -151,11 +155,7 @@ impl Consumer {
     /// If this fails, the lease runs out and the messages are delivered again.
     pub(super) async fn delete(&self, lease: &Lease) {
         let (shard, deliveries) = (lease.shard, lease.deliveries.clone());
-        self.service
-            .inner
-            .node
-            .request(Request::Delete { shard, deliveries, stale: StaleHandle::Accept })
-            .await;
+        self.core().node.request(Request::Delete { shard, deliveries, stale: StaleHandle::Accept }).await;
     }
 
     /// Sets the lease to end after `duration`. Returns false if it is known to be lost.
@@ -164,7 +164,7 @@ impl Consumer {
             lease.deliveries.iter().map(|delivery| (*delivery, duration.as_millis() as u64)).collect();
         let request =
             Request::ChangeVisibility { shard: lease.shard, deliveries, stale: StaleHandle::Refuse };
-        match self.service.inner.node.request(request).await {
+        match self.core().node.request(request).await {
             Reply::VisibilityChanged(changes) => {
                 changes.iter().all(|change| *change == VisibilityChange::Done)
             }

@@ -5,7 +5,7 @@ use cmq_engine::catalogue::Labels;
 use super::labels::MASKED_USER;
 use super::manage::Commit;
 use super::{Secret, Subscription, SubscriptionKey, SubscriptionSettings, Target, Topic, TopicError};
-use crate::Service;
+use crate::{Core, Service};
 
 fn authorization(target: &Target) -> Option<&Secret> {
     match target {
@@ -29,6 +29,26 @@ impl Subscription {
 }
 
 impl Service {
+    /// Completes a client's subscription from a backup that omitted the credentials of this target.
+    pub(super) async fn restore_credentials(
+        &self,
+        topic: &Topic,
+        name: &str,
+        target: &Target,
+    ) -> Result<Commit, TopicError> {
+        if let Ok(old) = self.directory.known_subscription(topic, SubscriptionKey::Name(name))
+            && old.lacks_credentials_of(target)
+        {
+            self.authorize(&topic.entry)?;
+            let mut draft = old.draft();
+            draft.settings.target = target.clone();
+            return self.put_subscription(topic, name, Some(&old), draft).await;
+        }
+        Ok(Commit::Done)
+    }
+}
+
+impl Core {
     /// The name of a subscription that was given none. Those of one URL are numbered, because a hash would let others guess the password.
     pub(super) fn default_name(
         &self,
@@ -53,23 +73,5 @@ impl Service {
         names
             .find(|name| taken.iter().all(|it| it.name != *name))
             .expect("a topic has a limited number of subscriptions")
-    }
-
-    /// Completes a client's subscription from a backup that omitted the credentials of this target.
-    pub(super) async fn restore_credentials(
-        &self,
-        topic: &Topic,
-        name: &str,
-        target: &Target,
-    ) -> Result<Commit, TopicError> {
-        if let Ok(old) = self.known_subscription(topic, SubscriptionKey::Name(name))
-            && old.lacks_credentials_of(target)
-        {
-            self.authorize(&topic.entry)?;
-            let mut draft = old.draft();
-            draft.settings.target = target.clone();
-            return self.put_subscription(topic, name, Some(&old), draft).await;
-        }
-        Ok(Commit::Done)
     }
 }

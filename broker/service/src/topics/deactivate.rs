@@ -12,7 +12,7 @@ use super::entry::Draft;
 use super::labels::{ACTIVATION, Activation, UNSUBSCRIBE_TOKEN};
 use super::manage::{CONTENDED, Commit, TRIES_MAX};
 use super::{Subscription, SubscriptionKey, SubscriptionSettings, Target, Topic, TopicError};
-use crate::Service;
+use crate::{Core, Service};
 
 /// The labels of a subscription whose `UnsubscribeURL` carries a token.
 pub fn with_unsubscribe_token(labels: &Labels) -> Labels {
@@ -54,18 +54,12 @@ impl Service {
         self.put_subscription(topic, &old.name, Some(old), draft).await
     }
 
-    /// The token in the `UnsubscribeURL` of a subscription, if it has one.
-    pub(super) fn unsubscribe_token(&self, subscription: &Subscription) -> Option<String> {
-        let tokens = subscription.state.has_unsubscribe_token.then(|| self.index().tokens())??;
-        Some(tokens.for_unsubscribe(&subscription.uuid))
-    }
-
     /// Checks the token of an `UnsubscribeURL`. It looks nothing up, so its caller does not learn what exists.
     ///
     /// # Errors
     /// It is not the token of the subscription with this UUID, or the broker cannot take the call now.
     pub fn check_unsubscribe_token(&self, uuid: &str, token: &str) -> Result<(), TopicError> {
-        let is_valid = self.tokens()?.for_unsubscribe(uuid).as_bytes().ct_eq(token.as_bytes());
+        let is_valid = self.core.tokens()?.for_unsubscribe(uuid).as_bytes().ct_eq(token.as_bytes());
         bool::from(is_valid).then_some(()).ok_or(TopicError::Forbidden(
             "the token is not that of this subscription; use the UnsubscribeURL as it is, or sign the request",
         ))
@@ -94,7 +88,7 @@ impl Service {
     ) -> Result<bool, TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
-            let old = self.known_subscription(&topic, key)?;
+            let old = self.directory.known_subscription(&topic, key)?;
             if old.is_deactivated() {
                 return Ok(true);
             }
@@ -105,11 +99,22 @@ impl Service {
             let mut draft = old.draft();
             ACTIVATION.write(&mut draft.labels, Activation::Deactivated);
             draft.settings.is_pending = true;
-            if self.put_entry(draft.into_put(&topic, &old.name, Some(&old))).await? == Commit::Done {
-                self.index().subscription(old.id).inspect(|new| self.push_unsubscription(&topic, new));
+            if self.core.put_entry(draft.into_put(&topic, &old.name, Some(&old))).await? == Commit::Done {
+                self.core
+                    .index()
+                    .subscription(old.id)
+                    .inspect(|new| self.core.push_unsubscription(&topic, new));
                 return Ok(true);
             }
         }
         Err(CONTENDED)
+    }
+}
+
+impl Core {
+    /// The token in the `UnsubscribeURL` of a subscription, if it has one.
+    pub(super) fn unsubscribe_token(&self, subscription: &Subscription) -> Option<String> {
+        let tokens = subscription.state.has_unsubscribe_token.then(|| self.index().tokens())??;
+        Some(tokens.for_unsubscribe(&subscription.uuid))
     }
 }

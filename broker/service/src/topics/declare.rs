@@ -44,7 +44,7 @@ impl Service {
         realm: Realm,
         request: &Declarations,
     ) -> Result<Outcomes, ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         let mut request = request.clone();
         self.resolve_declarations(realm, &mut request);
         let call = Declaration::begin(self, realm).await?;
@@ -61,12 +61,13 @@ impl Service {
             each(&request.subscriptions, |item| &item.base.object, |item| call.declare_subscription(item))
                 .await;
 
-        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.queues_of(topic)));
+        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.core.queues_of(topic)));
         queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
-        let backlogs = self.backlogs(&queues).await?;
+        let backlogs = self.core.backlogs(&queues).await?;
         let mut response = Outcomes::default();
         response.topics = outcomes(topics, |topic| self.topic_row(&topic, &backlogs));
-        response.subscriptions = outcomes(subscriptions, |one| self.subscription_status(&one, &backlogs));
+        response.subscriptions =
+            outcomes(subscriptions, |one| self.core.subscription_status(&one, &backlogs));
         response.withdraw_topics = withdraw::outcomes(deleted, &mut response);
         response.withdraw_subscriptions = withdraw::outcomes(unsubscribed, &mut response);
         Ok(response)
@@ -94,11 +95,11 @@ pub(crate) struct Declaration<'a> {
 
 impl<'a> Declaration<'a> {
     pub(crate) async fn begin(service: &'a Service, realm: Realm) -> Result<Self, ServiceError> {
-        Ok(Self { service, realm, has_topics: service.has_topics().await? })
+        Ok(Self { service, realm, has_topics: service.core.has_topics().await? })
     }
 
     async fn declare_topic(&self, item: &TopicDeclaration) -> Result<Arc<Topic>, Problem> {
-        let (wanted, owner, index) = (&item.base, self.owner(&item.base.object), self.service.index());
+        let (wanted, owner, index) = (&item.base, self.owner(&item.base.object), self.service.core.index());
         check_topic(wanted, index.topic_declared_by(&owner).as_deref(), self.has_topics)?;
         let old = index.topic(&wanted.topic_name);
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
@@ -122,13 +123,13 @@ impl<'a> Declaration<'a> {
         WHEN_BACKLOG_FULL.write(&mut labels, item.when_backlog_full);
         DELETION.write(&mut labels, item.deletion_policy);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
-        let outcome = self.service.put_topic(name, old.as_deref(), draft.clone()).await;
+        let outcome = self.service.core.put_topic(name, old.as_deref(), draft.clone()).await;
         if let Some(old) = &old {
-            self.service.revoke_without_room(outcome.as_ref().err(), old, &draft).await?;
+            self.service.core.revoke_without_room(outcome.as_ref().err(), old, &draft).await?;
         }
         committed(outcome?)?;
-        let topic = self.service.index().topic(name).ok_or(CONTENDED)?;
-        self.service.report_grants(
+        let topic = self.service.core.index().topic(name).ok_or(CONTENDED)?;
+        self.service.core.report_grants(
             Object::Topic(name),
             old.as_ref().map(|old| &*old.entry),
             Some(&topic.entry),
@@ -138,14 +139,14 @@ impl<'a> Declaration<'a> {
 
     /// Files that the broker no longer reads own nothing, or nobody could ever change their topics.
     fn is_alive(&self, owner: &ObjectRef) -> bool {
-        owner.realm == self.realm || owner.realm != Realm::Manifests || self.service.inner.rules.has_manifests
+        owner.realm == self.realm || owner.realm != Realm::Manifests || self.service.core.rules.has_manifests
     }
 
     async fn declare_subscription(
         &self,
         item: &SubscriptionDeclaration,
     ) -> Result<Arc<Subscription>, Problem> {
-        let owned = self.service.index().subscription_declared_by(&self.owner(&item.base.object));
+        let owned = self.service.core.index().subscription_declared_by(&self.owner(&item.base.object));
         let old = owned.or_else(|| self.subscription_to_adopt(&item.base));
         if let Some(old) = old.as_deref().filter(|old| old.owner.is_none()) {
             let new = declared_settings(&item.base, Some(old), self.service.account());
@@ -167,11 +168,11 @@ impl<'a> Declaration<'a> {
         spec::check_object(&wanted.object)?;
         spec::check_object(&wanted.topic)?;
         check_engine(self.has_topics)?;
-        let (owner, index) = (self.owner(&wanted.object), self.service.index());
+        let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
         let topic = index
             .topic_declared_by(&self.owner(&wanted.topic))
             .ok_or_else(|| topic_missing(&wanted.topic))?;
-        if old.is_none() && self.service.inner.denied.has_namespace(&owner.namespace) {
+        if old.is_none() && self.service.core.denied.has_namespace(&owner.namespace) {
             let message =
                 format!("namespace {} is on the deny list of this broker; ask its owner", owner.namespace);
             return Err(Problem { code: ProblemCode::NamespaceNotAllowed, message });
@@ -211,7 +212,7 @@ impl<'a> Declaration<'a> {
     /// `NAMESPACE.NAME`, unless a renamed object has kept that. The suffix has an underscore, which no name of an object has.
     /// Concurrent calls for one object choose the same name, so the catalogue refuses all but one.
     fn free_name(&self, topic: &Topic, owner: &ObjectRef) -> String {
-        let (stem, index) = (format!("{}.{}", owner.namespace, owner.name), self.service.index());
+        let (stem, index) = (format!("{}.{}", owner.namespace, owner.name), self.service.core.index());
         let mut names = [stem.clone()].into_iter().chain((2..).map(|number| format!("{stem}_{number}")));
         let is_free = |name: &String| {
             index.subscription_named(topic, name).is_none_or(|it| it.owner.as_ref() == Some(owner))

@@ -1,4 +1,4 @@
-//! Stores copies in their target queue, or in a hidden one. These functions run outside any scope.
+//! Stores copies in their target queue, or in a hidden one. No right of a caller applies: topic and subscriber have agreed to each copy.
 
 use std::sync::Arc;
 
@@ -13,9 +13,10 @@ use super::copy::{MessageCopy, Source};
 use super::faults::Fault;
 use super::traced::{CopyNote, CopyNotes};
 use super::{FailureCause, Subscription, Target};
+use crate::directory::Directory;
 use crate::messages::MEMORY_FULL;
 use crate::types::{Outgoing, ServiceError};
-use crate::{Service, failure, send};
+use crate::{Core, failure, send};
 
 /// What a publisher gets where a copy has no place. SDKs retry it.
 pub(super) const NO_ROOM: ServiceError = ServiceError::Busy(
@@ -35,6 +36,14 @@ pub(super) enum Rejection {
     Unavailable,
 }
 
+/// Stores the copies of publishes and dispatchers; cheap to clone.
+#[derive(Clone, Debug)]
+pub(crate) struct CopySender {
+    pub(crate) core: Arc<Core>,
+    /// It limits no delivery. A queue that is created anew during a send counts as missing, unless this shows the new one.
+    pub(super) directory: Directory,
+}
+
 /// Copies that one command stores.
 #[derive(Default)]
 struct Batch {
@@ -46,7 +55,41 @@ struct Batch {
     noted: Vec<CopyNote>,
 }
 
-impl Service {
+impl Core {
+    pub(super) fn copy_sender(self: &Arc<Self>) -> CopySender {
+        CopySender::new(self.clone(), self.directory.clone())
+    }
+
+    /// None: it is missing, or the target is an endpoint.
+    pub(super) fn target_queue(&self, subscription: &Subscription) -> Option<Arc<QueueEntry>> {
+        let Target::Queue(name) = &subscription.settings.target else { return None };
+        self.usable_queue(subscription, name)
+    }
+
+    /// None: it is missing, or the subscription names none.
+    pub(super) fn dead_letter_queue(&self, subscription: &Subscription) -> Option<Arc<QueueEntry>> {
+        self.usable_queue(subscription, subscription.settings.dead_letter_queue.as_ref()?)
+    }
+
+    /// The queue of a name, if a subscription may send to it. Owners change, so this is asked for each copy.
+    fn usable_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
+        let found = if Fault::ForeignQueue.is_active() {
+            self.any_queue(name)
+        } else {
+            self.agreed_queue(subscription, name)
+        };
+        found.filter(|queue| {
+            let suits = subscription.is_fifo() || queue.attributes.kind == QueueKind::Standard;
+            suits && !queue.attributes.closed
+        })
+    }
+}
+
+impl CopySender {
+    pub(crate) fn new(core: Arc<Core>, directory: Directory) -> Self {
+        Self { core, directory }
+    }
+
     /// Stores copies for a subscription of a standard topic. What its queue does not take goes to the outbox, so a subscriber's trouble
     /// never fails the publish.
     pub(super) async fn deliver(
@@ -54,7 +97,8 @@ impl Service {
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
     ) -> Result<(), ServiceError> {
-        if let Some(queue) = self.target_queue(subscription).filter(|_| !subscription.settings.is_paused) {
+        if let Some(queue) = self.core.target_queue(subscription).filter(|_| !subscription.settings.is_paused)
+        {
             let unfit = Vec::from_iter(copies.extract_if(.., |copy| !copy.suits(subscription, &queue)));
             if self.send_to_target(subscription, &copies).await.is_ok() {
                 copies.clear();
@@ -72,14 +116,14 @@ impl Service {
     ) -> Result<(), Rejection> {
         let Some(first) = copies.first() else { return Ok(()) };
         let name = subscription.settings.target.endpoint();
-        let sent = match self.target_queue(subscription) {
+        let sent = match self.core.target_queue(subscription) {
             Some(queue) => {
                 self.send_copies(subscription, &queue, copies, |copy| copy.for_queue(subscription, &queue))
                     .await
             }
             None => Err(ServiceError::QueueMissing(name.into())),
         };
-        let (activity, now_ms) = (&subscription.activity, self.clock().0);
+        let (activity, now_ms) = (&subscription.activity, self.core.clock().0);
         match sent {
             Ok(()) => {
                 activity.delivered(copies.len(), now_ms);
@@ -120,35 +164,11 @@ impl Service {
                 self.send_copies(subscription, &subscription.entry, run, form).await
             };
             match stored {
-                Err(ServiceError::QueueMissing(_)) if !self.index().has(subscription.id) => break,
+                Err(ServiceError::QueueMissing(_)) if !self.core.index().has(subscription.id) => break,
                 other => other.map_err(retryable)?,
             }
         }
         Ok(())
-    }
-
-    /// None: it is missing, or the target is an endpoint.
-    pub(super) fn target_queue(&self, subscription: &Subscription) -> Option<Arc<QueueEntry>> {
-        let Target::Queue(name) = &subscription.settings.target else { return None };
-        self.usable_queue(subscription, name)
-    }
-
-    /// None: it is missing, or the subscription names none.
-    pub(super) fn dead_letter_queue(&self, subscription: &Subscription) -> Option<Arc<QueueEntry>> {
-        self.usable_queue(subscription, subscription.settings.dead_letter_queue.as_ref()?)
-    }
-
-    /// The queue of a name, if a subscription may send to it. Owners change, so this is asked for each copy.
-    fn usable_queue(&self, subscription: &Subscription, name: &str) -> Option<Arc<QueueEntry>> {
-        let found = if Fault::ForeignQueue.is_active() {
-            self.any_queue(name)
-        } else {
-            self.agreed_queue(subscription, name)
-        };
-        found.filter(|queue| {
-            let suits = subscription.is_fifo() || queue.attributes.kind == QueueKind::Standard;
-            suits && !queue.attributes.closed
-        })
     }
 
     /// Stores copies in a `form`, those for one shard in order. It stops at the first error, so no watermark passes a missing copy.
@@ -161,7 +181,7 @@ impl Service {
     ) -> Result<(), ServiceError> {
         let mut batches: Vec<Batch> = Vec::new();
         let mut crosses_shards = false;
-        let notes = CopyNotes::begin(self, subscription, queue);
+        let notes = CopyNotes::begin(&self.core, subscription, queue);
         for copy in copies {
             let outgoing = form(copy);
             let note = notes.as_ref().map(|notes| notes.prepare(copy, &outgoing));
@@ -183,15 +203,17 @@ impl Service {
             batches[at].noted.extend(note);
         }
         for Batch { home, messages, bodies, noted, .. } in batches {
-            match self.inner.node.send(queue.id, messages, bodies, home).await {
+            match self.core.node.send(queue.id, messages, bodies, home).await {
                 Reply::Sent(shard, bodies) => {
                     notes.iter().for_each(|notes| notes.stored(&noted, shard, &bodies))
                 }
-                Reply::Refused(refusal) => return Err(self.refused(refusal, queue).await),
+                Reply::Refused(refusal) => {
+                    return Err(self.core.refused(&self.directory, refusal, queue).await);
+                }
                 other => return Err(failure(other)),
             }
         }
-        if crosses_shards && subscription.has_relays() { self.pass_fence().await } else { Ok(()) }
+        if crosses_shards && subscription.has_relays() { self.core.pass_fence().await } else { Ok(()) }
     }
 }
 

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::entry::hidden_queue;
 use crate::types::ServiceError;
-use crate::{Service, failure};
+use crate::{Core, failure};
 
 /// The age at which anybody may lift a fence, because its backup has probably died. A backup that still runs then fails.
 const FENCE_AGE_MAX: Duration = Duration::from_secs(15);
@@ -36,7 +36,7 @@ impl FenceTimer {
     }
 }
 
-impl Service {
+impl Core {
     /// Runs `capture` while no transfer between shards completes.
     pub(crate) async fn fenced<T>(
         &self,
@@ -91,7 +91,7 @@ impl Service {
 
     /// None: somebody else was faster.
     async fn change_fence(&self, command: TopicCommand) -> Result<Option<QueueId>, ServiceError> {
-        match self.inner.node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {
+        match self.node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(CatalogueRefusal::Changed | CatalogueRefusal::Missing)) => Ok(None),
             other => Err(failure(other)),

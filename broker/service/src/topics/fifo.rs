@@ -23,18 +23,20 @@ use super::deliver::retryable;
 use super::faults::Fault;
 use super::publication::{Original, sequence_number};
 use super::publish::{Routed, runs, sends_at_once};
-use super::{Job, PublishId, Published, Topic, TopicError};
+use super::{CopySender, Job, PublishId, Published, Topic, TopicError};
+use crate::trace::Caller;
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use crate::uuid::Uuids;
-use crate::{Service, send};
+use crate::{Core, send};
 
 /// Bytes of a record without its subscriptions, which other teams can add. A topic with messages this large has at most 256.
 const RECORD_BYTES_MAX: u32 = *MAX_MESSAGE_BYTES.end() + BESIDE_BYTES_MAX as u32 / 2;
 
-impl Service {
+impl Core {
     /// Stores messages in the queue of their topic; those of one group in order, all or none.
     pub(super) async fn append_to_fifo(
         &self,
+        caller: Option<&Caller>,
         topic: &Topic,
         messages: &[Routed],
     ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
@@ -53,9 +55,9 @@ impl Service {
             positions.push(at);
             records.push(record);
         }
-        let sends = by_home
-            .into_values()
-            .map(|(positions, records)| async move { (positions, self.store(&topic.entry, records).await) });
+        let sends = by_home.into_values().map(|(positions, records)| async move {
+            (positions, self.store(&self.directory, caller, &topic.entry, records).await)
+        });
         let mut outcomes = vec![Err(ServiceError::Unknown); messages.len()];
         for (positions, stored) in join_all(sends).await {
             for (nth, at) in positions.into_iter().enumerate() {
@@ -92,8 +94,8 @@ pub(crate) struct FifoGroup {
 
 impl FifoTopic {
     /// It is closed when the sender of `open` is dropped.
-    pub(crate) fn new(service: Service, topic: QueueId, open: watch::Receiver<()>) -> Self {
-        Self(Consumer::new(service, topic, &Job::FanOut, open))
+    pub(crate) fn new(sender: CopySender, topic: QueueId, open: watch::Receiver<()>) -> Self {
+        Self(Consumer::new(sender, topic, &Job::FanOut, open))
     }
 
     /// Waits for messages; None: it is closed.
@@ -109,7 +111,7 @@ impl FifoTopic {
 
     fn is_relay(&self) -> bool {
         self.0
-            .service()
+            .core()
             .index()
             .topic_by_id(self.0.queue())
             .is_some_and(|topic| topic.entry.attributes.is_relay())
@@ -117,7 +119,7 @@ impl FifoTopic {
 
     /// None: a message cannot be read. It stays, and holds up its group.
     fn read(&self, group: &[Received]) -> Option<FifoGroup> {
-        let uuids = self.0.service().uuids().ok()?;
+        let uuids = self.0.core().uuids().ok()?;
         let mut messages = Vec::new();
         for received @ Received { delivery, head, body, .. } in group {
             let (message, subscriptions) = record::decode(head, body)
@@ -145,7 +147,7 @@ impl FifoTopic {
     /// Sends the group's messages to the subscriptions that lack them. Returns whether all have them now.
     pub(crate) async fn fan_out(&self, group: &mut FifoGroup) -> bool {
         // A subscription or queue that this broker has not heard of yet would pass for a deleted one.
-        if self.0.service().refresh().await.is_err() {
+        if self.0.core().refresh().await.is_err() {
             return false;
         }
         group.is_in_doubt |= !self.is_relay();
@@ -161,24 +163,24 @@ impl FifoTopic {
 
     /// Delivers in order, and returns how many of the messages the subscription is through with.
     async fn deliver(&self, subscription: QueueId, messages: &[Routed], is_in_doubt: bool) -> usize {
-        let service = self.0.service();
-        let Some(subscription) = service.index().subscription(subscription) else { return messages.len() };
-        let Some(topic) = service.index().topic_of(&subscription) else { return messages.len() };
+        let (core, sender) = (self.0.core(), self.0.sender());
+        let Some(subscription) = core.index().subscription(subscription) else { return messages.len() };
+        let Some(topic) = core.index().topic_of(&subscription) else { return messages.len() };
         let copy = |routed: &Routed| MessageCopy {
             is_in_doubt,
-            ..routed.original.copy_for(&topic, &subscription, service)
+            ..routed.original.copy_for(&topic, &subscription, core)
         };
         let copies = |run: &[Routed]| {
             Vec::from_iter(run.iter().filter(|routed| routed.is_for(&subscription)).map(copy))
         };
         if subscription.has_relays() {
             let waits =
-                Fault::FanOutWaitsForTarget.is_active() && service.target_failure(&subscription).is_some();
-            let is_stored = !waits && service.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
+                Fault::FanOutWaitsForTarget.is_active() && core.target_failure(&subscription).is_some();
+            let is_stored = !waits && sender.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
             return if is_stored { messages.len() } else { 0 };
         }
         for run in runs(messages) {
-            if !service.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
+            if !sender.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
                 return run.start;
             }
         }

@@ -10,9 +10,9 @@ use cmq_metrics::owners::Owners;
 use cmq_metrics::topics::{SubscriptionFigures, TopicsFigures};
 
 use super::backlogs::Backlogs;
-use crate::Service;
+use crate::Core;
 
-impl Service {
+impl Core {
     /// `counts` are those of the hidden queues on all shards. At most `shown_max` topics and as many subscriptions get series of their
     /// own. Replicated state decides which, so all brokers show the same ones.
     pub(crate) fn topic_figures(

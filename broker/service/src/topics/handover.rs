@@ -5,28 +5,24 @@ use cmq_engine::catalogue::{ObjectRef, TopicPut};
 use super::TopicError;
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit};
-use crate::Service;
+use crate::Core;
 use crate::handover::transferable;
 
-pub(crate) async fn topic(service: &Service, from: &ObjectRef, to: ObjectRef) -> Result<bool, TopicError> {
-    let owned = transferable(from, &to, |owner| service.index().topic_declared_by(owner))?;
+pub(crate) async fn topic(core: &Core, from: &ObjectRef, to: ObjectRef) -> Result<bool, TopicError> {
+    let owned = transferable(from, &to, |owner| core.index().topic_declared_by(owner))?;
     let Some(old) = owned else { return Ok(false) };
-    put(service, Draft { owner: Some(to), ..old.draft() }.into_put(&old.name, Some(&old))).await
+    put(core, Draft { owner: Some(to), ..old.draft() }.into_put(&old.name, Some(&old))).await
 }
 
-pub(crate) async fn subscription(
-    service: &Service,
-    from: &ObjectRef,
-    to: ObjectRef,
-) -> Result<bool, TopicError> {
-    let owned = transferable(from, &to, |owner| service.index().subscription_declared_by(owner))?;
+pub(crate) async fn subscription(core: &Core, from: &ObjectRef, to: ObjectRef) -> Result<bool, TopicError> {
+    let owned = transferable(from, &to, |owner| core.index().subscription_declared_by(owner))?;
     let Some(old) = owned else { return Ok(false) };
-    let topic = service.index().topic_of(&old).ok_or(CONTENDED)?;
-    put(service, Draft { owner: Some(to), ..old.draft() }.into_put(&topic, &old.name, Some(&old))).await
+    let topic = core.index().topic_of(&old).ok_or(CONTENDED)?;
+    put(core, Draft { owner: Some(to), ..old.draft() }.into_put(&topic, &old.name, Some(&old))).await
 }
 
-async fn put(service: &Service, entry: TopicPut) -> Result<bool, TopicError> {
-    match service.put_entry(entry).await? {
+async fn put(core: &Core, entry: TopicPut) -> Result<bool, TopicError> {
+    match core.put_entry(entry).await? {
         Commit::Done => Ok(true),
         Commit::Conflict => Err(CONTENDED),
     }

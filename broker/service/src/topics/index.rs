@@ -113,7 +113,7 @@ impl Index {
     }
 
     /// Signals each change of settings, and none of health.
-    pub(super) fn changes(&self) -> watch::Receiver<()> {
+    pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
 

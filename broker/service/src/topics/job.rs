@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use cmq_engine::attributes::QueueId;
-use tokio::sync::watch;
 
 use super::{Dialect, HttpTarget, Retry, RetryPhases, Subscription, Target, Topic};
-use crate::Service;
+use crate::{Core, Service};
 
 /// What a dispatcher does with the messages of a hidden queue. It is replaced when this changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +45,7 @@ pub struct PushSettings {
 
 impl PushSettings {
     /// None: the target is a queue.
-    pub(super) fn of(service: &Service, topic: &Topic, subscription: &Subscription) -> Option<Self> {
+    pub(super) fn of(core: &Core, topic: &Topic, subscription: &Subscription) -> Option<Self> {
         let settings = &subscription.settings;
         let Target::Http(target) = &settings.target else { return None };
         let delivery = settings.effective_delivery(&topic.settings);
@@ -62,9 +61,9 @@ impl PushSettings {
             max_per_second: delivery.max_per_second,
             content_type: delivery.content_type,
             has_dead_letter_queue: settings.dead_letter_queue.is_some(),
-            namespace: service.push_reach(subscription.owner.as_ref(), Some(subscription)).map(Into::into),
-            topic_arn: service.topic_arn_of(subscription),
-            subscription_arn: service.subscription_arn(subscription),
+            namespace: core.push_reach(subscription.owner.as_ref(), Some(subscription)).map(Into::into),
+            topic_arn: core.topic_arn_of(subscription),
+            subscription_arn: core.subscription_arn(subscription),
         })
     }
 }
@@ -73,11 +72,13 @@ impl Service {
     /// Pauses all HTTP subscriptions on this broker. Call it before the dispatchers start. The pause is not stored, so no declaration
     /// ends it.
     pub fn pause_pushes(&self) {
-        self.inner.topics.are_pushes_paused.store(true, Ordering::Relaxed);
+        self.core.topics.are_pushes_paused.store(true, Ordering::Relaxed);
     }
+}
 
+impl Core {
     pub(super) fn are_pushes_paused(&self) -> bool {
-        self.inner.topics.are_pushes_paused.load(Ordering::Relaxed)
+        self.topics.are_pushes_paused.load(Ordering::Relaxed)
     }
 
     /// Whether a subscription is paused by its own settings, or by [`Service::pause_pushes`].
@@ -96,11 +97,6 @@ impl Service {
         let outboxes =
             subscriptions.filter_map(|subscription| Some((subscription.id, self.job_of(&subscription)?)));
         fifo_topics.map(|topic| (topic.id, Job::FanOut)).chain(outboxes).collect()
-    }
-
-    /// Signals that [`Service::jobs`] may have changed.
-    pub(crate) fn job_changes(&self) -> watch::Receiver<()> {
-        self.index().changes()
     }
 
     pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {

@@ -19,7 +19,7 @@ use super::removal::FLUSHING;
 use super::{Topic, TopicError, TopicSettings, validate};
 use crate::trail::Object;
 use crate::types::ServiceError;
-use crate::{Service, failure, run_to_end};
+use crate::{Core, Service, failure, run_to_end};
 
 /// How often a call tries a compare-and-set.
 pub(super) const TRIES_MAX: usize = 32;
@@ -51,7 +51,7 @@ impl Service {
     /// # Errors
     /// Topic missing, or the broker cannot take the call now.
     pub async fn topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         self.known_topic(name)
     }
 
@@ -63,7 +63,7 @@ impl Service {
     pub(crate) fn known_topic(&self, name: &str) -> Result<Arc<Topic>, TopicError> {
         let name = &*self.stored_topic_name(name);
         self.add_to_trail(Object::Topic(name));
-        let topic = self.index().topic(name).filter(|topic| self.sees(topic));
+        let topic = self.core.index().topic(name).filter(|topic| self.directory.sees(topic));
         let topic = topic.ok_or_else(|| TopicError::TopicMissing(name.into()))?;
         self.authorize(&topic.entry)?;
         Ok(topic)
@@ -74,8 +74,8 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn topics(&self) -> Result<Vec<Arc<Topic>>, TopicError> {
-        self.refresh().await?;
-        Ok(self.index().topics().into_iter().filter(|topic| self.sees(topic)).collect())
+        self.core.refresh().await?;
+        Ok(self.core.index().topics().into_iter().filter(|topic| self.directory.sees(topic)).collect())
     }
 
     /// Creates a topic.
@@ -88,7 +88,7 @@ impl Service {
         settings: TopicSettings,
         labels: Labels,
     ) -> Result<Arc<Topic>, TopicError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         if let Ok(topic) = self.known_topic(name) {
             return Err(if topic.is_leaving() {
                 FLUSHING.into()
@@ -97,10 +97,10 @@ impl Service {
             });
         }
         self.check_may_create()?;
-        if !self.has_topics().await? {
+        if !self.core.has_topics().await? {
             return Err(TopicError::EngineWaits);
         }
-        match self.put_topic(name, None, Draft { settings, labels, owner: None }).await? {
+        match self.core.put_topic(name, None, Draft { settings, labels, owner: None }).await? {
             Commit::Done => self.known_topic(name),
             Commit::Conflict => Err(TopicError::TopicExists(name.into())),
         }
@@ -125,7 +125,7 @@ impl Service {
             } else {
                 self.authorize(&topic.entry).map_err(TopicError::from)?;
             }
-            if self.put_topic(&topic.name, Some(&topic), draft).await? == Commit::Done {
+            if self.core.put_topic(&topic.name, Some(&topic), draft).await? == Commit::Done {
                 return Ok(());
             }
         }
@@ -140,16 +140,11 @@ impl Service {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
             check_undeclared("Topic", topic.owner.as_ref())?;
-            if self.remove_topic(&topic, if_subscribed).await? == Commit::Done {
+            if self.core.remove_topic(&topic, if_subscribed).await? == Commit::Done {
                 return Ok(());
             }
         }
         Err(CONTENDED)
-    }
-
-    /// Whether the engine version that rules has topics. Until then a member may run a release that cannot decode their commands.
-    pub(crate) async fn has_topics(&self) -> Result<bool, ServiceError> {
-        Ok(self.engine().await?.0 >= TOPICS_ENGINE_VERSION || Fault::CommandUnderOldEngine.is_active())
     }
 
     pub(super) fn check_may_create(&self) -> Result<(), TopicError> {
@@ -158,11 +153,18 @@ impl Service {
                 "this access key may not create topics or subscriptions; declare them in one of its namespaces",
             ));
         }
-        self.check_calls_may_create()
+        self.core.check_calls_may_create()
+    }
+}
+
+impl Core {
+    /// Whether the engine version that rules has topics. Until then a member may run a release that cannot decode their commands.
+    pub(crate) async fn has_topics(&self) -> Result<bool, ServiceError> {
+        Ok(self.engine().await?.0 >= TOPICS_ENGINE_VERSION || Fault::CommandUnderOldEngine.is_active())
     }
 
     pub(super) fn check_calls_may_create(&self) -> Result<(), TopicError> {
-        if !self.inner.rules.creates_queues {
+        if !self.rules.creates_queues {
             return Err(TopicError::ONLY_DECLARED);
         }
         Ok(())
@@ -184,7 +186,7 @@ impl Service {
         self.put_within_share(draft.into_put(name, old), old.map(|old| &*old.entry)).await
     }
 
-    /// As [`Service::put_entry`], unless a namespace would exceed its share. The steps of a removal must not come this way.
+    /// As [`Core::put_entry`], unless a namespace would exceed its share. The steps of a removal must not come this way.
     pub(super) async fn put_within_share(
         &self,
         put: TopicPut,
@@ -220,7 +222,7 @@ impl Service {
         if command.label_bytes() > LABELS_BYTES_MAX {
             return Err(texts_too_long());
         }
-        let node = self.inner.node.clone();
+        let node = self.node.clone();
         let change = async move {
             let (kind, name) = entry.split_once(':').unwrap_or_default();
             match node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {

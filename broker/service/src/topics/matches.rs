@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::publish::Routed;
 use super::{Published, Subscription};
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// The counts of a broker that has been silent for so long leave the sums.
@@ -59,7 +59,7 @@ impl PeerTallies {
     }
 }
 
-impl Service {
+impl Core {
     /// Counts the messages of a publish that were stored. Those that a subscription `missed` did match its filter.
     pub(super) fn count_matches(
         &self,
@@ -86,7 +86,7 @@ impl Service {
     /// The counts of all brokers for the present filter of a subscription.
     pub(super) fn tally_of(&self, subscription: &Subscription) -> Tally {
         let none = Tally { filter_hash: subscription.filter_hash(), ..Tally::default() };
-        let peers = self.inner.topics.peer_tallies.current();
+        let peers = self.topics.peer_tallies.current();
         let theirs = peers.values().filter_map(|(_, report)| report.get(&subscription.id).copied());
         theirs.fold(none.plus(subscription.activity.tally()), Tally::plus)
     }
@@ -105,10 +105,10 @@ impl Service {
         out.bytes
     }
 
-    /// Takes the [`Service::match_report`] of a peer in place of its last one.
+    /// Takes the [`Core::match_report`] of a peer in place of its last one.
     pub(crate) fn take_match_report(&self, from: NodeId, report: &[u8]) {
         if let Ok(report) = decode(report) {
-            self.inner.topics.peer_tallies.current().insert(from, (Instant::now(), report));
+            self.topics.peer_tallies.current().insert(from, (Instant::now(), report));
         }
     }
 }

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 
 use super::consumer::{Consumer, Lease};
 use super::copy::{MessageCopy, Source};
-use super::{FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Subscription, traced};
-use crate::Service;
+use super::{CopySender, FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Subscription, traced};
+use crate::Core;
 use crate::trace::Notes;
 use crate::types::BATCH_MESSAGES_MAX;
 
@@ -55,8 +55,13 @@ impl Leased {
 
 impl Outbox {
     /// It is closed when the sender of `open` is dropped.
-    pub(crate) fn new(service: Service, subscription: QueueId, job: Job, open: watch::Receiver<()>) -> Self {
-        Self { consumer: Consumer::new(service, subscription, &job, open), job }
+    pub(crate) fn new(
+        sender: CopySender,
+        subscription: QueueId,
+        job: Job,
+        open: watch::Receiver<()>,
+    ) -> Self {
+        Self { consumer: Consumer::new(sender, subscription, &job, open), job }
     }
 
     /// Waits for 1 to `max` messages, 16 at most; None: the outbox is closed. If the future is dropped, messages that were on their way
@@ -82,7 +87,7 @@ impl Outbox {
                 let received =
                     self.consumer.receive(max, subscription.is_some_and(|one| one.is_fifo())).await?;
                 if let Some(current) =
-                    self.subscription().filter(|one| self.service().job_of(one).as_ref() == Some(&self.job))
+                    self.subscription().filter(|one| self.core().job_of(one).as_ref() == Some(&self.job))
                 {
                     return Some((current, received));
                 }
@@ -100,14 +105,14 @@ impl Outbox {
 
     /// How many brokers dispatch from this outbox.
     pub fn brokers(&self) -> usize {
-        self.service().directory.wanted()
+        self.core().directory.wanted()
     }
 
     /// Finishes a message that the endpoint has taken.
     pub async fn ack(&self, leased: Leased) {
         self.trace_attempt(&leased, None);
         if let Some(subscription) = self.subscription() {
-            subscription.activity.delivered(1, self.service().clock().0);
+            subscription.activity.delivered(1, self.core().clock().0);
         }
         self.consumer.delete(&leased.lease).await;
     }
@@ -131,9 +136,9 @@ impl Outbox {
             return self.consumer.delete(&lease).await;
         }
         // Another broker may just have acknowledged a dead-letter queue.
-        if self.service().refresh().await.is_ok()
+        if self.core().refresh().await.is_ok()
             && let Some(subscription) = self.subscription()
-            && self.service().give_up(&subscription, &[copy], reason, error).await.is_ok()
+            && self.consumer.sender().give_up(&subscription, &[copy], reason, error).await.is_ok()
         {
             self.consumer.delete(&lease).await;
         } else {
@@ -144,13 +149,13 @@ impl Outbox {
     /// Notes a failed try for the status and the metrics.
     pub fn report_failure(&self, cause: FailureCause, error: &str) {
         if let Some(subscription) = self.subscription() {
-            subscription.activity.failed(cause, error, self.service().clock().0);
+            subscription.activity.failed(cause, error, self.core().clock().0);
         }
     }
 
     /// Notes an attempt for the trace, with its error if it failed. [`Outbox::ack`] does that for a success.
     pub fn trace_attempt(&self, leased: &Leased, error: Option<&str>) {
-        Notes::begin(self.service(), self.consumer.queue())
+        Notes::begin(self.core(), None, self.consumer.queue())
             .inspect(|notes| traced::pushed(notes, leased, error));
     }
 
@@ -168,7 +173,7 @@ impl Outbox {
     }
 
     fn leased(&self, received: &Received, retry_time: Duration) -> Option<Leased> {
-        let since = |stamp_ms: u64| Duration::from_millis(self.service().clock().0.saturating_sub(stamp_ms));
+        let since = |stamp_ms: u64| Duration::from_millis(self.core().clock().0.saturating_sub(stamp_ms));
         let copy = self.read(received)?;
         Some(Leased {
             message: copy.message.clone(),
@@ -182,10 +187,10 @@ impl Outbox {
     }
 
     fn subscription(&self) -> Option<Arc<Subscription>> {
-        self.service().index().subscription(self.consumer.queue())
+        self.core().index().subscription(self.consumer.queue())
     }
 
-    fn service(&self) -> &Service {
-        self.consumer.service()
+    fn core(&self) -> &Core {
+        self.consumer.core()
     }
 }

@@ -12,9 +12,10 @@ use super::bounds::{Allowance, Usage};
 use super::copy::{MessageCopy, Source};
 use super::faults::Fault;
 use super::{
-    BACKLOG_RETENTION, DELIVER_WITHIN, FailureCause, GiveUpReason, MessageKind, Subscription, Target,
+    BACKLOG_RETENTION, CopySender, DELIVER_WITHIN, FailureCause, GiveUpReason, MessageKind, Subscription,
+    Target,
 };
-use crate::Service;
+use crate::Core;
 use crate::operator::{BodyPart, MessageQuery, StoredMessage};
 
 /// Pages for one subscription, after which the others have their turn.
@@ -28,21 +29,7 @@ struct Overflow {
     reason: GiveUpReason,
 }
 
-impl Service {
-    /// Moves what the latest measurement has shown. What fails is left for the next call.
-    pub(crate) async fn dead_letter_overflows(&self) {
-        for subscription in self.index().subscriptions() {
-            consume_budget().await;
-            let (usage, allowance) = subscription.activity.measurement();
-            if self.overflow(&subscription, &usage, &allowance).is_some() {
-                self.dead_letter_overflow(&subscription, &allowance).await;
-            }
-            if Fault::ParkedEvicted.is_active() && usage.parked_percent(&allowance) >= 100 {
-                _ = self.purge_parked(&subscription, MessageQuery::all(1)).await;
-            }
-        }
-    }
-
+impl Core {
     fn overflow(
         &self,
         subscription: &Subscription,
@@ -75,6 +62,27 @@ impl Service {
     fn oldest_part(&self, counts: &Counts) -> Option<u64> {
         counts.oldest_ms.map(|oldest_ms| oldest_ms + self.clock().0.saturating_sub(oldest_ms) / 8 + 1)
     }
+}
+
+impl CopySender {
+    /// Moves what the latest measurement has shown. What fails is left for the next call.
+    pub(crate) async fn dead_letter_overflows(&self) {
+        for subscription in self.core.index().subscriptions() {
+            consume_budget().await;
+            let (usage, allowance) = subscription.activity.measurement();
+            if self.core.overflow(&subscription, &usage, &allowance).is_some() {
+                self.dead_letter_overflow(&subscription, &allowance).await;
+            }
+            if Fault::ParkedEvicted.is_active()
+                && usage.parked_percent(&allowance) >= 100
+                && let Some(parked) = subscription.parked_queue()
+                && let Ok((page, _)) =
+                    self.core.stored_messages(&self.directory, parked, MessageQuery::all(1)).await
+            {
+                _ = self.core.discard_all(&page).await;
+            }
+        }
+    }
 
     /// Counts anew before each page, so that no more is moved than is due.
     async fn dead_letter_overflow(
@@ -84,16 +92,18 @@ impl Service {
     ) -> Option<()> {
         let mut cursor = None;
         for _ in 0..PAGES_AT_ONCE {
-            let backlogs = self.backlogs_of(std::slice::from_ref(subscription)).await.ok()?;
-            let subscription = self.index().subscription(subscription.id)?;
-            let overflow = self.overflow(&subscription, &self.usage(&subscription, &backlogs), allowance)?;
+            let backlogs = self.core.backlogs_of(std::slice::from_ref(subscription)).await.ok()?;
+            let subscription = self.core.index().subscription(subscription.id)?;
+            let overflow =
+                self.core.overflow(&subscription, &self.core.usage(&subscription, &backlogs), allowance)?;
             let query = MessageQuery {
                 cursor,
                 sent_before_ms: Some(overflow.stored_before_ms),
                 body: BodyPart::Whole,
                 ..MessageQuery::all(usize::try_from(overflow.at_most).unwrap_or(usize::MAX))
             };
-            let (page, next) = self.stored_messages(&subscription.entry, &query).await.ok()?;
+            let (page, next) =
+                self.core.stored_messages(&self.directory, &subscription.entry, &query).await.ok()?;
             self.dead_letter_page(&subscription, page, overflow.reason).await?;
             cursor = Some(next?);
         }
@@ -114,8 +124,9 @@ impl Service {
         let (mut copies, page): (Vec<MessageCopy>, Vec<StoredMessage>) =
             page.into_iter().filter_map(read).unzip();
         copies.retain(|copy| copy.message.kind != MessageKind::SubscriptionConfirmation);
-        let error = self.target_failure(subscription).map(|failure| failure.last_error).unwrap_or_default();
+        let error =
+            self.core.target_failure(subscription).map(|failure| failure.last_error).unwrap_or_default();
         self.give_up(subscription, &copies, reason, &error).await.ok()?;
-        self.finish_moves(&page).await.ok()
+        self.core.finish_moves(&page).await.ok()
     }
 }

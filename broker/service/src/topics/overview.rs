@@ -7,7 +7,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
 use tokio::task::coop::consume_budget;
 
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// The status of a subscription, and its hidden queues.
@@ -27,8 +27,8 @@ impl SubscriptionOverview {
     }
 }
 
-impl Service {
-    /// Those of all topics, whatever the caller's scope.
+impl Core {
+    /// Those of all topics.
     pub(crate) async fn subscription_overviews(&self) -> Result<Vec<SubscriptionOverview>, ServiceError> {
         let subscriptions = self.index().subscriptions();
         let queues = Vec::from_iter(subscriptions.iter().flat_map(|one| one.queues()));

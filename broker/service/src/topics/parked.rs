@@ -13,9 +13,10 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::copy::{MessageCopy, Source};
 use super::deliver::retryable;
 use super::{Subscription, Target};
-use crate::Service;
+use crate::directory::Directory;
 use crate::operator::{BodyPart, MessageOrder, OperatorError, SeenMessage, Selection, StoredMessage};
 use crate::types::ServiceError;
+use crate::{Core, Service};
 
 impl Service {
     /// As [`Service::list_messages`], for the parked copies of a subscription.
@@ -44,7 +45,8 @@ impl Service {
     ) -> Result<CopiesDone, OperatorError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, progress) = self.step(parked, selection.into(), BodyPart::Whole, |_| true).await?;
+        let (page, progress) =
+            self.core.step(&self.directory, parked, selection.into(), BodyPart::Whole, |_| true).await?;
         self.redrive_page(parked, Some(subscription), page, progress).await
     }
 
@@ -63,7 +65,8 @@ impl Service {
         let is_wanted = |it: &StoredMessage| {
             it.origin().is_some_and(|origin| only.is_none_or(|only| only.gave_up(&origin)))
         };
-        let (page, progress) = self.step(&queue, selection.into(), BodyPart::Whole, is_wanted).await?;
+        let (page, progress) =
+            self.core.step(&self.directory, &queue, selection.into(), BodyPart::Whole, is_wanted).await?;
         self.redrive_page(&queue, only, page, progress).await
     }
 
@@ -78,53 +81,10 @@ impl Service {
     ) -> Result<CopiesDone, OperatorError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, mut progress) = self.step(parked, selection.into(), BodyPart::None, |_| true).await?;
-        progress.done = self.discard_all(&page).await? as u64;
+        let (page, mut progress) =
+            self.core.step(&self.directory, parked, selection.into(), BodyPart::None, |_| true).await?;
+        progress.done = self.core.discard_all(&page).await? as u64;
         Ok(progress)
-    }
-
-    /// The ready messages of one page, and where the next step goes on. A FIFO group stays from its first wanted message that is not ready.
-    pub(crate) async fn step(
-        &self,
-        queue: &QueueEntry,
-        mut selection: Selection,
-        body: BodyPart,
-        is_wanted: impl Fn(&StoredMessage) -> bool,
-    ) -> Result<(Vec<StoredMessage>, CopiesDone), OperatorError> {
-        let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
-        progress.sent_before_ms =
-            query.sent_before_ms.unwrap_or(u64::MAX).min(self.newest_stamp_ms().await? + 1);
-        let keeps_order = queue.attributes.kind != QueueKind::Standard && queue.parks_for().is_none();
-        (query.visited.in_flight, query.body, query.sent_before_ms) =
-            (keeps_order, body, Some(progress.sent_before_ms));
-        let (mut page, cursor) = self.stored_messages(queue, selection).await?;
-        progress.cursor = cursor.map(|cursor| cursor.encode());
-        page.retain(is_wanted);
-        let mut held = None;
-        page.retain(|message| {
-            let is_hidden = matches!(
-                message.seen.view.state,
-                MessageState::InFlight { .. } | MessageState::Delayed { .. }
-            );
-            if is_hidden && keeps_order {
-                held = Some(message.lane());
-                message.skip_group(&mut progress);
-            }
-            let stays = is_hidden || held == Some(message.lane());
-            progress.kept += u64::from(stays);
-            !stays
-        });
-        Ok((page, progress))
-    }
-
-    /// No stored message is newer. The clock of this broker may be behind those of the leaders.
-    async fn newest_stamp_ms(&self) -> Result<u64, ServiceError> {
-        Ok(self
-            .inner
-            .node
-            .query(|driver| driver.shard_machines().map(|shard| shard.stamp_ms()).max())
-            .await?
-            .unwrap_or(0))
     }
 
     pub(crate) async fn redrive_page(
@@ -150,17 +110,17 @@ impl Service {
             }
         }
         for ((topic, name), (copies, messages)) in by_origin {
-            let found = self.visible_subscription(&topic, &name);
+            let found = self.directory.visible_subscription(&topic, &name);
             let Some(subscription) = found.filter(|one| one.takes_redrive(queue)) else {
                 progress.kept += copies.len() as u64;
                 continue;
             };
             let render = |(copy, message): (MessageCopy, &StoredMessage)| {
-                self.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms)
+                self.core.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms)
             };
             let copies = Vec::from_iter(copies.into_iter().zip(&messages).map(render));
             self.return_to_outbox(&subscription, &copies).await?;
-            progress.done += self.finish_moves(&messages).await? as u64;
+            progress.done += self.core.finish_moves(&messages).await? as u64;
         }
         Ok(progress)
     }
@@ -175,14 +135,14 @@ impl Service {
     ) -> Result<CopyOrigin, OperatorError> {
         let source = Some(Source::edited(queue.id, original.id, xxh3_64_with_seed(&body, xxh3_64(head))));
         let (copy, origin) = MessageCopy::from_given_up(head, body).ok_or(OperatorError::CannotGo)?;
-        let found = self.visible_subscription(&origin.topic, &origin.subscription);
+        let found = self.directory.visible_subscription(&origin.topic, &origin.subscription);
         let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(OperatorError::CannotGo)?;
-        let copy = self.in_current_format(&subscription, copy, original.view.slot.sent_ms);
-        if let Some(target) = self.target_queue(&subscription).filter(|target| !copy.fits(target)) {
+        let copy = self.core.in_current_format(&subscription, copy, original.view.slot.sent_ms);
+        if let Some(target) = self.core.target_queue(&subscription).filter(|target| !copy.fits(target)) {
             let (size, limit) = (copy.size(), target.attributes.max_message_bytes);
             return Err(ServiceError::MessageTooLarge { size, limit }.into());
         }
-        if self.target_obstacle(&subscription, &copy).is_some() {
+        if self.core.target_obstacle(&subscription, &copy).is_some() {
             return Err(OperatorError::CannotGo);
         }
         self.return_to_outbox(&subscription, &[MessageCopy { source, ..copy }]).await?;
@@ -202,15 +162,73 @@ impl Service {
             ));
         }
         let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
-        self.send_copies(subscription, &subscription.entry, copies, form).await.map_err(retryable)
+        self.core
+            .copy_sender()
+            .send_copies(subscription, &subscription.entry, copies, form)
+            .await
+            .map_err(retryable)
     }
 
     /// Why its subscription would give up a dead letter again, for people.
     pub(crate) fn copy_obstacle(&self, message: &StoredMessage) -> Option<&'static str> {
         let (copy, origin) = MessageCopy::from_given_up(&message.head, message.body()?)?;
-        let subscription = self.visible_subscription(&origin.topic, &origin.subscription)?;
-        let copy = self.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms);
-        self.target_obstacle(&subscription, &copy)
+        let subscription = self.directory.visible_subscription(&origin.topic, &origin.subscription)?;
+        let copy = self.core.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms);
+        self.core.target_obstacle(&subscription, &copy)
+    }
+}
+
+impl Directory {
+    /// The subscription that the origin of a copy names, if the caller sees it.
+    pub(crate) fn visible_subscription(&self, topic: &str, name: &str) -> Option<Arc<Subscription>> {
+        let topic = self.topics().topic(topic)?;
+        self.topics().subscription_named(&topic, name).filter(|it| self.sees_subscription(&topic, it))
+    }
+}
+
+impl Core {
+    /// The ready messages of one page, and where the next step goes on. A FIFO group stays from its first wanted message that is not ready.
+    pub(crate) async fn step(
+        &self,
+        directory: &Directory,
+        queue: &QueueEntry,
+        mut selection: Selection,
+        body: BodyPart,
+        is_wanted: impl Fn(&StoredMessage) -> bool,
+    ) -> Result<(Vec<StoredMessage>, CopiesDone), OperatorError> {
+        let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
+        progress.sent_before_ms =
+            query.sent_before_ms.unwrap_or(u64::MAX).min(self.newest_stamp_ms().await? + 1);
+        let keeps_order = queue.attributes.kind != QueueKind::Standard && queue.parks_for().is_none();
+        (query.visited.in_flight, query.body, query.sent_before_ms) =
+            (keeps_order, body, Some(progress.sent_before_ms));
+        let (mut page, cursor) = self.stored_messages(directory, queue, selection).await?;
+        progress.cursor = cursor.map(|cursor| cursor.encode());
+        page.retain(is_wanted);
+        let mut held = None;
+        page.retain(|message| {
+            let is_hidden = matches!(
+                message.seen.view.state,
+                MessageState::InFlight { .. } | MessageState::Delayed { .. }
+            );
+            if is_hidden && keeps_order {
+                held = Some(message.lane());
+                message.skip_group(&mut progress);
+            }
+            let stays = is_hidden || held == Some(message.lane());
+            progress.kept += u64::from(stays);
+            !stays
+        });
+        Ok((page, progress))
+    }
+
+    /// No stored message is newer. The clock of this broker may be behind those of the leaders.
+    async fn newest_stamp_ms(&self) -> Result<u64, ServiceError> {
+        Ok(self
+            .node
+            .query(|driver| driver.shard_machines().map(|shard| shard.stamp_ms()).max())
+            .await?
+            .unwrap_or(0))
     }
 
     /// Past failures do not count: only the next delivery shows that a subscriber is repaired.
@@ -222,12 +240,6 @@ impl Service {
             None => matches!(subscription.settings.target, Target::Queue(_))
                 .then_some("The target queue of their subscription is missing. Create it first."),
         }
-    }
-
-    /// The subscription that the origin of a copy names, if the caller sees it.
-    pub(crate) fn visible_subscription(&self, topic: &str, name: &str) -> Option<Arc<Subscription>> {
-        let topic = self.index().topic(topic)?;
-        self.index().subscription_named(&topic, name).filter(|it| self.sees_subscription(&topic, it))
     }
 }
 

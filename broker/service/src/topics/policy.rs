@@ -7,7 +7,7 @@ use cmq_engine::catalogue::Labels;
 
 use super::labels::{DELETION, DRAINING, WHEN_BACKLOG_FULL};
 use super::{Dialect, Subscription, Topic, TopicError, validate};
-use crate::Service;
+use crate::Core;
 
 /// The labels of a topic, with another policy for full backlogs.
 pub fn with_backlog_policy(labels: &Labels, policy: Option<WhenBacklogFull>) -> Labels {
@@ -69,7 +69,7 @@ impl Subscription {
     }
 }
 
-impl Service {
+impl Core {
     /// Whether a subscription misses what its backlog cannot take, because it is another team's. Only the topic's owner can let that fail a publish.
     pub(super) fn yields_to_publisher(&self, topic: &Topic, subscription: &Subscription) -> bool {
         // Quotas alone do not ask for this: 0.2.0 has them, and an upgrade must not turn a refused publish into a missed message.

@@ -10,7 +10,7 @@ use uuid::{Builder, Uuid};
 
 use super::copy::{MessageCopy, Source};
 use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
-use crate::Service;
+use crate::Core;
 use crate::envelope::{CmqNotification, Notification, Signature, Signer};
 use crate::send::content_id;
 use crate::types::MessageId;
@@ -166,25 +166,15 @@ impl Original {
         Self { may_sign: false, ..self }
     }
 
-    pub(super) fn copy_for(
-        &self,
-        topic: &Topic,
-        subscription: &Subscription,
-        service: &Service,
-    ) -> MessageCopy {
-        let copy = self.render(topic, subscription, service);
+    pub(super) fn copy_for(&self, topic: &Topic, subscription: &Subscription, core: &Core) -> MessageCopy {
+        let copy = self.render(topic, subscription, core);
         if copy.is_storable() || !subscription.has_relays() {
             return copy;
         }
         copy.without_envelope(self.message.body_for(&subscription.settings.target), &self.message.attributes)
     }
 
-    pub(super) fn render(
-        &self,
-        topic: &Topic,
-        subscription: &Subscription,
-        service: &Service,
-    ) -> MessageCopy {
+    pub(super) fn render(&self, topic: &Topic, subscription: &Subscription, core: &Core) -> MessageCopy {
         let (message, settings, format) =
             (&self.message, &subscription.settings, subscription.settings.format);
         let body = message.body_for(&settings.target);
@@ -202,12 +192,12 @@ impl Original {
             // Only an envelope can keep all attributes of an unfit message until it is given up.
             Format::Raw | Format::Sns => {
                 let is_signed = topic.settings.fifo.is_none() && (!is_for_queue || topic.signs_for_queues());
-                (MessageKind::Envelope, self.sns_envelope(topic, subscription, body, is_signed, service))
+                (MessageKind::Envelope, self.sns_envelope(topic, subscription, body, is_signed, core))
             }
             Format::Cmq => (MessageKind::Envelope, self.cmq_notification(subscription, body)),
         };
         let region = self.region.as_deref().filter(|_| !is_for_queue);
-        let arn_tag = region.and_then(|region| service.arn_tag(subscription, region));
+        let arn_tag = region.and_then(|region| core.arn_tag(subscription, region));
         let tags = arn_tag.map_or_else(|| message.tags.clone(), |tag| vec![tag]);
         let message = PushMessage { id: self.id, kind, body, tags };
         MessageCopy { head, source: self.source, ..MessageCopy::new(message) }
@@ -218,10 +208,10 @@ impl Original {
         &self,
         topic: &Topic,
         subscription: &Subscription,
-        service: &Service,
+        core: &Core,
     ) -> Result<(), TopicError> {
         // Another team's copy is parked if it is unfit, so its format fails no publish.
-        if subscription.has_relays() && service.is_foreign(topic, subscription) {
+        if subscription.has_relays() && core.is_foreign(topic, subscription) {
             return Ok(());
         }
         let settings = &subscription.settings;
@@ -234,7 +224,7 @@ impl Original {
         if self.message.size() <= SURELY_FITS_BYTES {
             return Ok(());
         }
-        let (size, limit) = (self.render(topic, subscription, service).size(), *MAX_MESSAGE_BYTES.end());
+        let (size, limit) = (self.render(topic, subscription, core).size(), *MAX_MESSAGE_BYTES.end());
         if size > limit as usize { Err(TopicError::MessageTooLarge { size, limit }) } else { Ok(()) }
     }
 
@@ -244,10 +234,10 @@ impl Original {
         subscription: &Subscription,
         body: &Bytes,
         is_signed: bool,
-        service: &Service,
+        core: &Core,
     ) -> Bytes {
         let name = if is_signed { &topic.name } else { subscription.topic_alias() };
-        let topic_arn = service.topic_arn_in_copy(subscription, name, self.region.as_deref());
+        let topic_arn = core.topic_arn_in_copy(subscription, name, self.region.as_deref());
         let sequence_number = self.source.map(|source| sequence_number(source.id()));
         let notification = Notification {
             message_id: &self.id.to_string(),
@@ -259,12 +249,12 @@ impl Original {
             attributes: &self.message.attributes,
         };
         let signature = if is_signed && self.may_sign {
-            self.signature(&notification, body, service.signer())
+            self.signature(&notification, body, &core.topics.signer)
         } else {
             None
         };
         let arn = format!("{topic_arn}:{}", subscription.uuid);
-        let (base_url, token) = (service.base_url(subscription), service.unsubscribe_token(subscription));
+        let (base_url, token) = (core.base_url(subscription), core.unsubscribe_token(subscription));
         notification.render_with_token(base_url, &arn, token.as_deref(), signature.as_ref()).into()
     }
 

@@ -12,10 +12,10 @@ use super::deliver::NO_ROOM;
 use super::faults::Fault;
 use super::publication::Original;
 use super::validate::require;
-use super::{Publication, PublishId, Published, Subscription, Topic, TopicError, traced};
+use super::{CopySender, Publication, PublishId, Published, Subscription, Topic, TopicError, traced};
 use crate::Service;
 use crate::filter::Candidate;
-use crate::trace::Notes;
+use crate::trace::{Caller, Notes};
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, ServiceError};
 
 /// Sends of one fan-out that are on their way at once.
@@ -30,8 +30,9 @@ const SEND_BYTES_MAX: usize = 128 << 10;
 /// A topic with the subscriptions that were in force when a publish began.
 #[derive(Debug)]
 pub struct Publisher {
-    /// Without a scope: topic and subscriber have both agreed to each copy.
-    service: Service,
+    sender: CopySender,
+    /// Only for the trace: its rights were checked when the publish began.
+    caller: Option<Caller>,
     topic: Arc<Topic>,
     region: Option<Box<str>>,
     subscriptions: Vec<Arc<Subscription>>,
@@ -61,27 +62,27 @@ impl Service {
     pub async fn publisher(&self, topic: &str) -> Result<Publisher, TopicError> {
         // Another broker may just have acknowledged a subscription.
         if !Fault::StaleSubscriptions.is_active() {
-            self.refresh().await?;
+            self.core.refresh().await?;
         }
         let topic = self.known_topic(topic)?;
         if topic.is_closed() {
             return Err(TopicError::TopicMissing(topic.name.clone()));
         }
         topic.check_not_draining()?;
-        if !self.may_publish(&topic) {
+        if !self.directory.may_publish(&topic) {
             return Err(TopicError::Forbidden(
                 "this access key may not publish to the topic; add its namespace to the Topic's publishers",
             ));
         }
-        if !self.inner.limiter.send(topic.id) {
+        if !self.core.limiter.send(topic.id) {
             return Err(ServiceError::QueueRate.into());
         }
-        let mut subscriptions = self.index().subscriptions_of(&topic);
+        let mut subscriptions = self.core.index().subscriptions_of(&topic);
         subscriptions.retain(|subscription| !subscription.settings.is_pending && !subscription.is_draining());
         let revoked =
-            subscriptions.extract_if(.., |subscription| self.is_revoked(&topic, subscription)).collect();
-        let service = Self { directory: self.directory.unscoped(), ..self.clone() };
-        Ok(Publisher { service, topic, region: None, subscriptions, revoked })
+            subscriptions.extract_if(.., |subscription| self.core.is_revoked(&topic, subscription)).collect();
+        let (sender, caller) = (self.core.copy_sender(), self.caller.clone());
+        Ok(Publisher { sender, caller, topic, region: None, subscriptions, revoked })
     }
 }
 
@@ -112,23 +113,24 @@ impl Publisher {
         messages: Vec<Publication>,
     ) -> Result<Vec<Result<Published, ServiceError>>, TopicError> {
         require(messages.len() <= BATCH_MESSAGES_MAX, "a batch has too many messages")?;
-        self.service.admit_messages(&self.topic.entry, messages.len()).map_err(ServiceError::Quota)?;
+        let (core, caller) = (&self.sender.core, self.caller.as_ref());
+        core.admit_messages(&self.topic.entry, messages.len()).map_err(ServiceError::Quota)?;
         let (mut routed, mut missed) = (Vec::new(), Vec::new());
         for (at, message) in messages.into_iter().enumerate() {
             let original = self.original(message)?;
             let subscriptions = self.matching(&original, |subscription| missed.push((at, subscription)))?;
             routed.push(Routed { original, subscriptions });
         }
-        let notes = Notes::begin(&self.service, self.topic.id);
+        let notes = Notes::begin(core, caller, self.topic.id);
         let is_admitted = self.admit(&mut routed).map(|suspended| missed.extend(suspended)).is_some();
         let outcomes = match self.topic.settings.fifo {
             _ if !is_admitted => vec![Err(NO_ROOM); routed.len()],
-            Some(_) => self.service.append_to_fifo(&self.topic, &routed).await?,
+            Some(_) => core.append_to_fifo(caller, &self.topic, &routed).await?,
             None => self.fan_out(&routed).await,
         };
         notes.inspect(|notes| traced::published(notes, &self.subscriptions, &routed, &outcomes, &missed));
         self.topic.activity.published(outcomes.iter().flatten().count());
-        self.service.count_matches(&self.subscriptions, &routed, &outcomes, &missed);
+        core.count_matches(&self.subscriptions, &routed, &outcomes, &missed);
         missed
             .into_iter()
             .filter(|(at, _)| outcomes[*at].is_ok())
@@ -164,7 +166,13 @@ impl Publisher {
         self.check(&message)?;
         // A FIFO message has no number yet. Any other makes an envelope of the same size.
         let source = self.topic.settings.fifo.map(|_| Source::unordered(self.topic.id, MessageId(0)));
-        Ok(Original::new(PublishId::random(), message, self.region.clone(), self.service.clock().0, source))
+        Ok(Original::new(
+            PublishId::random(),
+            message,
+            self.region.clone(),
+            self.sender.core.clock().0,
+            source,
+        ))
     }
 
     /// The subscriptions that get a message. `miss` is told of the revoked ones that match it.
@@ -178,7 +186,7 @@ impl Publisher {
         let mut ids = Vec::new();
         for subscription in self.subscriptions.iter().filter(|subscription| subscription.matches(&candidate))
         {
-            original.check_size(&self.topic, subscription, &self.service)?;
+            original.check_size(&self.topic, subscription, &self.sender.core)?;
             ids.push(subscription.id);
         }
         self.revoked.iter().map(Arc::as_ref).filter(|it| it.matches(&candidate)).for_each(miss);
@@ -212,9 +220,10 @@ impl Publisher {
             }
         }
         let send = |(subscription, matched): (Arc<Subscription>, Vec<usize>)| async move {
-            let copy = |at: &usize| routed[*at].original.copy_for(&self.topic, &subscription, &self.service);
+            let copy =
+                |at: &usize| routed[*at].original.copy_for(&self.topic, &subscription, &self.sender.core);
             let copies = matched.iter().map(copy).collect();
-            (self.service.deliver(&subscription, copies).await, matched)
+            (self.sender.deliver(&subscription, copies).await, matched)
         };
         let published = |routed: &Routed| {
             Ok(Published {

@@ -8,10 +8,10 @@ use super::manage::{CONTENDED, Commit, texts_too_long};
 use super::{Topic, TopicError, TopicSettings};
 use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
-use crate::{Service, grants};
+use crate::{Core, grants};
 
-impl Service {
-    /// [`Service::replace_grants`] for a Topic.
+impl Core {
+    /// [`Service::replace_grants`](crate::Service::replace_grants) for a Topic.
     pub(crate) async fn replace_topic_rights(&self, request: &GrantsRequest) -> Result<bool, TopicError> {
         let object = Realm::Cluster.object(&request.namespace, &request.name);
         let Some(topic) = self.index().topic_declared_by(&object) else { return Ok(false) };

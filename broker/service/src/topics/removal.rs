@@ -14,7 +14,7 @@ use super::bounds::stored;
 use super::labels::DRAINING;
 use super::manage::Commit;
 use super::{FailureCause, IfSubscribed, Subscription, Topic, TopicError};
-use crate::Service;
+use crate::Core;
 use crate::trail::Object;
 use crate::types::ServiceError;
 
@@ -39,7 +39,7 @@ pub(super) enum Removal {
     Conflict,
 }
 
-impl Service {
+impl Core {
     pub(super) async fn remove_subscription(
         &self,
         subscription: &Subscription,
@@ -132,24 +132,17 @@ impl Service {
     }
 
     async fn delete_if_flushed(&self, topic: &Topic) -> Result<bool, TopicError> {
-        // The caller's scope may hide target queues.
-        let service = Self { directory: self.directory.unscoped(), ..self.clone() };
         self.resume_queue_subscriptions(topic).await?;
         let id = topic.id;
         let is_fanned_out = topic.settings.fifo.is_none()
-            || self
-                .inner
-                .node
-                .query(move |driver| driver.is_drained(id))
-                .await
-                .map_err(ServiceError::from)?;
+            || self.node.query(move |driver| driver.is_drained(id)).await.map_err(ServiceError::from)?;
         let backlogs = self.backlogs(&self.queues_of(topic)).await?;
         let subscriptions = self.index().subscriptions_of(topic);
-        let cause = |one: &Subscription| service.target_failure(one).map(|failure| failure.cause);
+        let cause = |one: &Subscription| self.target_failure(one).map(|failure| failure.cause);
         let is_forwarding = |one: &Arc<Subscription>| {
             backlogs.messages(one.id) > 0
-                && service.target_queue(one).is_some()
-                && !service.is_denied(one)
+                && self.target_queue(one).is_some()
+                && !self.is_denied(one)
                 && (cause(one).is_none() || topic.seen.elapsed() < FAILURE_CONFIRMED_AFTER)
         };
         let blocks_fan_out =

@@ -9,12 +9,12 @@ use tokio::task::coop::consume_budget;
 
 use super::Subscription;
 use super::activity::Subject;
-use crate::Service;
+use crate::Core;
 
 /// Reports that are on their way at once.
 const REPORTS_AT_ONCE: usize = 256;
 
-impl Service {
+impl Core {
     /// Reports the subscriptions that began or ceased to fail, or gave up messages. The others cost no write.
     pub(crate) async fn report_health(&self) {
         let mut reports = Vec::new();
@@ -47,7 +47,7 @@ impl Service {
         };
         let was_failing = activity.failure().is_some();
         let command = CatalogueCommand::Topic(TopicCommand::Report(entry, report.clone()));
-        match self.inner.node.request(Request::Catalogue(command)).await {
+        match self.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(_) if subject == Subject::Suspension => {}
             Reply::Catalogue(_) => match (was_failing, activity.failure()) {
                 (false, Some(failure)) => {

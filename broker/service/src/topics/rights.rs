@@ -5,12 +5,64 @@ use cmq_admin::access::Right;
 use super::entry::Draft;
 use super::labels::{AUTHORIZED_QUEUES, PerQueue};
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError};
+use crate::directory::Directory;
 use crate::{Service, grants};
 
 impl Service {
+    /// Checks that an identity may send to the queues of a subscription, and notes their namespaces in it.
+    pub(super) fn authorize_targets(
+        &self,
+        draft: &mut Draft<SubscriptionSettings>,
+        old: Option<&Subscription>,
+    ) -> Result<(), TopicError> {
+        if self.directory.identity().is_none() {
+            return Ok(());
+        }
+        // A team can grant itself `manage`, and subscriptions by calls may push to the Services of other namespaces.
+        let Target::Queue(target) = &draft.settings.target else {
+            return Err(TopicError::Forbidden(
+                "a ServiceAccount may subscribe only queues; declare a Subscription for an HTTP endpoint",
+            ));
+        };
+        let (sender, mut authorized) = (self.needing(Right::Send), Vec::new());
+        for name in std::iter::once(target).chain(&draft.settings.dead_letter_queue) {
+            let agreed = old.and_then(|old| self.core.queue_of_agreed_owner(old, name));
+            let queue = sender.stored_queue(agreed.as_ref().map_or(name.as_str(), |queue| &queue.name))?;
+            authorized.push((name.as_str(), queue.namespace().unwrap_or_default().into()));
+        }
+        AUTHORIZED_QUEUES.write(&mut draft.labels, PerQueue::new(authorized));
+        Ok(())
+    }
+
+    /// Checks that an identity may change or delete a subscription: it needs `send` on each of its queues. What no longer delivers
+    /// may be cleared away by the namespace of the topic or of the subscriber.
+    pub(super) fn authorize_change(
+        &self,
+        topic: &Topic,
+        subscription: &Subscription,
+    ) -> Result<(), TopicError> {
+        let Some(identity) = self.directory.identity() else {
+            // A team sees what its ServiceAccounts subscribed, but has none of their grants.
+            return self.directory.has_namespace(None).then_some(()).ok_or(TopicError::Forbidden(
+"a key with namespaces changes no subscription; call as a ServiceAccount with the right manage"));
+        };
+        let may_change = subscription.settings.queues().all(|name| {
+            let parties = [topic.namespace(), subscription.tenant(), subscription.authorized_namespace(name)];
+            let queue = self.core.queue_of_agreed_owner(subscription, name);
+            let is_dead = self.core.agreed_queue(subscription, name).is_none()
+                || self.core.is_revoked(topic, subscription);
+            queue.is_some_and(|queue| grants::allow(&queue, identity, Right::Send))
+                || is_dead && parties.contains(&Some(identity.parts().0))
+        });
+        may_change.then_some(()).ok_or(TopicError::Forbidden(
+"changing or deleting a subscription needs the right send on its queues; ask their owner for a grant"))
+    }
+}
+
+impl Directory {
     /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.
     pub(super) fn has_namespace(&self, namespace: Option<&str>) -> bool {
-        let scope = self.directory.scope();
+        let scope = self.scope();
         scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(own.as_str()) == namespace))
     }
 
@@ -36,7 +88,7 @@ impl Service {
         self.identity().is_none()
             && topic.labels.grants().is_some()
             && self
-                .index()
+                .topics()
                 .subscriptions_of(topic)
                 .iter()
                 .any(|it| self.has_namespace(it.tenant()) && topic.admits_subscriber(it))
@@ -51,54 +103,5 @@ impl Service {
                 Some(namespace) => namespace == identity.parts().0,
                 None => self.is_granted(topic, Right::Manage),
             }
-    }
-
-    /// Checks that an identity may send to the queues of a subscription, and notes their namespaces in it.
-    pub(super) fn authorize_targets(
-        &self,
-        draft: &mut Draft<SubscriptionSettings>,
-        old: Option<&Subscription>,
-    ) -> Result<(), TopicError> {
-        if self.identity().is_none() {
-            return Ok(());
-        }
-        // A team can grant itself `manage`, and subscriptions by calls may push to the Services of other namespaces.
-        let Target::Queue(target) = &draft.settings.target else {
-            return Err(TopicError::Forbidden(
-                "a ServiceAccount may subscribe only queues; declare a Subscription for an HTTP endpoint",
-            ));
-        };
-        let (sender, mut authorized) = (self.needing(Right::Send), Vec::new());
-        for name in std::iter::once(target).chain(&draft.settings.dead_letter_queue) {
-            let agreed = old.and_then(|old| self.queue_of_agreed_owner(old, name));
-            let queue = sender.stored_queue(agreed.as_ref().map_or(name.as_str(), |queue| &queue.name))?;
-            authorized.push((name.as_str(), queue.namespace().unwrap_or_default().into()));
-        }
-        AUTHORIZED_QUEUES.write(&mut draft.labels, PerQueue::new(authorized));
-        Ok(())
-    }
-
-    /// Checks that an identity may change or delete a subscription: it needs `send` on each of its queues. What no longer delivers
-    /// may be cleared away by the namespace of the topic or of the subscriber.
-    pub(super) fn authorize_change(
-        &self,
-        topic: &Topic,
-        subscription: &Subscription,
-    ) -> Result<(), TopicError> {
-        let Some(identity) = self.identity() else {
-            // A team sees what its ServiceAccounts subscribed, but has none of their grants.
-            return self.has_namespace(None).then_some(()).ok_or(TopicError::Forbidden(
-"a key with namespaces changes no subscription; call as a ServiceAccount with the right manage"));
-        };
-        let may_change = subscription.settings.queues().all(|name| {
-            let parties = [topic.namespace(), subscription.tenant(), subscription.authorized_namespace(name)];
-            let queue = self.queue_of_agreed_owner(subscription, name);
-            let is_dead =
-                self.agreed_queue(subscription, name).is_none() || self.is_revoked(topic, subscription);
-            queue.is_some_and(|queue| grants::allow(&queue, identity, Right::Send))
-                || is_dead && parties.contains(&Some(identity.parts().0))
-        });
-        may_change.then_some(()).ok_or(TopicError::Forbidden(
-"changing or deleting a subscription needs the right send on its queues; ask their owner for a grant"))
     }
 }

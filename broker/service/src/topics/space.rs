@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use cmq_engine::catalogue::Catalogue;
 use cmq_storage::options::RESERVE_BYTES;
 
-use crate::Service;
+use crate::Core;
 use crate::types::ServiceError;
 
 /// Measurements, one a second, for which a loss of space must last.
@@ -41,11 +41,11 @@ impl RecentSpace {
     }
 }
 
-impl Service {
+impl Core {
     /// The space as the members last reported it.
     pub(super) async fn reported_space(&self) -> Result<Space, ServiceError> {
-        let own = self.inner.node.id();
-        let reported = self.inner.node.query(move |driver| {
+        let own = self.node.id();
+        let reported = self.node.query(move |driver| {
             let seats = driver.catalogue().map(Catalogue::seats).unwrap_or_default();
             let wanted = seats.iter().filter(|seat| seat.is_wanted).map(|seat| seat.node());
             let free = |node| Some(driver.node_status(node)?.0.space?.free_bytes);

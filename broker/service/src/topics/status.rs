@@ -12,10 +12,10 @@ use super::backlogs::Backlogs;
 use super::bounds::{Intake, percent, stored};
 use super::deliver::queue_missing;
 use super::{BACKLOG_MESSAGES_MAX, FailureCause, Subscription, Target, Topic, TopicError};
-use crate::Service;
 use crate::operator::{MessageOrder, MessageQuery, OperatorError, Selection};
 use crate::types::ServiceError;
 use crate::view::declared_by;
+use crate::{Core, Service};
 
 impl Service {
     /// Messages that wait in a topic and in the outboxes of its subscriptions.
@@ -24,8 +24,8 @@ impl Service {
     /// The broker cannot take the call now.
     pub async fn topic_backlog(&self, topic: &Topic) -> Result<u64, TopicError> {
         let mut queues = vec![topic.id];
-        queues.extend(self.visible_subscriptions(topic).iter().map(|subscription| subscription.id));
-        let backlogs = self.backlogs(&queues).await?;
+        queues.extend(self.directory.visible_subscriptions(topic).iter().map(|subscription| subscription.id));
+        let backlogs = self.core.backlogs(&queues).await?;
         Ok(queues.into_iter().map(|queue| backlogs.messages(queue)).sum())
     }
 
@@ -34,7 +34,9 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn subscription_backlog(&self, subscription: &Subscription) -> Result<u64, TopicError> {
-        Ok(stored(&self.backlogs(&Vec::from_iter(subscription.queues())).await?.waiting_for(subscription)))
+        Ok(stored(
+            &self.core.backlogs(&Vec::from_iter(subscription.queues())).await?.waiting_for(subscription),
+        ))
     }
 
     /// The status of each topic.
@@ -46,9 +48,9 @@ impl Service {
             topics
                 .iter()
                 .filter(|topic| topic.settings.fifo.is_some())
-                .flat_map(|topic| self.queues_of(topic)),
+                .flat_map(|topic| self.core.queues_of(topic)),
         );
-        let backlogs = self.backlogs(&queues).await?;
+        let backlogs = self.core.backlogs(&queues).await?;
         Ok(topics.iter().map(|topic| self.topic_row(topic, &backlogs)).collect())
     }
 
@@ -71,10 +73,10 @@ impl Service {
         &self,
         subscriptions: &[Arc<Subscription>],
     ) -> Result<Vec<SubscriptionStatus>, ServiceError> {
-        let backlogs = self.backlogs_of(subscriptions).await?;
+        let backlogs = self.core.backlogs_of(subscriptions).await?;
         Ok(subscriptions
             .iter()
-            .map(|subscription| self.subscription_status(subscription, &backlogs))
+            .map(|subscription| self.core.subscription_status(subscription, &backlogs))
             .collect())
     }
 
@@ -86,8 +88,8 @@ impl Service {
         &self,
         mut subscriptions: Vec<Arc<Subscription>>,
     ) -> Result<Vec<Arc<Subscription>>, ServiceError> {
-        let backlogs = self.backlogs_of(&subscriptions).await?;
-        subscriptions.retain(|subscription| self.failure_of(subscription, &backlogs).is_some());
+        let backlogs = self.core.backlogs_of(&subscriptions).await?;
+        subscriptions.retain(|subscription| self.core.failure_of(subscription, &backlogs).is_some());
         Ok(subscriptions)
     }
 
@@ -124,6 +126,25 @@ impl Service {
         Ok(page)
     }
 
+    pub(super) fn topic_row(&self, topic: &Topic, backlogs: &Backlogs) -> TopicRow {
+        let subscriptions = self.core.index().subscriptions_of(topic);
+        let slowest =
+            subscriptions.iter().filter(|one| one.is_fifo()).map(|one| backlogs.messages(one.id)).max();
+        TopicRow {
+            grants: topic.grants(),
+            name: topic.name.clone(),
+            arn: self.default_origin().topic_arn_in(self.region(), &topic.name),
+            declared_by: topic.owner.as_ref().map(declared_by),
+            fifo: topic.settings.fifo.is_some(),
+            filter_type: topic.settings.filter_type,
+            max_message_bytes: topic.settings.max_message_bytes,
+            subscriptions: subscriptions.len() as u32,
+            backlog: backlogs.messages(topic.id) + slowest.unwrap_or(0),
+        }
+    }
+}
+
+impl Core {
     /// The queues that take the dead letters of subscriptions.
     pub(crate) fn subscription_dead_letter_queues(&self) -> impl Iterator<Item = QueueId> {
         self.index().subscriptions().into_iter().filter_map(|subscription| {
@@ -143,23 +164,6 @@ impl Service {
             }
         }
         by_queue
-    }
-
-    pub(super) fn topic_row(&self, topic: &Topic, backlogs: &Backlogs) -> TopicRow {
-        let subscriptions = self.index().subscriptions_of(topic);
-        let slowest =
-            subscriptions.iter().filter(|one| one.is_fifo()).map(|one| backlogs.messages(one.id)).max();
-        TopicRow {
-            grants: topic.grants(),
-            name: topic.name.clone(),
-            arn: self.default_origin().topic_arn_in(self.region(), &topic.name),
-            declared_by: topic.owner.as_ref().map(declared_by),
-            fifo: topic.settings.fifo.is_some(),
-            filter_type: topic.settings.filter_type,
-            max_message_bytes: topic.settings.max_message_bytes,
-            subscriptions: subscriptions.len() as u32,
-            backlog: backlogs.messages(topic.id) + slowest.unwrap_or(0),
-        }
     }
 
     pub(super) fn subscription_status(

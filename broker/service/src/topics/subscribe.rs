@@ -13,7 +13,8 @@ use super::labels::{SHORT_TOPIC_NAME, subscriber_namespace};
 use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
 use super::removal::Removal;
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
-use crate::Service;
+use crate::directory::Directory;
+use crate::{Core, Service};
 
 /// How a caller names a subscription of a topic.
 #[derive(Clone, Copy, Debug)]
@@ -44,7 +45,7 @@ impl Service {
         key: SubscriptionKey<'_>,
     ) -> Result<Arc<Subscription>, TopicError> {
         let topic = self.topic(topic).await?;
-        self.known_subscription(&topic, key)
+        self.directory.known_subscription(&topic, key)
     }
 
     /// The subscriptions of a topic, or of all, in the order of topics and names.
@@ -56,7 +57,7 @@ impl Service {
             Some(name) => vec![self.topic(name).await?],
             None => self.topics().await?,
         };
-        Ok(topics.iter().flat_map(|topic| self.visible_subscriptions(topic)).collect())
+        Ok(topics.iter().flat_map(|topic| self.directory.visible_subscriptions(topic)).collect())
     }
 
     /// Creates a subscription, unless there is one of this name; without a name, one with this target. If it is pending, its endpoint is
@@ -71,7 +72,7 @@ impl Service {
         mut settings: SubscriptionSettings,
         labels: Labels,
     ) -> Result<Subscribed, TopicError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         self.resolve_destinations(&mut settings, None);
         let is_wanted = |subscription: &Arc<Subscription>| match name {
             Some(name) if subscription.owner.is_none() || subscription.name == name => {
@@ -80,7 +81,7 @@ impl Service {
             // Unless it was adopted, a declared subscription has no name that a client could choose.
             _ => {
                 !subscription.is_draining()
-                    && self.leads_to(subscription, settings.target.endpoint())
+                    && self.core.leads_to(subscription, settings.target.endpoint())
                     && subscription.has_credentials_of(&settings.target)
             }
         };
@@ -89,15 +90,16 @@ impl Service {
         for _ in 0..TRIES_MAX {
             let topic = self.topic_to_repeat(topic_name).await?;
             topic.check_not_draining()?;
-            let name = name.map_or_else(|| self.default_name(&topic, &settings, &labels), str::to_owned);
+            let name = name.map_or_else(|| self.core.default_name(&topic, &settings, &labels), str::to_owned);
             if self.restore_credentials(&topic, &name, &settings.target).await? == Commit::Conflict {
                 continue;
             }
             let found = self
+                .directory
                 .visible_subscriptions(&topic)
                 .into_iter()
                 .find(is_wanted)
-                .or_else(|| self.declared_at_home(&topic, &settings.target));
+                .or_else(|| self.directory.declared_at_home(&topic, &settings.target));
             if found.as_ref().is_none_or(|found| found.owner.is_none()) {
                 self.authorize(&topic.entry)?;
             }
@@ -107,18 +109,18 @@ impl Service {
                         self.resubscribe(&topic, &subscription, &settings, &labels).await? == Commit::Done;
                     continue;
                 }
-                if self.leads_to(&subscription, settings.target.endpoint())
+                if self.core.leads_to(&subscription, settings.target.endpoint())
                     && self.renew(&topic, &subscription).await? == Commit::Conflict
                 {
                     continue;
                 }
                 if subscription.settings.is_pending {
-                    self.request_confirmation(&subscription).await?;
+                    self.core.copy_sender().request_confirmation(&subscription).await?;
                 }
                 return Ok(Subscribed { subscription, is_new });
             }
-            match self.identity() {
-                Some(_) => self.check_calls_may_create()?,
+            match self.directory.identity() {
+                Some(_) => self.core.check_calls_may_create()?,
                 None => self.check_may_create()?,
             }
             let short_name = (topic_name.len() < topic.name.len()).then(|| topic_name.into());
@@ -129,21 +131,11 @@ impl Service {
         Err(CONTENDED)
     }
 
-    /// The subscription that an identity's namespace declares for a target. Whoever names a URL may learn that it is subscribed.
-    fn declared_at_home(&self, topic: &Topic, target: &Target) -> Option<Arc<Subscription>> {
-        let (home, _) = self.identity()?.parts();
-        self.index().subscriptions_of(topic).into_iter().find(|it| {
-            it.namespace() == Some(home)
-                && !it.is_draining()
-                && it.settings.target.endpoint() == target.endpoint()
-        })
-    }
-
     /// Gives the caller's consent to a client's subscription that has lost it. Otherwise `Subscribe` would succeed, and nothing arrive.
     /// It also records an identity that 0.2.0 did not, so that it can be revoked.
     async fn renew(&self, topic: &Topic, old: &Subscription) -> Result<Commit, TopicError> {
-        let lacks_consent = self.lacks_consent(topic, old);
-        let names_subscriber = self.identity().is_some() && old.has_unknown_subscriber();
+        let lacks_consent = self.core.lacks_consent(topic, old);
+        let names_subscriber = self.directory.identity().is_some() && old.has_unknown_subscriber();
         if old.owner.is_some() || !(lacks_consent || names_subscriber) {
             return Ok(Commit::Done);
         }
@@ -167,6 +159,7 @@ impl Service {
             let topic = self.topic_to_repeat(topic).await?;
             let authorized = self.authorize(&topic.entry).map_err(TopicError::from);
             let old = self
+                .directory
                 .known_subscription(&topic, key)
                 .map_err(|missing| authorized.clone().err().unwrap_or(missing))?;
             let mut draft = old.draft();
@@ -205,12 +198,12 @@ impl Service {
     ) -> Result<bool, TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(topic).await?;
-            let subscription = self.known_subscription(&topic, key)?;
+            let subscription = self.directory.known_subscription(&topic, key)?;
             check_undeclared("Subscription", subscription.owner.as_ref())?;
             self.authorize_change(&topic, &subscription)?;
-            match self.remove_subscription(&subscription, policy).await? {
+            match self.core.remove_subscription(&subscription, policy).await? {
                 Removal::Deleted { .. } => {
-                    self.announce_unsubscription(&topic, &subscription);
+                    self.core.announce_unsubscription(&topic, &subscription);
                     return Ok(true);
                 }
                 Removal::Draining => return Ok(false),
@@ -228,7 +221,7 @@ impl Service {
         old: Option<&Subscription>,
         mut draft: Draft<SubscriptionSettings>,
     ) -> Result<Commit, TopicError> {
-        self.confine_to_realm(&mut draft, old);
+        self.core.confine_to_realm(&mut draft, old);
         if old.is_some_and(|old| old.draft() == draft) {
             return Ok(Commit::Done);
         }
@@ -244,24 +237,56 @@ impl Service {
         )?;
         let _admission = match old {
             Some(old) => self.authorize_change(topic, old).map(|()| None)?,
-            None => self.check_share_of_topic(topic, &draft).await?,
+            None => self.core.check_share_of_topic(topic, &draft).await?,
         };
         self.authorize_targets(&mut draft, old)?;
         if draft.owner.is_none() {
-            draft.labels = self.with_queue_owners(topic, &draft, old);
+            draft.labels = self.core.with_queue_owners(topic, &draft, old);
         }
         let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
         if has_new_target {
-            self.check_target(&draft.settings.target, draft.owner.as_ref())?;
+            self.core.check_target(&draft.settings.target, draft.owner.as_ref())?;
         }
         let commit =
-            self.put_within_share(draft.into_put(topic, name, old), old.map(|old| &*old.entry)).await?;
+            self.core.put_within_share(draft.into_put(topic, name, old), old.map(|old| &*old.entry)).await?;
         if let Some(old) = old.filter(|_| has_new_target && commit == Commit::Done) {
             old.activity.clear_failure(self.clock().0);
         }
         Ok(commit)
     }
+}
 
+impl Directory {
+    /// The subscription that an identity's namespace declares for a target. Whoever names a URL may learn that it is subscribed.
+    fn declared_at_home(&self, topic: &Topic, target: &Target) -> Option<Arc<Subscription>> {
+        let (home, _) = self.identity()?.parts();
+        self.topics().subscriptions_of(topic).into_iter().find(|it| {
+            it.namespace() == Some(home)
+                && !it.is_draining()
+                && it.settings.target.endpoint() == target.endpoint()
+        })
+    }
+
+    pub(super) fn known_subscription(
+        &self,
+        topic: &Topic,
+        key: SubscriptionKey<'_>,
+    ) -> Result<Arc<Subscription>, TopicError> {
+        let found = self.visible_subscriptions(topic).into_iter().find(|subscription| match key {
+            SubscriptionKey::Name(name) => subscription.name == name,
+            SubscriptionKey::Uuid(uuid) => subscription.uuid == uuid,
+        });
+        found.ok_or(TopicError::SubscriptionMissing)
+    }
+
+    pub(super) fn visible_subscriptions(&self, topic: &Topic) -> Vec<Arc<Subscription>> {
+        let mut subscriptions = self.topics().subscriptions_of(topic);
+        subscriptions.retain(|subscription| self.sees_subscription(topic, subscription));
+        subscriptions
+    }
+}
+
+impl Core {
     /// Keeps a namespace from taking all subscriptions of another's topic. The guard keeps concurrent calls from passing together.
     async fn check_share_of_topic<'a>(
         &self,
@@ -288,7 +313,7 @@ impl Service {
 
     /// Refuses an endpoint that the subscription of an owner may not push to.
     pub(crate) fn check_target(&self, target: &Target, owner: Option<&ObjectRef>) -> Result<(), TopicError> {
-        match (target, self.inner.topics.endpoints.get()) {
+        match (target, self.topics.endpoints.get()) {
             (Target::Http(http), Some(endpoints)) => {
                 let old = owner.and_then(|owner| self.index().subscription_declared_by(owner));
                 let same = old.as_deref().filter(|old| old.settings.target.endpoint() == http.url);
@@ -296,23 +321,5 @@ impl Service {
             }
             _ => Ok(()),
         }
-    }
-
-    pub(super) fn known_subscription(
-        &self,
-        topic: &Topic,
-        key: SubscriptionKey<'_>,
-    ) -> Result<Arc<Subscription>, TopicError> {
-        let found = self.visible_subscriptions(topic).into_iter().find(|subscription| match key {
-            SubscriptionKey::Name(name) => subscription.name == name,
-            SubscriptionKey::Uuid(uuid) => subscription.uuid == uuid,
-        });
-        found.ok_or(TopicError::SubscriptionMissing)
-    }
-
-    pub(super) fn visible_subscriptions(&self, topic: &Topic) -> Vec<Arc<Subscription>> {
-        let mut subscriptions = self.index().subscriptions_of(topic);
-        subscriptions.retain(|subscription| self.sees_subscription(topic, subscription));
-        subscriptions
     }
 }

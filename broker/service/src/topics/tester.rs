@@ -4,8 +4,8 @@ use cmq_admin::triage::FilterResult;
 
 use super::bounds::Intake;
 use super::{MessageFilter, Publication, Subscription, Topic, TopicError, validate};
-use crate::Service;
 use crate::filter::{Candidate, Filter};
+use crate::{Core, Service};
 
 impl Service {
     /// Matches a message against `filter`, or against that of each subscription that the caller sees. It publishes and counts nothing.
@@ -33,15 +33,17 @@ impl Service {
         if let Some(filter) = filter {
             return Ok(vec![test(&validate::compile(filter)?)]);
         }
-        let results = self.visible_subscriptions(topic).into_iter().map(|subscription| {
+        let results = self.directory.visible_subscriptions(topic).into_iter().map(|subscription| {
             let mut result = test(subscription.filter());
             result.subscription = Some(subscription.name.clone());
-            result.obstacle = self.delivery_obstacle(topic, &subscription).map(Into::into);
+            result.obstacle = self.core.delivery_obstacle(topic, &subscription).map(Into::into);
             result
         });
         Ok(results.collect())
     }
+}
 
+impl Core {
     fn delivery_obstacle(&self, topic: &Topic, subscription: &Subscription) -> Option<&'static str> {
         let obstacles = [
             (subscription.settings.is_pending, "Its endpoint has not confirmed the subscription."),

@@ -52,13 +52,13 @@ pub async fn subscribe(
 
 /// Lowers the bounds of a backlog in messages, and of the pool in bytes.
 pub fn set_bounds(service: &Service, messages: u64, pool_bytes: u64) {
-    service.inner.topics.bounds.set(super::bounds::Bounds { messages, pool_bytes }).unwrap();
+    service.core.topics.bounds.set(super::bounds::Bounds { messages, pool_bytes }).unwrap();
 }
 
 /// Puts in force what a file of `--quotas` would hold. Usage is measured by [`Service::refresh_quota_usage`].
 pub fn set_quotas(service: &Service, text: &str) {
-    service.inner.quotas.set_policy(crate::quotas::Policy::parse(text).unwrap());
-    service.update_shares();
+    service.core.quotas.set_policy(crate::quotas::Policy::parse(text).unwrap());
+    service.core.update_shares();
 }
 
 /// An endpoint for tests that push nothing.

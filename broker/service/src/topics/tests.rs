@@ -74,7 +74,7 @@ async fn subscription(service: &Service, topic: &str, name: &str) -> Arc<Subscri
 
 /// The status, with all that this broker has observed.
 async fn whole_status(service: &Service, topic: &str, name: &str) -> SubscriptionStatus {
-    service.report_health().await;
+    service.core.report_health().await;
     service.subscription_statuses(&[subscription(service, topic, name).await]).await.unwrap().remove(0)
 }
 
@@ -103,7 +103,7 @@ async fn cause(service: &Service, topic: &str, name: &str) -> Option<FailureCaus
 async fn removed(service: &Service, cause: RemovalCause) -> u64 {
     service.catch_up().await.unwrap();
     let count = service
-        .inner
+        .core
         .node
         .query(move |driver| driver.shard_machines().map(|shard| shard.removals().of(cause).messages).sum());
     count.await.unwrap()
@@ -121,6 +121,6 @@ async fn holds_unless(fault: Fault, holds: impl AsyncFn() -> bool) {
 /// The payer of each hidden queue that counts against a quota.
 async fn charged(service: &Service) -> Vec<Option<String>> {
     let mut payers = Vec::new();
-    service.index().for_each_charged_queue(|_, payer| payers.push(payer.map(str::to_owned))).await;
+    service.core.index().for_each_charged_queue(|_, payer| payers.push(payer.map(str::to_owned))).await;
     payers
 }

@@ -9,7 +9,7 @@ use cmq_replication::GroupId;
 use super::copy::MessageCopy;
 use super::publish::Routed;
 use super::{Leased, PublishId, Published, Subscription, take_origin};
-use crate::Service;
+use crate::Core;
 use crate::trace::{Caller, Kind, Notes, Record, trace_id};
 use crate::types::{MessageId, Outgoing, ServiceError};
 
@@ -66,11 +66,11 @@ pub(super) struct CopyNotes<'a> {
 impl<'a> CopyNotes<'a> {
     /// None: neither is traced.
     pub(super) fn begin(
-        service: &'a Service,
+        core: &'a Core,
         subscription: &'a Subscription,
         queue: &'a QueueEntry,
     ) -> Option<Self> {
-        let [of_topic, of_queue] = [subscription.id, queue.id].map(|place| Notes::begin(service, place));
+        let [of_topic, of_queue] = [subscription.id, queue.id].map(|place| Notes::begin(core, None, place));
         (of_topic.is_some() || of_queue.is_some()).then_some(Self { subscription, queue, of_topic, of_queue })
     }
 

@@ -8,14 +8,14 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
 
 use super::Subscription;
-use crate::{Service, grants};
+use crate::{Core, grants};
 
 const HELD: &str = "its copies are held, because whoever subscribed under 0.2.0 may be denied or lack its rights; to release them, \
     repeat Subscribe as a ServiceAccount that is allowed, or declare a Subscription";
 const HELD_SOON: &str = "it delivers only until the upgrade is finished, because whoever subscribed under 0.2.0 may be denied or lack its \
     rights; to keep it, repeat Subscribe as a ServiceAccount that is allowed, or declare a Subscription";
 
-impl Service {
+impl Core {
     /// Whether the copies of an unknown subscriber are held. The target's grants decide, or those of `queue` while the target is missing.
     pub(super) fn seems_revoked(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
         // Before engine version 3, a FIFO topic has no outbox in which copies could wait.
@@ -32,7 +32,7 @@ impl Service {
         if subjects.is_empty() {
             return queue.namespace().is_some_and(|namespace| !topic.admits_calls_of(namespace));
         }
-        subjects.iter().any(|subject| self.inner.denied.overlaps(subject))
+        subjects.iter().any(|subject| self.denied.overlaps(subject))
     }
 
     /// Explains a hold, with the remedy. It is announced from the rollout on, so a rightful subscriber can avoid it.

@@ -4,6 +4,7 @@
 //! A reader ignores what follows the parts that it knows.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
@@ -12,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::record::records;
 use super::store::Cause;
-use crate::Service;
+use crate::Core;
 
 /// Ticks between two heartbeats, which carry the counts of filters.
 const HEARTBEAT_TICKS: u64 = 20;
@@ -22,7 +23,7 @@ const SILENCE_MS: u64 = 15_000;
 const NOTES_AT_ONCE: usize = 256;
 
 pub(super) struct Gossip {
-    service: Service,
+    core: Arc<Core>,
     heard: mpsc::Receiver<(NodeId, Bytes)>,
     ticks: u64,
     /// Batches of notes that this process has sent, or had no room for.
@@ -37,8 +38,8 @@ struct Peer {
 }
 
 impl Gossip {
-    pub(super) fn new(service: Service) -> Self {
-        Self { heard: service.inner.recorder.listen(), service, ticks: 0, batches: 0, peers: BTreeMap::new() }
+    pub(super) fn new(core: Arc<Core>) -> Self {
+        Self { heard: core.recorder.listen(), core, ticks: 0, batches: 0, peers: BTreeMap::new() }
     }
 
     /// Takes in one message. It is cancel safe.
@@ -50,8 +51,8 @@ impl Gossip {
     }
 
     pub(super) async fn tick(&mut self) {
-        let node = self.service.inner.node.clone();
-        let others = self.service.directory.wanted_beside(node.id());
+        let node = self.core.node.clone();
+        let others = self.core.directory.wanted_beside(node.id());
         if let Some(message) = self.next_message(&others).await.filter(|_| !others.is_empty()) {
             node.gossip(others, message.into()).await;
         }
@@ -64,11 +65,11 @@ impl Gossip {
         if is_heartbeat {
             self.expire(others);
         }
-        let recorder = &self.service.inner.recorder;
+        let recorder = &self.core.recorder;
         let notes = recorder.take_for_peers();
         let rows = recorder.consumers().take_unsent();
         let matches =
-            if is_heartbeat && !others.is_empty() { self.service.match_report().await } else { Vec::new() };
+            if is_heartbeat && !others.is_empty() { self.core.match_report().await } else { Vec::new() };
         self.batches += u64::from(notes.lost > 0);
         let (mut out, parts) = (Writer::default(), [notes.chunk.bytes(), &rows, &matches]);
         out.int(self.batches).blob(parts[0]).blob(parts[1]).blob(parts[2]);
@@ -77,7 +78,7 @@ impl Gossip {
     }
 
     pub(super) fn take(&mut self, peer: NodeId, message: &[u8]) -> Result<(), DecodeError> {
-        let (recorder, now_ms) = (&self.service.inner.recorder, self.service.clock().0);
+        let (recorder, now_ms) = (&self.core.recorder, self.core.clock().0);
         let mut from = Reader::new(message, "the gossip of another broker");
         let (batches, notes, rows, matches) = (from.int()?, from.blob()?, from.blob()?, from.blob()?);
         let next = Peer { batches: batches.wrapping_add(u64::from(!notes.is_empty())), heard_ms: now_ms };
@@ -98,13 +99,13 @@ impl Gossip {
             }
         }
         if !matches.is_empty() {
-            self.service.take_match_report(peer, matches);
+            self.core.take_match_report(peer, matches);
         }
         recorder.consumers().merge(peer, rows)
     }
 
     fn expire(&mut self, others: &[NodeId]) {
-        let (recorder, now_ms) = (&self.service.inner.recorder, self.service.clock().0);
+        let (recorder, now_ms) = (&self.core.recorder, self.core.clock().0);
         recorder.consumers().expire(now_ms);
         let mut store = recorder.store();
         store.expire(now_ms);

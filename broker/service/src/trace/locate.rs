@@ -76,7 +76,7 @@ impl<'a> Search<'a> {
         }
         let mut walk = walk(shard, queue, Visited { ready: false, ..Visited::STORED });
         walk.from.lane = found.id.lane;
-        let hidden = self.service.inner.node.browse(walk, 1, STEP_LOOKS_MIN).await?.found.pop();
+        let hidden = self.service.core.node.browse(walk, 1, STEP_LOOKS_MIN).await?.found.pop();
         let blocker = hidden.filter(|it| {
             it.id.lane == found.id.lane
                 && (it.id.sequence < found.id.sequence || matches!(it.state, MessageState::InFlight { .. }))
@@ -93,7 +93,7 @@ impl<'a> Search<'a> {
             let (shard, body) = message.place();
             let applied = self
                 .service
-                .inner
+                .core
                 .node
                 .query(move |driver| driver.hash(shard))
                 .await
@@ -132,14 +132,13 @@ impl<'a> Search<'a> {
             );
             location.parked = self.view.entry(queue).is_some_and(|entry| entry.parks_for().is_some());
             if is_in_flight {
-                let rows = service.inner.recorder.consumers().rows(queue);
+                let rows = service.core.recorder.consumers().rows(queue);
                 let row = rows.iter().find(|(_, row)| row.held(now_ms).any(|held| held == key));
                 let row = row.filter(|(caller, _)| *caller != consumers::others());
                 let leases = [Kind::Received, Kind::VisibilityChanged].map(Kind::name);
                 let last = timeline.events.iter().rfind(|event| event.sqs_id.as_ref() == Some(&sqs_id));
-                let last = last.filter(|event| {
-                    leases.contains(&&*event.kind) && service.inner.recorder.is_traced(queue)
-                });
+                let last = last
+                    .filter(|event| leases.contains(&&*event.kind) && service.core.recorder.is_traced(queue));
                 location.holder =
                     last.and_then(|event| event.caller.clone()).or_else(|| caller::shown(row?.0.bytes()));
             }
@@ -195,7 +194,7 @@ impl<'a> Search<'a> {
                     if !has_body
                         && self
                             .service
-                            .inner
+                            .core
                             .node
                             .look_up(&stretch, vec![body])
                             .await?
@@ -223,7 +222,7 @@ impl<'a> Search<'a> {
                 let largest = stretch.found.iter().map(|it| it.slot.bytes as usize).max().unwrap_or_default();
                 for batch in stretch.found.chunks(READ_AT_ONCE_BYTES.div_ceil(largest.max(1))) {
                     let bodies = batch.iter().map(|it| it.slot.body).collect();
-                    let read = self.service.inner.node.look_up_with_heads(&stretch, bodies).await?;
+                    let read = self.service.core.node.look_up_with_heads(&stretch, bodies).await?;
                     for (message, (body, head)) in batch.iter().zip(read) {
                         self.read_bytes += (message.slot.bytes as usize).max(1 << 10);
                         if self.publish_of(message, &head, &body).is_some_and(|id| id.publish == publish)
@@ -267,7 +266,7 @@ impl<'a> Search<'a> {
         let mut parts = BTreeSet::new();
         for chunk in queues.chunks(COUNTED_AT_ONCE.div_ceil(self.service.shards().max(1).into())) {
             let ids = chunk.to_vec();
-            let counted = self.service.inner.node.query(move |driver| {
+            let counted = self.service.core.node.query(move |driver| {
                 Vec::from_iter(ids.into_iter().map(|id| (id, driver.counts_by_shard(id))))
             });
             for (queue, shards) in counted.await? {
@@ -290,7 +289,7 @@ impl<'a> Search<'a> {
         if self.is_partial {
             return Ok(None);
         }
-        let stretch = self.service.inner.node.browse(current.clone(), found_max, CALL_LOOKS_MAX / 16).await?;
+        let stretch = self.service.core.node.browse(current.clone(), found_max, CALL_LOOKS_MAX / 16).await?;
         self.looks += stretch.looked_at.max(STEP_LOOKS_MIN);
         *walk = stretch.next.map(|from| Walk { from, ..current });
         Ok(Some(stretch))
@@ -305,8 +304,7 @@ pub(super) async fn in_flight(
     let (mut found, shards) = (HashMap::new(), usize::from(service.shards()));
     for shard in (1..=shards as u16).map(GroupId) {
         let walk = walk(shard, queue, Visited { ready: false, delayed: false, ..Visited::STORED });
-        let stretch =
-            service.inner.node.browse(walk, IN_FLIGHT_MAX / shards, CALL_LOOKS_MAX / shards).await?;
+        let stretch = service.core.node.browse(walk, IN_FLIGHT_MAX / shards, CALL_LOOKS_MAX / shards).await?;
         found.extend(
             stretch.found.iter().map(|it| (delivery_key(shard, &it.id), MessageId::of(shard, it.slot.body))),
         );

@@ -37,7 +37,7 @@ struct Line {
 impl Log {
     pub(super) fn start(service: Service, mut output: Box<dyn Write + Send>) -> io::Result<Self> {
         let ((wake, mut woken), (end, ended)) = (mpsc::channel(1), oneshot::channel());
-        service.inner.recorder.take_for_log();
+        service.core.recorder.take_for_log();
         std::thread::Builder::new().name("trace-log".into()).spawn(move || {
             let mut lost = 0;
             while woken.blocking_recv().is_some() {
@@ -61,11 +61,11 @@ impl Log {
 }
 
 fn write(service: &Service, output: &mut impl Write, lost: &mut u64) {
-    let spool = service.inner.recorder.take_for_log();
+    let spool = service.core.recorder.take_for_log();
     if spool.chunk.bytes().is_empty() {
         return;
     }
-    let names = service.inner.recorder.store().without_records();
+    let names = service.core.recorder.store().without_records();
     let Ok(view) = View::new(service, names, service.queues(), true) else { return };
     for record in records(spool.chunk.bytes()) {
         let delivery = (record.delivery != 0).then(|| format!("{:016x}", record.delivery));

@@ -8,12 +8,14 @@ use cmq_replication::{GroupId, Received};
 use super::Caller;
 use super::consumers::Row;
 use super::record::{Kind, Record, delivery_key};
-use crate::Service;
 use crate::types::{MessageId, Outgoing, ServiceError};
+use crate::{Core, Service};
 
 /// The notes of one call about a traced queue, topic or subscription.
 pub(crate) struct Notes<'a> {
-    service: &'a Service,
+    core: &'a Core,
+    /// None: the broker itself.
+    caller: Option<&'a Caller>,
     place: QueueId,
     at_ms: u64,
     trace_ids: Vec<String>,
@@ -21,14 +23,19 @@ pub(crate) struct Notes<'a> {
 
 impl<'a> Notes<'a> {
     /// The notes get the time of now. None: the place is not traced.
-    pub(crate) fn begin(service: &'a Service, place: QueueId) -> Option<Self> {
-        let is_traced = service.inner.recorder.is_traced(place);
-        is_traced.then(|| Self { service, place, at_ms: service.clock().0, trace_ids: Vec::new() })
+    pub(crate) fn begin(core: &'a Core, caller: Option<&'a Caller>, place: QueueId) -> Option<Self> {
+        let is_traced = core.recorder.is_traced(place);
+        is_traced.then(|| Self { core, caller, place, at_ms: core.clock().0, trace_ids: Vec::new() })
     }
 
     /// As [`Notes::begin`], for [`Notes::sent`].
-    pub(crate) fn before_send(service: &'a Service, queue: QueueId, messages: &[Outgoing]) -> Option<Self> {
-        let notes = Self::begin(service, queue)?;
+    pub(crate) fn before_send(
+        core: &'a Core,
+        caller: Option<&'a Caller>,
+        queue: QueueId,
+        messages: &[Outgoing],
+    ) -> Option<Self> {
+        let notes = Self::begin(core, caller, queue)?;
         let heads = messages.iter().map(|message| message.head.as_deref());
         let ids = heads
             .map(|head| head.map(|it| trace_id(&it.attributes, it.trace.as_deref())).unwrap_or_default());
@@ -49,11 +56,11 @@ impl<'a> Notes<'a> {
     }
 
     pub(crate) fn by_caller(&self, kind: Kind) -> Record<'a> {
-        Record { caller: self.service.caller.as_ref().map_or(&[], Caller::bytes), ..self.note(kind) }
+        Record { caller: self.caller.map_or(&[], Caller::bytes), ..self.note(kind) }
     }
 
     pub(crate) fn add<'r>(&self, notes: impl IntoIterator<Item = Record<'r>>) {
-        self.service.inner.recorder.add_notes(notes);
+        self.core.recorder.add_notes(notes);
     }
 }
 
@@ -87,7 +94,7 @@ impl<'a> Consuming<'a> {
     pub(crate) fn received(mut self, messages: &[Received]) {
         let key = |message: &Received| delivery_key(message.shard, &message.delivery.id);
         self.update(|row| messages.iter().for_each(|it| row.receive(key(it), it.delivery.visible_again_ms)));
-        if let Some(notes) = Notes::begin(self.service, self.queue).filter(|_| !messages.is_empty()) {
+        if let Some(notes) = self.notes().filter(|_| !messages.is_empty()) {
             notes.add(
                 messages.iter().map(|it| Record { delivery: key(it), ..notes.by_caller(Kind::ReceiveCall) }),
             );
@@ -112,7 +119,7 @@ impl<'a> Consuming<'a> {
                 .filter(|(.., outcome)| outcome.is_ok())
                 .for_each(|(key, hidden_ms, _)| row.settle(key, hidden_ms));
         });
-        let Some(notes) = Notes::begin(self.service, self.queue) else { return };
+        let Some(notes) = self.notes() else { return };
         notes.add(all().filter_map(|(delivery, hidden_ms, outcome)| {
             let (delete, change) = match outcome {
                 Ok(()) => (Kind::DeleteCall, Kind::VisibilityCall),
@@ -125,12 +132,16 @@ impl<'a> Consuming<'a> {
         }));
     }
 
+    fn notes(&self) -> Option<Notes<'a>> {
+        Notes::begin(&self.service.core, self.service.caller.as_ref(), self.queue)
+    }
+
     /// Ends the wait, changes the caller's row, and returns whose row that is.
     fn update(&mut self, change: impl FnOnce(&mut Row)) -> Option<Caller> {
         let has_waited = self.waits_as.is_some();
         let caller = self.waits_as.take().or_else(|| self.service.caller.clone())?;
         let now_ms = self.service.clock().0;
-        Some(self.service.inner.recorder.consumers().update(self.queue, caller, now_ms, |row| {
+        Some(self.service.core.recorder.consumers().update(self.queue, caller, now_ms, |row| {
             if has_waited {
                 row.end_wait();
             }

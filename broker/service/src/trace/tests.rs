@@ -46,7 +46,7 @@ fn outline(trace: &Trace) -> String {
 async fn a_busy_queue_leaves_the_trace_of_a_quiet_one_whole() {
     const LIMIT: usize = 64 << 10;
     let node = TestNode::start(1, Rules::default()).await;
-    let (service, recorder) = (&node.service, &node.service.inner.recorder);
+    let (service, recorder) = (&node.service, &node.service.core.recorder);
     recorder.store().set_limit(LIMIT);
     let queues = [traced(service, "quiet").await, traced(service, "busy").await];
     let (quiet, busy) = (send(service, "quiet").await, send(service, "busy").await);
@@ -72,7 +72,7 @@ async fn a_busy_queue_leaves_the_trace_of_a_quiet_one_whole() {
 async fn peers_that_appear_between_two_ticks_get_the_notes() {
     let node = TestNode::start(1, Rules::default()).await;
     traced(&node.service, "q").await;
-    let mut gossip = Gossip::new(node.service.clone());
+    let mut gossip = Gossip::new(node.service.core.clone());
     assert_eq!(gossip.next_message(&[]).await, None);
     send(&Caller::new(Some("shop/web"), None, None).calling(&node.service), "q").await;
     let message = gossip.next_message(&[2]).await.unwrap();
@@ -83,10 +83,12 @@ async fn peers_that_appear_between_two_ticks_get_the_notes() {
 #[tokio::test]
 async fn lost_notes_and_snapshots_are_gaps() {
     let node = TestNode::start(1, Rules::default()).await;
-    let (service, recorder) = (&node.service, &node.service.inner.recorder);
+    let (service, recorder) = (&node.service, &node.service.core.recorder);
     traced(service, "q").await;
-    let (mut gossip, web) =
-        (Gossip::new(service.clone()), Caller::new(Some("shop/web"), Some("web-1"), None).calling(service));
+    let (mut gossip, web) = (
+        Gossip::new(service.core.clone()),
+        Caller::new(Some("shop/web"), Some("web-1"), None).calling(service),
+    );
     assert_eq!(gossip.next_message(&[2]).await, None);
     let (mut ids, mut messages) = (Vec::new(), Vec::new());
     for _ in 0..3 {
@@ -118,7 +120,7 @@ async fn a_trace_outlasts_its_switch_and_its_queue_for_a_while() {
     }
     assert_eq!(outline(&trace(service, off).await), "sent | off");
     assert_eq!(outline(&trace(service, gone).await), "sent queue_deleted |");
-    service.inner.recorder.store().expire(u64::MAX);
+    service.core.recorder.store().expire(u64::MAX);
     assert_eq!(outline(&trace(service, gone).await), "|");
 
     topic(service, "t").await;
@@ -128,7 +130,7 @@ async fn a_trace_outlasts_its_switch_and_its_queue_for_a_while() {
             tracer.id_of(Object::Topic("t")).await.unwrap(),
             tracer.is_on(Object::Topic("t")).await.unwrap(),
         );
-        assert_eq!([found, service.inner.recorder.is_traced(id)], [is_on; 2]);
+        assert_eq!([found, service.core.recorder.is_traced(id)], [is_on; 2]);
     }
     node.end().await;
 }
@@ -186,7 +188,7 @@ async fn callers_beyond_the_limit_share_a_row_and_a_dropped_poll_waits_no_more()
 #[tokio::test]
 async fn the_driver_goes_on_while_the_store_is_locked() {
     let node = TestNode::start(1, Rules::default()).await;
-    let (service, recorder) = (&node.service, node.service.inner.recorder.clone());
+    let (service, recorder) = (&node.service, node.service.core.recorder.clone());
     let (id, first) = (traced(service, "q").await, send(service, "q").await);
     let ((locked, is_locked), (release, released)) = (oneshot::channel(), oneshot::channel::<()>());
     std::thread::spawn(move || drop((recorder.store(), locked.send(()), released.blocking_recv())));
@@ -213,7 +215,7 @@ async fn a_note_about_an_unknown_subscription_is_a_gap() {
         sleep(Duration::from_millis(1)).await;
     }
     notes.push(&Record::new(Kind::Delivered, QueueId(99), sent_ms));
-    Gossip::new(service.clone())
+    Gossip::new(service.core.clone())
         .take(2, &message.int(0).blob(notes.bytes()).blob(&[]).blob(&[]).bytes)
         .unwrap();
     assert_eq!(outline(&trace(service, id).await), "sent | peer");

@@ -52,7 +52,7 @@ impl View {
                 && scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(&**own) == tenant))
         };
         let visible = entries.values().filter(is_visible).map(|entry| entry.id).collect();
-        let has_old_peers = service.directory.wanted() > 1 && !service.inner.node.has_tenants();
+        let has_old_peers = service.directory.wanted() > 1 && !service.core.node.has_tenants();
         Ok(Self {
             store,
             entries,

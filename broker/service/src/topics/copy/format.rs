@@ -1,12 +1,12 @@
 //! Renders a copy that was given up in the format that its subscription has now.
 
 use super::{MessageCopy, MessageKind, Source};
-use crate::Service;
+use crate::Core;
 use crate::topics::publication::Original;
 use crate::topics::{Format, Publication, Subscription};
 use crate::types::MessageId;
 
-impl Service {
+impl Core {
     /// The copy stays as it is if it has that format already, if an edit has broken its envelope, or if no queue could store the result.
     /// A raw copy does not keep the time of its publish, so its envelope gets `given_up_ms`.
     pub(in crate::topics) fn in_current_format(

@@ -13,13 +13,13 @@ use crate::topics::{MessageFilter, Subscription, SubscriptionSettings, Topic};
 impl Declaration<'_> {
     /// The subscription that an object without one takes over.
     pub(super) fn subscription_to_adopt(&self, wanted: &DeclaredSubscription) -> Option<Arc<Subscription>> {
-        let (owner, index) = (self.owner(&wanted.object), self.service.index());
+        let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
         let topic = index.topic_declared_by(&self.owner(&wanted.topic))?;
         let queue = self.service.directory.find(wanted.target.endpoint());
         let has_name =
             |old: &Subscription| old.owner.as_ref().is_some_and(|former| former.name == owner.name);
         let mut candidates = index.subscriptions_of(&topic);
-        candidates.retain(|old| has_name(old) || self.service.leads_to(old, wanted.target.endpoint()));
+        candidates.retain(|old| has_name(old) || self.service.core.leads_to(old, wanted.target.endpoint()));
         candidates.retain(|old| match &old.owner {
             Some(former) => !self.is_alive(former) && former.namespace == owner.namespace,
             None => old.may_be_adopted(&owner, &topic, queue.as_deref()),

@@ -22,12 +22,12 @@ pub(crate) enum Withdrawn {
 
 impl Declaration<'_> {
     pub(crate) async fn withdraw_subscription(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
-        let index = self.service.index();
+        let index = self.service.core.index();
         let Some(subscription) = index.subscription_declared_by(&self.owner(&item.object)) else {
             return Ok(Withdrawn::Gone { dropped: 0 });
         };
         let policy = item.deletion_policy.unwrap_or(subscription.deletion_policy());
-        match self.service.remove_subscription(&subscription, policy).await? {
+        match self.service.core.remove_subscription(&subscription, policy).await? {
             Removal::Deleted { dropped } => Ok(Withdrawn::Gone { dropped }),
             Removal::Conflict => Err(CONTENDED.into()),
             Removal::Draining => {
@@ -46,11 +46,11 @@ impl Declaration<'_> {
         if topic.is_draining() && !topic.is_closed() {
             return Ok(());
         }
-        committed(self.service.put_entry(draft.into_put(&topic.name, Some(topic))).await?)
+        committed(self.service.core.put_entry(draft.into_put(&topic.name, Some(topic))).await?)
     }
 
     pub(super) async fn withdraw_topic(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
-        let index = self.service.index();
+        let index = self.service.core.index();
         let Some(topic) = index.topic_declared_by(&self.owner(&item.object)) else {
             return Ok(Withdrawn::Gone { dropped: 0 });
         };
@@ -65,11 +65,12 @@ impl Declaration<'_> {
                 return Ok(Withdrawn::NotEmpty(status.into()));
             }
             // The removal waits for the queues that can take their copies.
-            let arrives = self.service.target_queue(subscription).is_some() && status.row.failure.is_none();
+            let arrives =
+                self.service.core.target_queue(subscription).is_some() && status.row.failure.is_none();
             dropped += status.parked + if arrives { 0 } else { status.row.backlog };
         }
-        committed(self.service.remove_topic(&topic, IfSubscribed::Unsubscribe).await?)?;
-        self.service.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
+        committed(self.service.core.remove_topic(&topic, IfSubscribed::Unsubscribe).await?)?;
+        self.service.core.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);
         Ok(Withdrawn::Gone { dropped })
     }
 }

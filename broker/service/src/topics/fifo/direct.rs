@@ -1,25 +1,24 @@
 //! The fan-out of engine version 2, which has no ordered outboxes and cannot park. Copies go straight to their queue, a full one holds up
 //! the message group, and a repetition is recognised for five minutes.
 
-use crate::Service;
 use crate::topics::copy::MessageCopy;
 use crate::topics::deliver::Rejection;
-use crate::topics::{GiveUpReason, Subscription};
+use crate::topics::{CopySender, GiveUpReason, Subscription};
 
-impl Service {
+impl CopySender {
     /// Returns whether the subscription is through with the copies.
     pub(super) async fn deliver_directly(
         &self,
         subscription: &Subscription,
         mut copies: Vec<MessageCopy>,
     ) -> bool {
-        let target = self.target_queue(subscription);
+        let target = self.core.target_queue(subscription);
         let unfit =
             Vec::from_iter(copies.extract_if(.., |copy| {
                 target.as_ref().is_some_and(|queue| !copy.suits(subscription, queue))
             }));
         if !unfit.is_empty() {
-            self.report_unfit(subscription);
+            self.core.report_unfit(subscription);
             if !self.dead_letter_or_drop(subscription, unfit, GiveUpReason::Unfit).await {
                 return false;
             }
@@ -40,7 +39,7 @@ impl Service {
         mut copies: Vec<MessageCopy>,
         reason: GiveUpReason,
     ) -> bool {
-        let queue = self.dead_letter_queue(subscription);
+        let queue = self.core.dead_letter_queue(subscription);
         let dropped =
             copies.extract_if(.., |copy| queue.as_ref().is_none_or(|queue| !copy.fits(queue))).count();
         let error = subscription.activity.last_error();

@@ -17,7 +17,7 @@ impl Outbox {
             self.consumer.delete(&lease).await;
         }
         let copies = Vec::from_iter(received.iter().map_while(|message| self.read(message)));
-        let target = self.service().target_queue(&subscription);
+        let target = self.core().target_queue(&subscription);
         let is_unfit =
             |copy: &MessageCopy| target.as_ref().is_some_and(|queue| !copy.suits(&subscription, queue));
         // A send has either sequences or hashes.
@@ -40,9 +40,10 @@ impl Outbox {
     /// Waits for so long, and then until copies have a queue to go to. None: the outbox is closed.
     pub(crate) async fn back_off(&self, pause: Duration) -> Option<()> {
         self.consumer.pause(pause).await?;
-        while self.subscription().is_some_and(|one| {
-            self.service().target_queue(&one).is_none() && !self.dead_letters_at_once(&one)
-        }) {
+        while self
+            .subscription()
+            .is_some_and(|one| self.core().target_queue(&one).is_none() && !self.dead_letters_at_once(&one))
+        {
             self.consumer.pause(RECHECK).await?;
         }
         Some(())
@@ -50,11 +51,11 @@ impl Outbox {
 
     /// Returns whether the copies are stored elsewhere now.
     async fn settle(&self, subscription: &Subscription, copies: &[MessageCopy], is_unfit: bool) -> bool {
-        let service = self.service();
+        let (core, sender) = (self.core(), self.consumer.sender());
         let (reason, error) = if is_unfit {
-            (GiveUpReason::Unfit, service.report_unfit(subscription))
+            (GiveUpReason::Unfit, core.report_unfit(subscription))
         } else {
-            match service.send_to_target(subscription, copies).await {
+            match sender.send_to_target(subscription, copies).await {
                 Err(Rejection::Missing) if self.dead_letters_at_once(subscription) => {
                     (GiveUpReason::QueueMissing, queue_missing(subscription))
                 }
@@ -62,13 +63,13 @@ impl Outbox {
             }
         };
         // Another broker may just have created the queue, or raised its limit.
-        service.refresh().await.is_ok()
-            && service.target_queue(subscription).is_none_or(|queue| !copies[0].suits(subscription, &queue))
-            && service.give_up(subscription, copies, reason, &error).await.is_ok()
+        core.refresh().await.is_ok()
+            && core.target_queue(subscription).is_none_or(|queue| !copies[0].suits(subscription, &queue))
+            && sender.give_up(subscription, copies, reason, &error).await.is_ok()
     }
 
     /// Whether copies for a missing queue do not wait for it, as in the hosted service.
     fn dead_letters_at_once(&self, subscription: &Subscription) -> bool {
-        subscription.is_of_sns_client() && self.service().dead_letter_queue(subscription).is_some()
+        subscription.is_of_sns_client() && self.core().dead_letter_queue(subscription).is_some()
     }
 }

@@ -11,7 +11,7 @@ async fn publish_numbers(service: &Service, topic: &str, count: usize) -> Vec<St
     for body in &bodies {
         publish(service, topic, message(body)).await.unwrap();
     }
-    service.measure_backlogs().await.unwrap();
+    service.core.measure_backlogs().await.unwrap();
     bodies
 }
 
@@ -21,7 +21,7 @@ async fn set_policy(service: &Service, policy: WhenBacklogFull) {
         Ok(())
     });
     change.await.unwrap();
-    service.measure_backlogs().await.unwrap();
+    service.core.measure_backlogs().await.unwrap();
 }
 
 #[tokio::test]
@@ -83,13 +83,13 @@ async fn the_oldest_copies_go_to_the_dead_letter_queue_for_room_and_by_age() {
     })
     .await;
     let published = publish_numbers(&service, "t", 11).await;
-    service.dead_letter_overflows().await;
+    service.core.copy_sender().dead_letter_overflows().await;
     assert_eq!(bodies(&service, "dead", 0).await, published[..2]);
 
     service.advance_clock(BACKLOG_RETENTION + DELIVER_WITHIN).await.unwrap();
-    service.measure_backlogs().await.unwrap();
+    service.core.measure_backlogs().await.unwrap();
     publish(&service, "t", message("new")).await.unwrap();
-    service.dead_letter_overflows().await;
+    service.core.copy_sender().dead_letter_overflows().await;
     assert_eq!(bodies(&service, "dead", 0).await, published[2..]);
     let row = status(&service, "t", "paused").await;
     assert_eq!((row.backlog, row.dead_lettered, row.dropped), (1, 11, 0));
@@ -105,14 +105,14 @@ async fn park_beyond_the_bounds(service: &Service) -> watch::Sender<bool> {
     for _ in 0..3 {
         assert_eq!(publish(service, "t", message("m")).await.unwrap().matched, 1);
         outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
-        service.measure_backlogs().await.unwrap();
-        service.dead_letter_overflows().await;
+        service.core.measure_backlogs().await.unwrap();
+        service.core.copy_sender().dead_letter_overflows().await;
     }
     dispatchers
 }
 
 fn dropped_in_metrics(service: &Service) -> u64 {
-    service.index().totals().read().given_up.iter().map(|it| it.dropped).sum()
+    service.core.index().totals().read().given_up.iter().map(|it| it.dropped).sum()
 }
 
 #[tokio::test]
@@ -132,7 +132,7 @@ async fn parked_copies_expire_after_14_days_and_are_counted() {
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
     until_status(&service, "t", "hook", |status| (status.parked, status.row.dropped) == (0, 3)).await;
     for _ in 0..2 {
-        service.measure_backlogs().await.unwrap();
+        service.core.measure_backlogs().await.unwrap();
         assert_eq!(dropped_in_metrics(&service), 3);
     }
 }
@@ -143,8 +143,8 @@ async fn a_backlog_without_a_dead_letter_queue_expires_after_28_days_and_is_coun
     subscribe(&service, "t", "missing", |_| ()).await;
     publish_numbers(&service, "t", 2).await;
     service.advance_clock(2 * BACKLOG_RETENTION - DELIVER_WITHIN).await.unwrap();
-    service.measure_backlogs().await.unwrap();
-    service.dead_letter_overflows().await;
+    service.core.measure_backlogs().await.unwrap();
+    service.core.copy_sender().dead_letter_overflows().await;
     assert_eq!(status(&service, "t", "missing").await.backlog, 2);
     service.advance_clock(DELIVER_WITHIN).await.unwrap();
     until_status(&service, "t", "missing", |status| (status.row.backlog, status.row.dropped) == (0, 2)).await;
@@ -180,14 +180,14 @@ async fn a_draining_subscription_delivers_what_it_has_and_then_goes() {
         subscribe(&service, name, "forced", |_| ()).await;
         let published = publish_numbers(&service, name, 3).await;
         let remove = async |which, policy| {
-            service.remove_subscription(&*subscription(&service, name, which).await, policy).await
+            service.core.remove_subscription(&*subscription(&service, name, which).await, policy).await
         };
         assert_eq!(remove("forced", SubscriptionDeletion::Delete).await, Ok(Removal::Deleted { dropped: 3 }));
         assert_eq!(remove(target, SubscriptionDeletion::DeleteIfEmpty).await, Ok(Removal::Draining));
         assert_eq!(publish(&service, name, message("late")).await.unwrap().matched, 0);
         queue(&service, target, ROOMY).await;
         let _dispatchers = dispatch::testing::start(&service);
-        until("the subscription is gone", || service.index().subscriptions().is_empty()).await;
+        until("the subscription is gone", || service.core.index().subscriptions().is_empty()).await;
         assert_eq!(bodies(&service, target, 0).await, published);
         node.end().await;
     }
@@ -201,7 +201,7 @@ async fn the_deletion_of_a_topic_waits_only_for_queues_that_can_take_their_copie
         subscribe(&service, "t.fifo", name, |_| ()).await;
     }
     let published = publish_numbers(&service, "t.fifo", 20).await;
-    service.report_unfit(&*subscription(&service, "t.fifo", "q.fifo").await);
+    service.core.report_unfit(&*subscription(&service, "t.fifo", "q.fifo").await);
     assert_eq!(
         cause(&service, "t.fifo", "q.fifo").await,
         Some(FailureCause::QueueFull),

@@ -236,7 +236,7 @@ async fn an_object_adopts_the_subscription_of_a_client_unless_another_team_has_a
 async fn a_subscription_is_found_by_its_owner_and_not_overwritten_for_its_name() {
     let (service, node) = start_declared("billing").await;
     let [from, to] = ["orders", "renamed"].map(|name| Realm::Cluster.object("billing", name));
-    assert!(handover::subscription(&service, &from, to).await.unwrap());
+    assert!(handover::subscription(&service.core, &from, to).await.unwrap());
     let mut renamed = orders();
     renamed["subscriptions"][0]["object"]["name"] = "renamed".into();
     for request in [renamed, orders(), orders()] {
@@ -251,12 +251,12 @@ async fn a_draining_topic_takes_nothing_new_and_goes_with_its_last_subscription(
     let (service, node) = start_declared("billing").await;
     let call = declare::Declaration::begin(&service, Realm::Cluster).await.unwrap();
     call.drain_topic(&service.topic("orders").await.unwrap()).await.unwrap();
-    service.finish_removals().await.unwrap();
+    service.core.finish_removals().await.unwrap();
     let settings = SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), endpoint(""));
     let refusal = service.subscribe("orders", None, settings, Labels::default()).await.unwrap_err();
     assert!(refusal.to_string().contains("declare it again"), "{refusal}");
     assert!(declare(&service, json!({"withdrawSubscriptions": [object("billing")]})).await.is_empty());
-    service.finish_removals().await.unwrap();
+    service.core.finish_removals().await.unwrap();
     assert!(matches!(service.topic("orders").await, Err(TopicError::TopicMissing(_))));
     node.end().await;
 }

@@ -62,7 +62,7 @@ async fn concurrent_calls_make_one_subscription_and_lose_no_change() {
     );
     service.delete_topic("t", IfSubscribed::Unsubscribe).await.unwrap();
     topic(&service, "t").await;
-    assert!(service.index().subscriptions().is_empty());
+    assert!(service.core.index().subscriptions().is_empty());
     node.end().await;
 }
 
@@ -114,6 +114,6 @@ async fn a_client_subscription_that_is_deleted_if_empty_delivers_its_backlog_fir
     publish(&service, "t", message("after")).await.unwrap();
     queue(&service, "q", ROOMY).await;
     let _dispatchers = dispatch::testing::start(&service);
-    until("the subscription is gone", || service.index().subscriptions().is_empty()).await;
+    until("the subscription is gone", || service.core.index().subscriptions().is_empty()).await;
     assert_eq!(bodies(&service, "q", 1).await, ["before"]);
 }

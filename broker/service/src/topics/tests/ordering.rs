@@ -40,7 +40,8 @@ async fn under_engine_2_a_repeated_publish_or_fan_out_makes_no_duplicate() {
         let first = publish(&service, "t.fifo", message("m")).await.unwrap();
         assert_eq!(publish(&service, "t.fifo", message("m")).await, Ok(first));
         let (_keep_open, open) = watch::channel(());
-        let topic = FifoTopic::new(service.clone(), service.topic("t.fifo").await.unwrap().id, open);
+        let topic =
+            FifoTopic::new(service.core.copy_sender(), service.topic("t.fifo").await.unwrap().id, open);
         for _ in 0..2 {
             let mut group = topic.receive().await.unwrap().remove(0);
             assert!(topic.fan_out(&mut group).await);
@@ -61,7 +62,8 @@ async fn a_fan_out_that_is_repeated_after_a_day_makes_no_duplicate() {
         queue(&service, "q.fifo", ROOMY).await;
         subscribe(&service, "t.fifo", "q.fifo", |_| ()).await;
         let (_keep_open, open) = watch::channel(());
-        let topic = FifoTopic::new(service.clone(), service.topic("t.fifo").await.unwrap().id, open);
+        let topic =
+            FifoTopic::new(service.core.copy_sender(), service.topic("t.fifo").await.unwrap().id, open);
         publish(&service, "t.fifo", Publication { deduplication_id: Some("a b".into()), ..message("1") })
             .await
             .unwrap();

@@ -10,7 +10,7 @@ async fn a_message_waits_for_its_queue() {
         subscribe(&service, "t", "q", |_| ()).await;
         assert_eq!(cause(&service, "t", "q").await, Some(FailureCause::QueueMissing));
         publish(&service, "t", message("m")).await.unwrap();
-        until("a try of the dispatcher", || service.index().totals().read().failed_tries >= 1).await;
+        until("a try of the dispatcher", || service.core.index().totals().read().failed_tries >= 1).await;
         let backlog = status(&service, "t", "q").await.backlog;
         queue(&service, "q", ROOMY).await;
         let arrived = take(&service, "q", backlog as usize).await;
@@ -35,7 +35,7 @@ async fn every_broker_shows_the_status_that_one_has_observed() {
             None => activity.delivered(1, service.clock().0),
         }
         activity.dropped(GiveUpReason::Expired, 1);
-        service.report_health().await;
+        service.core.report_health().await;
         status(third, "t", "hook").await
     };
     let began = observe(first, Some("refused\n")).await.failure.unwrap();
@@ -129,11 +129,11 @@ async fn what_is_too_old_is_given_up_and_counted() {
     assert_eq!(bodies(service, "dead", 1).await, ["m"]);
     dispatchers.send_replace(true);
     dispatchers.closed().await;
-    service.expire_pending_subscriptions().await.unwrap();
+    service.core.expire_pending_subscriptions().await.unwrap();
     assert_eq!(service.subscriptions(None).await.unwrap().len(), 3);
 
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
-    service.expire_pending_subscriptions().await.unwrap();
+    service.core.expire_pending_subscriptions().await.unwrap();
     assert_eq!(service.subscriptions(None).await.unwrap().len(), 2);
     assert_eq!(status(service, "t", "paused").await.backlog, 1);
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
@@ -151,13 +151,13 @@ async fn a_deactivated_subscription_holds_its_backlog_until_it_is_restored_or_ex
     for name in ["kept", "kept", "lost"] {
         service.unsubscribe_by_link("t", SubscriptionKey::Name(name)).await.unwrap();
     }
-    assert!(service.jobs().is_empty());
+    assert!(service.core.jobs().is_empty());
     assert_eq!(publish(&service, "t", message("late")).await.unwrap().matched, 0);
     let token =
-        service.index().tokens().unwrap().issue(subscription(&service, "t", "kept").await.id, u64::MAX);
+        service.core.index().tokens().unwrap().issue(subscription(&service, "t", "kept").await.id, u64::MAX);
     service.confirm_subscription("t", &token).await.unwrap();
     service.advance_clock(CONFIRM_WITHIN + LEASE).await.unwrap();
-    service.expire_pending_subscriptions().await.unwrap();
+    service.core.expire_pending_subscriptions().await.unwrap();
     assert_eq!(service.subscriptions(None).await.unwrap().len(), 1);
     let (mut outboxes, _dispatchers) = intercept(&service);
     assert_eq!(next(&outboxes.recv().await.unwrap().0).await.message.body, "m");

@@ -78,12 +78,13 @@ async fn a_draining_subscription_parks_if_its_dead_letter_queue_is_gone() {
     .await;
     publish(&service, "t", message("m")).await.unwrap();
     _ = service
+        .core
         .remove_subscription(&*subscription(&service, "t", "hook").await, Default::default())
         .await
         .unwrap();
     let (outbox, _) = outboxes.recv().await.unwrap();
     outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
-    service.finish_removals().await.unwrap();
+    service.core.finish_removals().await.unwrap();
     let shown = whole_status(&service, "t", "hook").await;
     assert_eq!((shown.draining, shown.parked), (true, 1));
     node.end().await;

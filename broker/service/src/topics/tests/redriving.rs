@@ -30,7 +30,12 @@ async fn until_given_up(service: &Service, topic: &str, count: u64) {
 
 async fn read_page(service: &Service, from: &QueueEntry) -> Vec<StoredMessage> {
     service.catch_up().await.unwrap();
-    service.step(from, everything().into(), BodyPart::Whole, |_| true).await.unwrap().0
+    service
+        .core
+        .step(&service.directory, from, everything().into(), BodyPart::Whole, |_| true)
+        .await
+        .unwrap()
+        .0
 }
 
 #[tokio::test]

@@ -78,10 +78,11 @@ async fn repeat_subscribe(service: &Service, queue: &str) {
 
 /// Removes the labels that 0.2.0 does not write.
 async fn store_as_released(service: &Service) {
-    for old in service.index().subscriptions() {
+    for old in service.core.index().subscriptions() {
         let labels = old.labels.of_clients().map(|(name, text)| (name.into(), text.into())).collect();
-        let topic = service.index().topic_of(&old).unwrap();
+        let topic = service.core.index().topic_of(&old).unwrap();
         _ = service
+            .core
             .put_entry(Draft { labels, ..old.draft() }.into_put(&topic, &old.name, Some(&old)))
             .await
             .unwrap();
@@ -177,7 +178,7 @@ async fn a_hold_is_announced_during_the_upgrade_and_ends_with_any_rightful_renew
             notice.contains("repeat Subscribe") && notice.contains("are held") == (engine == 3),
             "{notice}"
         );
-        assert_eq!(Vec::from_iter(service.log_new_holds(&Default::default()).into_values()), [notice]);
+        assert_eq!(Vec::from_iter(service.core.log_new_holds(&Default::default()).into_values()), [notice]);
         match by {
             "identity" => repeat_subscribe(&caller(&service, "bank/app"), "q").await,
             "key" => repeat_subscribe(&service, "q").await,
@@ -208,9 +209,9 @@ async fn the_grants_of_its_target_revoke_an_unknown_subscriber_for_its_dead_lett
     subscribe(&caller(&service, "bank/app"), "t", "q", |it| it.dead_letter_queue = Some("dead".into())).await;
     store_as_released(&service).await;
     let unknown = subscription(&service, "t", "q").await;
-    assert!(service.dead_letter_queue(&unknown).is_some());
+    assert!(service.core.dead_letter_queue(&unknown).is_some());
     service.deny(&["bank/app".parse().unwrap()]);
-    assert!(service.dead_letter_queue(&unknown).is_none());
+    assert!(service.core.dead_letter_queue(&unknown).is_none());
 }
 
 #[tokio::test]
@@ -261,7 +262,7 @@ async fn a_subscription_follows_its_queue_to_the_qualified_name() {
         assert!(reaches(&service, "bank__q").await);
         declare(&service, Realm::Cluster, "subscriptions", declared("bank", "q", &Target::Queue("q".into())))
             .await;
-        assert_eq!(service.index().subscriptions().len(), 1, "it is adopted");
+        assert_eq!(service.core.index().subscriptions().len(), 1, "it is adopted");
     }
 }
 
@@ -304,7 +305,8 @@ async fn an_applied_subscription_of_the_last_release_keeps_its_reach_until_its_t
         for (name, target) in [("q", Target::Queue(target.into())), ("hook", endpoint(target))] {
             declare(&service, Realm::Manifests, "subscriptions", declared("shop", name, &target)).await;
         }
-        let Some(Job::Push(push)) = service.job_of(&*subscription(&service, "t", "shop.hook").await) else {
+        let Some(Job::Push(push)) = service.core.job_of(&*subscription(&service, "t", "shop.hook").await)
+        else {
             panic!("no push")
         };
         (reaches(&service, target).await, push.namespace.clone())
@@ -340,11 +342,11 @@ async fn with_names_per_namespace_only_the_owner_of_a_topic_lets_a_foreign_backl
     set_queues(&service, &[("bank", "q")]).await;
     subscribe(&service, "t", "q", |it| it.format = Format::Sns).await;
     let is_taken = async |body: &str| {
-        service.measure_backlogs().await.unwrap();
+        service.core.measure_backlogs().await.unwrap();
         publish(&service, "t", message(body)).await.is_ok()
     };
     assert_eq!([is_taken("queue").await, is_taken("outbox").await, is_taken("m").await], [true, true, false]);
-    service.inner.node.want_shares(true);
+    service.core.node.want_shares(true);
     assert!(!is_taken("m").await, "quotas alone suspend nobody");
     service.set_naming(Naming::PerNamespace);
     assert!(is_taken("m").await);

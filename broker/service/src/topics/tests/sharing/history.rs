@@ -32,10 +32,10 @@ async fn add_history(service: &Service, queue: &str, bytes: usize) {
 /// What a broker does in so many seconds.
 async fn measure(service: &Service, seconds: u32) {
     for _ in 0..seconds {
-        service.measure_backlogs().await.unwrap();
+        service.core.measure_backlogs().await.unwrap();
         service.refresh_quota_usage().await;
-        service.measure_backlogs().await.unwrap();
-        service.drop_excess_history().await.unwrap();
+        service.core.measure_backlogs().await.unwrap();
+        service.core.drop_excess_history().await.unwrap();
     }
 }
 

@@ -140,11 +140,11 @@ async fn copies_take_a_namespace_to_twice_its_quota_and_no_further() {
     let (service, _node) = start_teams("t").await;
     subscribe(&service, "t", "q", |it| it.format = Format::Raw).await;
     service.set_naming(Naming::PerNamespace);
-    service.inner.quotas.set_policy(Policy::parse("[{namespace: bank, backlog: 1000}]").unwrap());
+    service.core.quotas.set_policy(Policy::parse("[{namespace: bank, backlog: 1000}]").unwrap());
     let matched = async || {
-        service.measure_backlogs().await.unwrap();
+        service.core.measure_backlogs().await.unwrap();
         service.refresh_quota_usage().await;
-        service.measure_backlogs().await.unwrap();
+        service.core.measure_backlogs().await.unwrap();
         publish(&service, "t", message(&"m".repeat(1_100))).await.unwrap().matched
     };
     assert_eq!([matched().await, matched().await, matched().await], [1, 1, 0]);
@@ -162,5 +162,5 @@ async fn concurrent_declarations_stay_within_the_share_of_a_topic() {
     let items = Value::from_iter((0..256).map(|at| declared("bank", &format!("s{at}"), &endpoint(""))));
     let request = serde_json::from_value(json!({"subscriptions": items})).unwrap();
     service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
-    assert_eq!(service.index().subscriptions().len(), tenant_share(256, 0, 1));
+    assert_eq!(service.core.index().subscriptions().len(), tenant_share(256, 0, 1));
 }

@@ -21,7 +21,7 @@ async fn a_redrive_signs_a_new_envelope_only_for_the_team_of_the_topic() {
     for (queue, is_signed) in [("own", true), ("other", false)] {
         subscribe(&service, "t", queue, |it| it.format = Format::Sns).await;
         let edited = PushMessage { id, kind: MessageKind::Raw, body: "edited".into(), tags: Vec::new() };
-        let copy = service.in_current_format(
+        let copy = service.core.in_current_format(
             &*subscription(&service, "t", queue).await,
             MessageCopy::new(edited),
             0,

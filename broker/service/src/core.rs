@@ -1,0 +1,167 @@
+//! The broker without a caller: the state that all handles share, and its requests to the driver.
+//!
+//! A method of [`Core`] checks no right and sees every queue, unless it takes the [`Directory`] of a caller. Each module adds the
+//! methods for its own part of the state. Whatever a caller's rights apply to is a method of [`Service`](crate::Service).
+
+use std::mem::discriminant;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
+
+use cmq_admin::names::Naming;
+use cmq_engine::attributes::QueueId;
+use cmq_replication::driver::Driver;
+use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
+use cmq_replication::upgrade::EngineWait;
+use cmq_replication::{Reply, Request};
+use tokio::sync::Semaphore;
+
+use crate::directory::Directory;
+use crate::handle::Handles;
+use crate::operator::WALKS_MAX;
+use crate::rates::Limiter;
+use crate::types::ServiceError;
+use crate::{Rules, grants, problems, quotas, schedules, topics, trace};
+
+#[derive(Debug)]
+pub(crate) struct Core {
+    pub(crate) node: NodeHandle,
+    /// All queues, without a scope.
+    pub(crate) directory: Directory,
+    pub(crate) rules: Rules,
+    pub(crate) naming: OnceLock<Naming>,
+    pub(crate) limiter: Limiter,
+    pub(crate) quotas: quotas::Quotas,
+    /// Places for walks over messages.
+    pub(crate) walks: Semaphore,
+    /// Queries of the driver that clients can cause. They must leave places for metrics.
+    pub(crate) client_queries: Semaphore,
+    /// Walks that sends with `cmq.completes` cause. They must leave places for operators.
+    pub(crate) size_checks: Semaphore,
+    pub(crate) denied: grants::DenyList,
+    pub(crate) grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
+    pub(crate) credentials: OnceLock<Arc<dyn grants::Credentials>>,
+    pub(crate) is_leaving: AtomicBool,
+    pub(crate) topics: topics::Shared,
+    pub(crate) schedules: schedules::Shared,
+    pub(crate) problems: problems::Shared,
+    pub(crate) recorder: Arc<trace::Recorder>,
+}
+
+impl Core {
+    pub(crate) fn new(node: NodeHandle, directory: Directory, rules: Rules) -> Self {
+        Self {
+            recorder: trace::Recorder::attach(&node),
+            limiter: Limiter::new(rules.rates, directory.clone()),
+            node,
+            directory,
+            rules,
+            naming: OnceLock::new(),
+            quotas: quotas::Quotas::default(),
+            size_checks: Semaphore::new(1),
+            walks: Semaphore::new(WALKS_MAX),
+            client_queries: Semaphore::new(QUERIES_MAX / 4),
+            denied: grants::DenyList::default(),
+            grant_observer: OnceLock::new(),
+            credentials: OnceLock::new(),
+            is_leaving: AtomicBool::new(false),
+            topics: topics::Shared::default(),
+            schedules: schedules::Shared::default(),
+            problems: problems::Shared::default(),
+        }
+    }
+
+    pub(crate) fn clock(&self) -> (u64, bool) {
+        self.node.clock()
+    }
+
+    pub(crate) async fn engine(&self) -> Result<(u32, Option<EngineWait>), ServiceError> {
+        Ok(self.node.query(|driver| driver.engine()).await?)
+    }
+
+    /// Learns of every change of queues that was answered before, by whichever node.
+    pub(crate) async fn refresh(&self) -> Result<(), ServiceError> {
+        match self.node.request(Request::Refresh).await {
+            Reply::Refreshed => Ok(()),
+            other => Err(failure(other)),
+        }
+    }
+
+    pub(crate) async fn catch_up(&self) -> Result<(), ServiceError> {
+        let shards = async {
+            // A count waits for all shards, whether there is such a queue or not.
+            match self.node.request(Request::Count(QueueId(0))).await {
+                Reply::Counted(_) => Ok(()),
+                other => Err(failure(other)),
+            }
+        };
+        tokio::try_join!(self.refresh(), shards).map(drop)
+    }
+
+    pub(crate) async fn query_for_client<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
+    ) -> Result<R, QueryError> {
+        let _turn = self.client_queries.acquire().await;
+        self.node.query(look).await
+    }
+
+    /// Reads something of each queue from this broker's replicas. A query has `page_size` queues at most, so none holds up the driver.
+    pub(crate) async fn read_queues<R: Send + 'static>(
+        &self,
+        queues: &[QueueId],
+        page_size: usize,
+        read: impl Fn(&Driver<Token>, QueueId) -> R + Copy + Send + 'static,
+    ) -> Result<Vec<R>, ServiceError> {
+        let mut all = Vec::with_capacity(queues.len());
+        for page in queues.chunks(page_size) {
+            let page = page.to_vec();
+            let query = move |driver: &Driver<Token>| Vec::from_iter(page.iter().map(|id| read(driver, *id)));
+            all.extend(self.node.query(query).await?);
+        }
+        Ok(all)
+    }
+
+    pub(crate) fn handles(&self) -> Result<Handles, ServiceError> {
+        self.directory.handles().ok_or(ServiceError::Busy("the cluster is being founded"))
+    }
+}
+
+impl From<QueryError> for ServiceError {
+    fn from(error: QueryError) -> Self {
+        match error {
+            QueryError::Busy => Self::Busy("too many look at it at once"),
+            QueryError::Hangs => Self::Busy("its disk does not answer"),
+            QueryError::Stopping => Self::Stopping,
+        }
+    }
+}
+
+/// Runs a change with its log line to the end, also when the caller leaves: a command cannot be taken back.
+pub(crate) fn run_to_end<T: Send + 'static>(
+    change: impl Future<Output = T> + Send + 'static,
+) -> impl Future<Output = Result<T, ServiceError>> {
+    // Unboxed, a change would take kilobytes in the future of every call of its protocol, also of each long poll.
+    let change = Box::pin(change);
+    async move {
+        // A process that was frozen reads calls whose clients gave up long ago, and have gone on at another broker. A purge would drop what
+        // they sent since. Here the connection finds that it is closed, and drops the call.
+        tokio::task::yield_now().await;
+        tokio::spawn(change).await.map_err(|error| ServiceError::internal(error.to_string()))
+    }
+}
+
+/// What an answer means that fits every request.
+pub(crate) fn failure(reply: Reply) -> ServiceError {
+    match reply {
+        Reply::DiskFull => ServiceError::DiskFull,
+        Reply::NoLeader => ServiceError::Busy("no majority of the brokers answers at the moment"),
+        Reply::Unknown => ServiceError::Unknown,
+        Reply::Busy(bound) => ServiceError::Busy(bound),
+        Reply::NoMemory(_) => ServiceError::Busy("there is no memory for the answer"),
+        Reply::Stopping => ServiceError::Stopping,
+        // Not all of it is shown: it may hold messages.
+        other => {
+            ServiceError::internal(format!("unexpected answer of the driver, {:?}", discriminant(&other)))
+        }
+    }
+}
