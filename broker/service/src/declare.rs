@@ -29,12 +29,10 @@ use super::{Service, view};
 use closing::Asked;
 use plan::Step;
 
+pub use super::types::causes::NEEDS_UPGRADE;
 pub use closing::{Closing, State, Withdrawn};
 pub use compat::Extras;
 pub(crate) use labels::DeclaredLabels;
-
-/// Why a declaration is in force without its schedules, or without its change of the trace.
-pub const NEEDS_UPGRADE: &str = "schedules and changes of spec.trace wait for the upgrade to engine version 3; finish it: POST /api/v1/upgrade/finish";
 
 /// Commands that are on their way at once.
 const COMMANDS_AT_ONCE: usize = 1_024;

@@ -18,6 +18,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::directory::Directory;
 use super::handle::Handles;
 use super::trace::Consuming;
+use super::types::causes::MEMORY_FULL;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use super::{Core, Service, failure};
 
@@ -243,10 +244,6 @@ fn received_message(handles: &Handles, received: Received) -> Option<ReceivedMes
         dead_letter_source: delivery.dead_letter.map(|dead_letter| dead_letter.source),
     })
 }
-
-/// Why a send beyond the memory budget is refused.
-pub(crate) const MEMORY_FULL: &str = "this queue, with its dead-letter queue or its namespace, has used up its share of the memory that all queues have \
-    for delayed messages, message groups and deduplication ids (raise --state-memory, or the memory limit of the pods)";
 
 fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
     match refusal {

@@ -23,32 +23,12 @@ use crate::Core;
 use crate::topics::faults::Fault;
 use ledger::Ledger;
 
+pub use crate::types::causes::QuotaExceeded;
 pub use file::{QuotaFile, QuotaFileError};
 pub(crate) use holdings::Holdings;
 #[cfg(test)]
 pub(crate) use ledger::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER, LOWERED_QUOTA_GRACE};
 pub(crate) use policy::Policy;
-pub(crate) use shares::SETTINGS_SHARE_USED;
-
-/// Why a quota refuses a call.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum QuotaExceeded {
-    /// The namespace, and the queues that it may declare.
-    #[error(
-        "namespace {0} has reached its quota of {1} queues on this broker; delete one, or have the quota raised"
-    )]
-    Queues(Box<str>, u32),
-    /// The namespace, and the messages per second that all brokers together admit.
-    #[error(
-        "namespace {0} exceeds its quota of {1} messages a second, which the brokers share equally; retry later, or have the quota raised"
-    )]
-    Rate(Box<str>, u32),
-    /// The namespace, and the bytes that it may store.
-    #[error(
-        "namespace {0} has reached its backlog quota of {1} bytes; consume its messages, lower rewindSeconds if set, or have the quota raised"
-    )]
-    Backlog(Box<str>, u64),
-}
 
 /// The quota state of one broker. Without a policy, sends take no lock.
 #[derive(Debug, Default)]

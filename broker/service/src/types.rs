@@ -1,5 +1,7 @@
 //! What the wire protocols ask of the service and what it answers, free of any protocol.
 
+pub(crate) mod causes;
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +13,8 @@ use cmq_engine::message::BodyRef;
 use cmq_engine::shard::Counts;
 use cmq_replication::GroupId;
 use cmq_replication::keys::{message_number, message_place};
+
+pub use causes::BusyCause;
 
 /// Messages of one send, receive or delete at most.
 ///
@@ -267,7 +271,7 @@ pub enum ServiceError {
     QueueRate,
     /// The namespace of the queue or topic has reached a quota (`--quotas`).
     #[error(transparent)]
-    Quota(#[from] crate::quotas::QuotaExceeded),
+    Quota(#[from] causes::QuotaExceeded),
     /// Calls about queues come more often than they may (`--manage-rate`).
     #[error("too many calls that manage queues")]
     ManageRate,

@@ -9,10 +9,6 @@ use crate::Core;
 use crate::topics::{TopicError, subscriber_namespace};
 use crate::types::ServiceError;
 
-pub(crate) const SETTINGS_SHARE_USED: TopicError = TopicError::Forbidden(
-    "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some",
-);
-
 impl Core {
     /// Whether namespaces are held to shares. They are opt-in, because they refuse what a broker without them accepts.
     pub(crate) fn has_shares(&self) -> bool {
@@ -68,7 +64,7 @@ impl Core {
             Ok(reservation) => Ok(Some(reservation)),
             Err((Resource::Topics, _)) => Err(TopicError::TooManyTopics),
             Err((Resource::Subscriptions, _)) => Err(TopicError::TooManySubscriptions),
-            Err(_) => Err(SETTINGS_SHARE_USED),
+            Err(_) => Err(TopicError::SETTINGS_SHARE_USED),
         }
     }
 

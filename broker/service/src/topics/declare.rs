@@ -19,7 +19,6 @@ use super::entry::Draft;
 use super::labels::{ADOPTED, BY_ADMIN_API, DELETION, DRAINING, SHORT_TOPIC_NAME, WHEN_BACKLOG_FULL};
 use super::manage::{CONTENDED, Commit};
 use super::{Subscription, Topic, TopicError, validate};
-use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, grants};
@@ -304,7 +303,7 @@ impl From<TopicError> for Problem {
             TopicError::TooManyTopics | TopicError::TooManySubscriptions => ProblemCode::Limit,
             TopicError::Service(ServiceError::Internal(_)) => ProblemCode::Internal,
             TopicError::Service(_) => ProblemCode::Busy,
-            _ if error == SETTINGS_SHARE_USED => ProblemCode::Limit,
+            _ if error.is_share_used() => ProblemCode::Limit,
             _ => ProblemCode::Invalid,
         };
         Self { code, message: error.to_string() }

@@ -14,8 +14,7 @@ use super::faults::Fault;
 use super::traced::{CopyNote, CopyNotes};
 use super::{FailureCause, Subscription, Target};
 use crate::directory::Directory;
-use crate::messages::MEMORY_FULL;
-use crate::types::{Outgoing, ServiceError};
+use crate::types::{BusyCause, Outgoing, ServiceError};
 use crate::{Core, failure, send};
 
 /// What a publisher gets where a copy has no place. SDKs retry it.
@@ -133,11 +132,10 @@ impl CopySender {
                 activity.failed(FailureCause::QueueMissing, &queue_missing(subscription), now_ms);
                 Err(Rejection::Missing)
             }
-            Err(
-                error @ (ServiceError::HeapFull
-                | ServiceError::TooManyInFlightOrDelayed
-                | ServiceError::Busy(MEMORY_FULL)),
-            ) => {
+            Err(error)
+                if matches!(error, ServiceError::HeapFull | ServiceError::TooManyInFlightOrDelayed)
+                    || error.busy_cause() == Some(BusyCause::MemoryFull) =>
+            {
                 activity.failed(FailureCause::QueueFull, &format!("queue {name}: {error}"), now_ms);
                 Err(Rejection::Full)
             }

@@ -1,6 +1,9 @@
 //! Why a call about topics was refused.
 
-use cmq_engine::limits::{FAN_OUT_BYTES_MAX, SUBSCRIPTIONS_MAX, TOPIC_SUBSCRIPTIONS_MAX, TOPICS_MAX};
+use cmq_engine::limits::{
+    FAN_OUT_BYTES_MAX, LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX, SUBSCRIPTIONS_MAX, TOPIC_SUBSCRIPTIONS_MAX,
+    TOPICS_MAX,
+};
 
 use crate::filter::FilterError;
 use crate::types::ServiceError;
@@ -74,4 +77,26 @@ impl TopicError {
     /// The refusal by `--api-queues deny`, which no key could overcome. It is no variant because the enum is released.
     pub const ONLY_DECLARED: Self =
         Self::Forbidden("this broker takes only declared topics and subscriptions (--api-queues deny)");
+
+    pub(crate) const SETTINGS_SHARE_USED: Self = Self::Forbidden(
+        "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some",
+    );
+
+    pub(super) fn texts_too_long() -> Self {
+        Self::Invalid(format!(
+            "filter, tags and other texts are too long: a topic or subscription may have {} KiB of them, and a broker {} MiB",
+            LABELS_BYTES_MAX >> 10,
+            LABELS_ALL_BYTES_MAX >> 20
+        ))
+    }
+
+    /// Whether a namespace has used up its share of the room for settings.
+    pub(super) fn is_share_used(&self) -> bool {
+        *self == Self::SETTINGS_SHARE_USED
+    }
+
+    /// Whether shorter settings could be stored.
+    pub(super) fn is_lack_of_room(&self) -> bool {
+        self.is_share_used() || *self == Self::texts_too_long()
+    }
 }

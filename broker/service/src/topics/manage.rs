@@ -10,7 +10,7 @@ use cmq_engine::catalogue::{
     CatalogueCommand, CatalogueRefusal, Labels, ObjectRef, QueueEntry, TOPICS_ENGINE_VERSION, TopicCommand,
     TopicPut, TopicRefusal,
 };
-use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX};
+use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_replication::{Reply, Request};
 
 use super::entry::Draft;
@@ -220,7 +220,7 @@ impl Core {
     ) -> Result<Commit, TopicError> {
         // The catalogue would refuse it too, but only after it has been in the log.
         if command.label_bytes() > LABELS_BYTES_MAX {
-            return Err(texts_too_long());
+            return Err(TopicError::texts_too_long());
         }
         let node = self.node.clone();
         let change = async move {
@@ -270,15 +270,7 @@ fn refused(refusal: &CatalogueRefusal, name: &str) -> TopicError {
         CatalogueRefusal::KindIsFixed => {
             TopicError::Immutable("the deduplication scope of a topic on several shards")
         }
-        CatalogueRefusal::LabelsTooLarge => texts_too_long(),
+        CatalogueRefusal::LabelsTooLarge => TopicError::texts_too_long(),
         other => ServiceError::internal(format!("unexpected refusal of a topic command, {other:?}")).into(),
     }
-}
-
-pub(super) fn texts_too_long() -> TopicError {
-    TopicError::Invalid(format!(
-        "filter, tags and other texts are too long: a topic or subscription may have {} KiB of them, and a broker {} MiB",
-        LABELS_BYTES_MAX >> 10,
-        LABELS_ALL_BYTES_MAX >> 20
-    ))
 }

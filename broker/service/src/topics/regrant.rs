@@ -4,9 +4,8 @@ use cmq_admin::GrantsRequest;
 use cmq_engine::catalogue::Realm;
 
 use super::entry::Draft;
-use super::manage::{CONTENDED, Commit, texts_too_long};
+use super::manage::{CONTENDED, Commit};
 use super::{Topic, TopicError, TopicSettings};
-use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
 use crate::{Core, grants};
 
@@ -32,7 +31,7 @@ impl Core {
         topic: &Topic,
         wanted: &Draft<TopicSettings>,
     ) -> Result<(), TopicError> {
-        if refusal.is_some_and(|refusal| [SETTINGS_SHARE_USED, texts_too_long()].contains(refusal)) {
+        if refusal.is_some_and(TopicError::is_lack_of_room) {
             let mut draft = topic.draft();
             draft.labels = draft
                 .labels

@@ -7,7 +7,7 @@ use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::ObjectRef;
 use cmq_manifests::field::FieldError;
 use cmq_service::declare::{self, Declared, QueueDeclaration, State};
-use cmq_service::types::ServiceError;
+use cmq_service::types::{BusyCause, ServiceError};
 
 use super::Declaration;
 use crate::admin::error::shortened_to;
@@ -122,7 +122,8 @@ fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Proble
             Some("a FIFO queue for a FIFO queue, a standard queue for a standard queue".into()),
         ),
         E::KindIsFixed(_) => (P::Immutable, Some("fifo as it was when the queue was created".into())),
-        E::GrantsNeedUpgrade | E::Busy(declare::NEEDS_UPGRADE) => (P::EngineWaits, None),
+        E::GrantsNeedUpgrade => (P::EngineWaits, None),
+        error if error.busy_cause() == Some(BusyCause::NeedsUpgrade) => (P::EngineWaits, None),
         E::RecreatedTooSoon(_) => (P::Wait, None),
         E::TooManyQueues(_) => (P::TooManyQueues, None),
         E::Quota(_) | E::LabelsTooLarge(_) => (P::QuotaExceeded, None),
