@@ -20,6 +20,7 @@ use crate::handle::Handles;
 use crate::operator::WALKS_MAX;
 use crate::rates::Limiter;
 use crate::types::ServiceError;
+use crate::uuid::Uuids;
 use crate::{Rules, grants, problems, quotas, schedules, topics, trace};
 
 #[derive(Debug)]
@@ -119,6 +120,10 @@ impl Core {
             all.extend(self.node.query(query).await?);
         }
         Ok(all)
+    }
+
+    pub(crate) fn uuids(&self) -> Result<Uuids, ServiceError> {
+        Ok(Uuids::new(&self.handles()?))
     }
 
     pub(crate) fn handles(&self) -> Result<Handles, ServiceError> {

@@ -161,11 +161,6 @@ pub struct Problem {
 }
 
 impl Service {
-    /// All queues, in the order of their names.
-    pub fn queues(&self) -> Vec<Arc<QueueEntry>> {
-        self.directory.all()
-    }
-
     /// Makes the queues of a realm what is wanted: creates and changes, and carries out the deletion policy of those that
     /// leave. What cannot be done is reported and does not stop the rest. Doing it again does only what is left.
     ///

@@ -14,7 +14,6 @@ use siphasher::sip::SipHasher24;
 use subtle::ConstantTimeEq;
 
 use super::place;
-use super::uuid::Uuids;
 
 /// The first byte: the version.
 const VERSION: u8 = 1;
@@ -39,9 +38,8 @@ impl Handles {
         Self { keyed: SipHasher24::new_with_key(key) }
     }
 
-    /// What makes UUIDs with the same key. They hash texts of another length than handles do.
-    pub(super) fn uuids(&self) -> Uuids {
-        Uuids::new(self.keyed)
+    pub(super) fn hasher(&self) -> SipHasher24 {
+        self.keyed
     }
 
     fn mac(&self, payload: &[u8]) -> [u8; MAC] {

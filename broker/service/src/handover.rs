@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use cmq_admin::{HandoverKind, HandoverRequest};
-use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
-use cmq_engine::catalogue::{CatalogueCommand, ObjectRef, Owner, PutMode, QueueEntry, Realm};
+use cmq_engine::catalogue::{CatalogueCommand, ObjectRef, Owner, QueueEntry, Realm};
 
 use crate::Service;
+use crate::queues::redeclaration;
 use crate::topics::{TopicError, handover};
 
 /// Carries out a handover between objects of the operator, and says whether an owner changed.
@@ -41,46 +41,9 @@ pub fn queue_command(
     let owned_by = |object: &ObjectRef| {
         queues.iter().find(|queue| queue.owner.as_ref().is_some_and(|owner| owner.object == *object))
     };
-    let Some(queue) = transferable(&from, &to, owned_by)? else { return Ok(None) };
+    let Some(queue) = handover::transferable(&from, &to, owned_by)? else { return Ok(None) };
     let owner = queue.owner.clone().map(|owner| Owner { object: to, ..owner });
     Ok(Some(redeclaration(&QueueEntry { owner, ..QueueEntry::clone(queue) }, queues)))
-}
-
-/// The command that stores a declared queue with the owner and the grants that it has here. A closed one stays closed.
-pub(crate) fn redeclaration(queue: &QueueEntry, queues: &[Arc<QueueEntry>]) -> CatalogueCommand {
-    let target =
-        queue.attributes.dead_letter.and_then(|policy| queues.iter().find(|it| it.id == policy.queue));
-    let put = CatalogueCommand::Put {
-        name: queue.name.clone(),
-        mode: PutMode::Declare,
-        attributes: queue.attributes.clone(),
-        // An older engine may have stored schedules that were never in force.
-        labels: queue.labels.with_schedules(queue.labels.schedules()),
-        dead_letter_queue: target.map(|target| target.name.clone()),
-        sources_max: DEAD_LETTER_SOURCES_MAX,
-        owner: queue.owner.clone(),
-        recreate_wait_ms: 0,
-    };
-    // A late command must neither recreate the queue, nor take another team's queue of this name.
-    CatalogueCommand::IfOwned {
-        owners: vec![(queue.name.clone(), queue.namespace().unwrap_or_default().into())],
-        command: put.into(),
-    }
-}
-
-/// What `from` owns, if `to` is free to own it.
-pub(crate) fn transferable<T>(
-    from: &ObjectRef,
-    to: &ObjectRef,
-    owned_by: impl Fn(&ObjectRef) -> Option<T>,
-) -> Result<Option<T>, TopicError> {
-    match (owned_by(from), owned_by(to)) {
-        (Some(_), Some(_)) => Err(TopicError::Invalid(format!(
-            "{}/{} is an owner already; withdraw it first",
-            to.namespace, to.name
-        ))),
-        (owned, _) => Ok(owned),
-    }
 }
 
 fn owners(request: &HandoverRequest) -> [ObjectRef; 2] {

@@ -64,6 +64,7 @@ use cmq_replication::runtime::{AdvanceError, NodeHandle};
 use cmq_replication::upgrade::EngineWait;
 
 use self::core::{Core, failure, run_to_end};
+use self::uuid::Uuids;
 use directory::Directory;
 use trail::{Object, Trail};
 use types::ServiceError;
@@ -222,6 +223,14 @@ impl Service {
     /// The broker cannot take the call now.
     pub async fn engine(&self) -> Result<(u32, Option<EngineWait>), ServiceError> {
         self.core.engine().await
+    }
+
+    /// What makes UUIDs of numbers.
+    ///
+    /// # Errors
+    /// The cluster is not founded yet.
+    pub fn uuids(&self) -> Result<Uuids, ServiceError> {
+        self.core.uuids()
     }
 
     /// The queue of a name. Before it refuses, this node refreshes its catalogue: another may just have added the queue or a grant.

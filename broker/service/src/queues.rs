@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::names::{Naming, split};
-use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueId};
+use cmq_engine::attributes::{AttributesPatch, DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::LABELS_BYTES_MAX;
@@ -18,6 +18,11 @@ use super::{Service, Waits, failure, run_to_end};
 const CHANGED_LABELS_BYTES_MAX: usize = 2 * LABELS_BYTES_MAX;
 
 impl Service {
+    /// All queues, in the order of their names.
+    pub fn queues(&self) -> Vec<Arc<QueueEntry>> {
+        self.directory.all()
+    }
+
     /// Creates a queue. `labels` are texts that are kept with it. `dead_letter_queue` names the queue that
     /// `attributes.dead_letter` means; its id there is ignored.
     ///
@@ -301,6 +306,28 @@ fn check_readable(command: &CatalogueCommand) -> Result<(), ServiceError> {
     command.encode(&mut out);
     let read = CatalogueCommand::decode(&mut Reader::new(&out.bytes, "a change of the catalogue"));
     read.map(drop).map_err(|error| ServiceError::internal(error.to_string()))
+}
+
+/// The command that stores a declared queue with the owner and the grants that it has here. A closed one stays closed.
+pub(crate) fn redeclaration(queue: &QueueEntry, queues: &[Arc<QueueEntry>]) -> CatalogueCommand {
+    let target =
+        queue.attributes.dead_letter.and_then(|policy| queues.iter().find(|it| it.id == policy.queue));
+    let put = CatalogueCommand::Put {
+        name: queue.name.clone(),
+        mode: PutMode::Declare,
+        attributes: queue.attributes.clone(),
+        // An older engine may have stored schedules that were never in force.
+        labels: queue.labels.with_schedules(queue.labels.schedules()),
+        dead_letter_queue: target.map(|target| target.name.clone()),
+        sources_max: DEAD_LETTER_SOURCES_MAX,
+        owner: queue.owner.clone(),
+        recreate_wait_ms: 0,
+    };
+    // A late command must neither recreate the queue, nor take another team's queue of this name.
+    CatalogueCommand::IfOwned {
+        owners: vec![(queue.name.clone(), queue.namespace().unwrap_or_default().into())],
+        command: put.into(),
+    }
 }
 
 fn names(entries: &[Arc<QueueEntry>]) -> Vec<String> {

@@ -21,7 +21,7 @@ use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::time::{interval, sleep};
 
 use crate::problems::RemovalLog;
-use crate::types::ServiceError;
+use crate::types::{ServiceError, backlog};
 use crate::{Service, view};
 use history::{Reading, Recorder, Sample};
 use snapshot::Snapshot;
@@ -41,11 +41,6 @@ pub struct QueueStats {
     pub totals: Totals,
     /// Receives that wait at this broker.
     pub waiting: u64,
-}
-
-/// Messages that are ready, in flight or delayed.
-pub(crate) fn backlog(counts: &Counts) -> u64 {
-    counts.active + counts.in_flight + counts.delayed
 }
 
 /// Which queues are listed.

@@ -5,10 +5,10 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use cmq_admin::topics::Target;
 use cmq_engine::attributes::QueueId;
 
 use crate::Service;
-use crate::topics::{SubscriptionSettings, Target};
 use crate::types::NAME_BYTES_MAX;
 
 /// Objects that one line of the audit log names. Only declarations have more.
@@ -102,14 +102,14 @@ impl Service {
     }
 
     /// Adds where a subscription sends its copies. No lookup would, since its queues need not exist yet.
-    pub(crate) fn add_destinations_to_trail(&self, settings: &SubscriptionSettings) {
-        match &settings.target {
+    pub(crate) fn add_destinations_to_trail(&self, target: &Target, dead_letter_queue: Option<&str>) {
+        match target {
             Target::Queue(name) => self.add_to_trail(Object::Queue(name)),
             Target::Http(http) => {
                 self.add_to_trail(format_args!("endpoint/{:.ORIGIN_CHARS_MAX$}", origin(&http.url)))
             }
         }
-        if let Some(name) = &settings.dead_letter_queue {
+        if let Some(name) = dead_letter_queue {
             self.add_to_trail(Object::Queue(name));
         }
     }

@@ -25,6 +25,11 @@ pub const LIST_PAGE_MAX: usize = 50;
 /// Bytes of a name that a call may ask for: it may go into the log. No protocol makes a queue with a longer one.
 pub const NAME_BYTES_MAX: usize = 512;
 
+/// Messages that are ready, in flight or delayed.
+pub(crate) fn backlog(counts: &Counts) -> u64 {
+    counts.active + counts.in_flight + counts.delayed
+}
+
 /// Number of a message: shard, log index and position in the entry, in 63 bits. Kept over a dead-letter move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MessageId(pub u64);

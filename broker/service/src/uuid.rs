@@ -3,8 +3,8 @@
 use siphasher::sip::SipHasher24;
 use uuid::Uuid;
 
-use super::types::{MessageId, ServiceError};
-use super::{Core, Service};
+use super::handle::Handles;
+use super::types::MessageId;
 
 /// Bits of a UUID that are left for the hash, beside version, variant and the number.
 const HASH_BITS: u32 = 122 - 63;
@@ -22,13 +22,14 @@ impl std::fmt::Debug for Uuids {
 }
 
 impl Uuids {
-    pub(super) fn new(keyed: SipHasher24) -> Self {
-        Self { keyed }
+    /// UUIDs share the key of receipt handles. They hash texts of another length.
+    pub(super) fn new(handles: &Handles) -> Self {
+        Self { keyed: handles.hasher() }
     }
 
     /// Those of the cluster that has this handle key in its catalogue.
     pub fn with_key(key: &[u8; 32]) -> Self {
-        crate::handle::Handles::new(key).uuids()
+        Self::new(&Handles::new(key))
     }
 
     /// The UUID of a message, of version 8: its number in 63 bits, then a hash.
@@ -54,22 +55,6 @@ impl MessageId {
     }
 }
 
-impl Service {
-    /// What makes UUIDs of numbers.
-    ///
-    /// # Errors
-    /// The cluster is not founded yet.
-    pub fn uuids(&self) -> Result<Uuids, ServiceError> {
-        self.core.uuids()
-    }
-}
-
-impl Core {
-    pub(crate) fn uuids(&self) -> Result<Uuids, ServiceError> {
-        Ok(self.handles()?.uuids())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -83,7 +68,7 @@ mod tests {
 
     #[test]
     fn every_number_has_its_own() {
-        let uuids = Uuids::new(SipHasher24::new_with_key(&[7; 16]));
+        let uuids = Uuids { keyed: SipHasher24::new_with_key(&[7; 16]) };
         let mut seen = std::collections::HashSet::new();
         for number in [0, 1, 2, 1 << 12, 1 << 40, (1 << 63) - 1] {
             let uuid = uuids.of(MessageId(number));
@@ -94,7 +79,7 @@ mod tests {
                 assert_eq!(MessageId::parse(text), Some(MessageId(number)), "{text}");
             }
             assert!(seen.insert(uuid.clone()), "{uuid}");
-            let other = Uuids::new(SipHasher24::new_with_key(&[8; 16]));
+            let other = Uuids { keyed: SipHasher24::new_with_key(&[8; 16]) };
             assert_ne!(other.of(MessageId(number)), uuid);
         }
     }

@@ -8,7 +8,7 @@ use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
 use super::{encode, narrowed};
 use crate::Service;
-use crate::handover::redeclaration;
+use crate::queues::redeclaration;
 use crate::topics::TopicError;
 use crate::trail::Object;
 use crate::types::ServiceError;

@@ -16,8 +16,8 @@ use futures_util::future::join_all;
 use super::walk::batches;
 use super::{BodyPart, MessageRef, OperatorError, SEARCHED_BYTES_MAX, SeenMessage, Selection, StoredMessage};
 use crate::directory::Directory;
-use crate::stats::backlog;
 use crate::trail::Object;
+use crate::types::backlog;
 use crate::{Core, Service, view};
 
 /// Messages and lanes that are counted for the groups of one queue.
@@ -40,7 +40,8 @@ impl Service {
         let queue = self.find(queue).await?;
         let (mut report, mut groups) = (DeadLetterGroups::default(), Groups::new());
         report.partial = !self.count_dead_letters(&queue, &mut groups).await?;
-        report.total = backlog(&self.stats_of(&[queue]).await?[0].counts);
+        report.total =
+            backlog(&self.core.read_queues(&[queue.id], 1, |driver, id| driver.counts(id)).await?[0]);
         report.counted = groups.values().map(|group| group.count).sum();
         report.groups = groups.into_values().collect();
         report.groups.sort_by_key(|group| Reverse(group.count));

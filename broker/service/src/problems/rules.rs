@@ -11,7 +11,7 @@ use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_metrics::quotas::{QuotaStats, Resource};
 
 use super::readings::{Deleted, Groups, Reading};
-use crate::stats::backlog;
+use crate::types::backlog;
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;

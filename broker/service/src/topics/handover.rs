@@ -6,7 +6,6 @@ use super::TopicError;
 use super::entry::Draft;
 use super::manage::{CONTENDED, Commit};
 use crate::Core;
-use crate::handover::transferable;
 
 pub(crate) async fn topic(core: &Core, from: &ObjectRef, to: ObjectRef) -> Result<bool, TopicError> {
     let owned = transferable(from, &to, |owner| core.index().topic_declared_by(owner))?;
@@ -25,5 +24,20 @@ async fn put(core: &Core, entry: TopicPut) -> Result<bool, TopicError> {
     match core.put_entry(entry).await? {
         Commit::Done => Ok(true),
         Commit::Conflict => Err(CONTENDED),
+    }
+}
+
+/// What `from` owns, if `to` is free to own it.
+pub(crate) fn transferable<T>(
+    from: &ObjectRef,
+    to: &ObjectRef,
+    owned_by: impl Fn(&ObjectRef) -> Option<T>,
+) -> Result<Option<T>, TopicError> {
+    match (owned_by(from), owned_by(to)) {
+        (Some(_), Some(_)) => Err(TopicError::Invalid(format!(
+            "{}/{} is an owner already; withdraw it first",
+            to.namespace, to.name
+        ))),
+        (owned, _) => Ok(owned),
     }
 }

@@ -225,7 +225,7 @@ impl Service {
         if old.is_some_and(|old| old.draft() == draft) {
             return Ok(Commit::Done);
         }
-        self.add_destinations_to_trail(&draft.settings);
+        self.add_destinations_to_trail(&draft.settings.target, draft.settings.dead_letter_queue.as_deref());
         validate::subscription(&topic.settings, &draft.settings)?;
         if draft.owner.is_some() {
             validate::declared_pause(&draft.settings)?;

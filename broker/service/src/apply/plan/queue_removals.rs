@@ -11,8 +11,8 @@ use cmq_engine::catalogue::{DeletionPolicy, QueueEntry};
 
 use super::{Fate, Planner, REALM, StepId, address, ours};
 use crate::apply::Prune;
-use crate::stats::backlog;
 use crate::topics::Subscription;
+use crate::types::backlog;
 
 impl<'a> Planner<'a> {
     pub(super) fn remove_queues(&mut self) {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
 use crate::declare::{DeclaredLabels, QueueDeclaration, WantedQueue, differences};
-use crate::stats::backlog;
+use crate::types::backlog;
 use crate::{grants, view};
 
 impl Planner<'_> {
