@@ -57,7 +57,7 @@ impl Service {
             self.catch_up().await?;
             Ok(self.core.node.copy().await?)
         };
-        let copies = self.core.fenced(capture).await?;
+        let copies = self.core.behind_barrier(capture).await?;
         let cluster_id = self.cluster_id().await?;
         let (shown_ms, is_turned) = self.clock();
         let beginning = Beginning {

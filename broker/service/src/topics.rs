@@ -21,16 +21,17 @@
 //!   back when their leases end. A retry is a longer lease.
 //! * **The status is replicated.** Once a second, a broker reports to the catalogue the subscriptions that began or ceased to fail, or gave up messages.
 //!   The latest observation wins, and counts add up. Reports make no revision, so shards do not hear of them.
-//! * **Between teams**, the fan-out runs outside the publisher's scope, by consent of both sides: the topic lists the subscription's namespace, and that
-//!   namespace owns the target queue. The first is checked at each publish, the second for each copy (`consent.rs`).
+//! * **Between teams**, the fan-out runs outside the publisher's scope, while both sides agree: the topic lists the subscription's namespace, and that
+//!   namespace owns the target queue. The first is checked at each publish, the second for each copy (`agreement.rs`).
 
 mod activity;
 mod address;
+mod agreement;
 mod annotate;
 mod backlogs;
+mod barrier;
 mod bounds;
 mod confirm;
-mod consent;
 mod consumer;
 mod copy;
 mod credentials;
@@ -41,7 +42,6 @@ mod entry;
 mod error;
 #[doc(hidden)]
 pub mod faults;
-mod fence;
 mod fifo;
 mod figures;
 #[cfg(feature = "fuzzing")]

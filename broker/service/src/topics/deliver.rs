@@ -211,7 +211,7 @@ impl CopySender {
                 other => return Err(failure(other)),
             }
         }
-        if crosses_shards && subscription.has_relays() { self.core.pass_fence().await } else { Ok(()) }
+        if crosses_shards && subscription.has_relays() { self.core.pass_barrier().await } else { Ok(()) }
     }
 }
 

@@ -11,8 +11,8 @@ use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
 use super::activity::{Activity, Counters, Subject};
+use super::barrier::BarrierTimer;
 use super::confirm::Tokens;
-use super::fence::FenceTimer;
 use super::{Subscription, Topic};
 
 /// All topics and subscriptions, whatever the caller's scope.
@@ -21,7 +21,7 @@ pub(crate) struct Index {
     tables: RwLock<Tables>,
     changes: watch::Sender<()>,
     totals: Arc<Counters>,
-    fence_timer: FenceTimer,
+    barrier_timer: BarrierTimer,
 }
 
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ struct Tables {
     topics: HashMap<QueueId, Arc<Topic>>,
     subscriptions: BTreeMap<QueueId, Arc<Subscription>>,
     parked_queues: HashSet<QueueId>,
-    fence: Option<Arc<QueueEntry>>,
+    barrier: Option<Arc<QueueEntry>>,
     topic_ids: BTreeMap<String, QueueId>,
     /// By the topic's id and their name.
     by_topic: HashMap<QueueId, BTreeMap<String, Arc<Subscription>>>,
@@ -51,7 +51,7 @@ impl Index {
                 // In the order of ids, so that a subscription comes before its parked copies.
                 let hidden: BTreeMap<_, _> = hidden.map(|entry| (entry.id, entry)).collect();
                 let known = tables.topics.keys().chain(tables.subscriptions.keys()).copied();
-                let known = known.chain(tables.fence.as_ref().map(|fence| fence.id));
+                let known = known.chain(tables.barrier.as_ref().map(|barrier| barrier.id));
                 for gone in Vec::from_iter(known.filter(|id| !hidden.contains_key(id))) {
                     self.remove(&mut tables, gone);
                 }
@@ -69,7 +69,7 @@ impl Index {
 
     fn put(&self, tables: &mut Tables, entry: &Arc<QueueEntry>) {
         if entry.is_fence() {
-            tables.fence = Some(entry.clone());
+            tables.barrier = Some(entry.clone());
             return;
         }
         if let Some(id) = entry.parks_for() {
@@ -96,7 +96,7 @@ impl Index {
 
     fn remove(&self, tables: &mut Tables, id: QueueId) {
         tables.disown(id);
-        tables.fence.take_if(|fence| fence.id == id);
+        tables.barrier.take_if(|barrier| barrier.id == id);
         if let Some(topic) = tables.topics.remove(&id) {
             tables.topic_ids.remove(&topic.name);
             for subscription in tables.by_topic.remove(&id).unwrap_or_default().values() {
@@ -151,12 +151,12 @@ impl Index {
         }
     }
 
-    pub(super) fn fence(&self) -> Option<Arc<QueueEntry>> {
-        self.read().fence.clone()
+    pub(super) fn barrier(&self) -> Option<Arc<QueueEntry>> {
+        self.read().barrier.clone()
     }
 
-    pub(super) fn fence_timer(&self) -> &FenceTimer {
-        &self.fence_timer
+    pub(super) fn barrier_timer(&self) -> &BarrierTimer {
+        &self.barrier_timer
     }
 
     pub(super) fn tokens(&self) -> Option<Tokens> {
@@ -218,7 +218,7 @@ impl Index {
     pub(crate) fn has(&self, id: QueueId) -> bool {
         let tables = self.read();
         tables.topics.contains_key(&id)
-            || tables.fence.as_ref().is_some_and(|fence| fence.id == id)
+            || tables.barrier.as_ref().is_some_and(|barrier| barrier.id == id)
             || tables.subscriptions.contains_key(&id)
             || tables.parked_queues.contains(&id)
     }

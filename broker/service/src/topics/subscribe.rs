@@ -131,18 +131,18 @@ impl Service {
         Err(CONTENDED)
     }
 
-    /// Gives the caller's consent to a client's subscription that has lost it. Otherwise `Subscribe` would succeed, and nothing arrive.
+    /// Gives the caller's agreement to a client's subscription that has lost it. Otherwise `Subscribe` would succeed, and nothing arrive.
     /// It also records an identity that 0.2.0 did not, so that it can be revoked.
     async fn renew(&self, topic: &Topic, old: &Subscription) -> Result<Commit, TopicError> {
-        let lacks_consent = self.core.lacks_consent(topic, old);
+        let lacks_agreement = self.core.lacks_agreement(topic, old);
         let names_subscriber = self.directory.identity().is_some() && old.has_unknown_subscriber();
-        if old.owner.is_some() || !(lacks_consent || names_subscriber) {
+        if old.owner.is_some() || !(lacks_agreement || names_subscriber) {
             return Ok(Commit::Done);
         }
         let draft = Draft { labels: self.subscribed_by_caller(&old.labels), ..old.draft() };
         let outcome = self.put_subscription(topic, &old.name, Some(old), draft).await;
         // Repeating a subscription that delivers needs neither `send` on its queues nor room.
-        if lacks_consent { outcome } else { outcome.or(Ok(Commit::Done)) }
+        if lacks_agreement { outcome } else { outcome.or(Ok(Commit::Done)) }
     }
 
     /// Changes a subscription. `edit` is called again if somebody else changed it meanwhile.

@@ -1,8 +1,8 @@
 //! Topics on whole nodes, by subject. Tests run on one thread, so a planted [`Fault`] reaches their dispatchers too.
 
+mod barrier;
 mod bounding;
 mod declaring;
-mod fencing;
 mod managing;
 mod ordering;
 mod outboxes;

@@ -189,7 +189,7 @@ impl Core {
     }
 
     /// Whether one side no longer agrees to a subscription.
-    pub(super) fn lacks_consent(&self, topic: &Topic, subscription: &Subscription) -> bool {
+    pub(super) fn lacks_agreement(&self, topic: &Topic, subscription: &Subscription) -> bool {
         let name = subscription.settings.target.endpoint();
         self.is_revoked(topic, subscription)
             || self.any_queue(name).is_some() && self.agreed_queue(subscription, name).is_none()

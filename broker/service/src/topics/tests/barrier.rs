@@ -23,7 +23,7 @@ async fn a_copy_stays_in_its_outbox_while_shards_are_captured() {
         tokio::time::sleep(Duration::from_millis(200)).await;
         Ok(status(&service, "t.fifo", "q.fifo").await.backlog)
     };
-    assert_eq!(service.core.fenced(capture).await, Ok(1));
+    assert_eq!(service.core.behind_barrier(capture).await, Ok(1));
     until_status(&service, "t.fifo", "q.fifo", |status| status.row.backlog == 0).await;
     assert!(bodies(&service, "q.fifo", 0).await.is_empty());
 }
@@ -33,22 +33,22 @@ async fn a_backup_that_stalls_fails_and_stops_no_transfer() {
     let (service, _node) = start_with_distant_target().await;
     let stall = async {
         service.advance_clock(Duration::from_secs(60)).await.unwrap();
-        let passed = tokio::time::timeout(Duration::from_millis(200), service.core.pass_fence()).await;
-        assert!(passed.is_err(), "a wall clock that is ahead lifts no fence");
+        let passed = tokio::time::timeout(Duration::from_millis(200), service.core.pass_barrier()).await;
+        assert!(passed.is_err(), "a wall clock that is ahead lifts no barrier");
         tokio::time::pause();
         tokio::time::advance(Duration::from_secs(15)).await;
         tokio::time::resume();
-        service.core.pass_fence().await
+        service.core.pass_barrier().await
     };
-    assert!(matches!(service.core.fenced(stall).await, Err(ServiceError::Busy(_))));
+    assert!(matches!(service.core.behind_barrier(stall).await, Err(ServiceError::Busy(_))));
     service.begin_backup().await.unwrap();
-    assert!(service.core.index().fence().is_none());
+    assert!(service.core.index().barrier().is_none());
 }
 
 #[tokio::test]
 async fn concurrent_backups_take_turns() {
     let (service, _node) = start_with_distant_target().await;
-    let fence_id = || service.core.fenced(async { Ok(service.core.index().fence().unwrap().id) });
-    let (first, second) = tokio::try_join!(fence_id(), fence_id()).unwrap();
+    let barrier_id = || service.core.behind_barrier(async { Ok(service.core.index().barrier().unwrap().id) });
+    let (first, second) = tokio::try_join!(barrier_id(), barrier_id()).unwrap();
     assert_ne!(first, second);
 }

@@ -1,8 +1,10 @@
 //! Makes a backup a consistent cut for transfers between shards.
 //!
 //! Shards are captured a moment apart, so a backup could have the delete of a transfer and lack its send. A backup therefore raises a
-//! fence in the catalogue, catches up, captures, and lifts the fence. A transfer passes the fence between its send and its delete: either
+//! barrier in the catalogue, catches up, captures, and lifts the barrier. A transfer passes the barrier between its send and its delete: either
 //! before it is raised, so that the send is captured, or after it is lifted, so that the delete is not.
+//!
+//! The engine stores the barrier as the entry [`FENCE_NAME`].
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -18,27 +20,27 @@ use super::entry::hidden_queue;
 use crate::types::ServiceError;
 use crate::{Core, failure};
 
-/// The age at which anybody may lift a fence, because its backup has probably died. A backup that still runs then fails.
-const FENCE_AGE_MAX: Duration = Duration::from_secs(15);
+/// The age at which anybody may lift a barrier, because its backup has probably died. A backup that still runs then fails.
+const BARRIER_AGE_MAX: Duration = Duration::from_secs(15);
 /// How many concurrent backups one backup waits for.
 const RAISE_ATTEMPTS: usize = 10;
-const FENCE_LOST: ServiceError = ServiceError::Busy("its shards could not be captured at one moment");
+const BARRIER_LOST: ServiceError = ServiceError::Busy("its shards could not be captured at one moment");
 
-/// Measures the age of a fence by this broker's monotonic clock, so that clock skew between brokers lifts none early.
+/// Measures the age of a barrier by this broker's monotonic clock, so that clock skew between brokers lifts none early.
 #[derive(Debug, Default)]
-pub(super) struct FenceTimer(Mutex<Option<(QueueId, Instant)>>);
+pub(super) struct BarrierTimer(Mutex<Option<(QueueId, Instant)>>);
 
-impl FenceTimer {
-    fn first_seen(&self, fence: QueueId) -> Instant {
+impl BarrierTimer {
+    fn first_seen(&self, barrier: QueueId) -> Instant {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.take_if(|(id, _)| *id != fence);
-        seen.get_or_insert_with(|| (fence, Instant::now())).1
+        seen.take_if(|(id, _)| *id != barrier);
+        seen.get_or_insert_with(|| (barrier, Instant::now())).1
     }
 }
 
 impl Core {
     /// Runs `capture` while no transfer between shards completes.
-    pub(crate) async fn fenced<T>(
+    pub(crate) async fn behind_barrier<T>(
         &self,
         capture: impl Future<Output = Result<T, ServiceError>>,
     ) -> Result<T, ServiceError> {
@@ -46,25 +48,25 @@ impl Core {
         if self.directory.shards() == 1 || !self.index().subscriptions().iter().any(|it| it.has_relays()) {
             return capture.await;
         }
-        let fence = self.raise_fence().await?;
+        let barrier = self.raise_barrier().await?;
         let captured = capture.await;
-        if self.lift_fence(&fence).await? { captured } else { Err(FENCE_LOST) }
+        if self.lift_barrier(&barrier).await? { captured } else { Err(BARRIER_LOST) }
     }
 
-    /// Returns once there was no fence at some moment of this call.
-    pub(super) async fn pass_fence(&self) -> Result<(), ServiceError> {
+    /// Returns once there was no barrier at some moment of this call.
+    pub(super) async fn pass_barrier(&self) -> Result<(), ServiceError> {
         self.refresh().await?;
-        let Some(fence) = self.index().fence() else { return Ok(()) };
-        let deadline = self.index().fence_timer().first_seen(fence.id) + FENCE_AGE_MAX;
+        let Some(barrier) = self.index().barrier() else { return Ok(()) };
+        let deadline = self.index().barrier_timer().first_seen(barrier.id) + BARRIER_AGE_MAX;
         let mut changes = self.index().changes();
-        let lifted = async { while self.index().has(fence.id) && changes.changed().await.is_ok() {} };
+        let lifted = async { while self.index().has(barrier.id) && changes.changed().await.is_ok() {} };
         if timeout_at(deadline, lifted).await.is_err() {
-            self.lift_fence(&fence).await?;
+            self.lift_barrier(&barrier).await?;
         }
         Ok(())
     }
 
-    async fn raise_fence(&self) -> Result<Arc<QueueEntry>, ServiceError> {
+    async fn raise_barrier(&self) -> Result<Arc<QueueEntry>, ServiceError> {
         let put = TopicCommand::Put(Box::new(TopicPut {
             name: FENCE_NAME.into(),
             revision: None,
@@ -75,22 +77,24 @@ impl Core {
             owner: None,
         }));
         for _ in 0..RAISE_ATTEMPTS {
-            match self.change_fence(put.clone()).await? {
-                Some(id) => return self.index().fence().filter(|fence| fence.id == id).ok_or(FENCE_LOST),
-                None => self.pass_fence().await?,
+            match self.change_barrier(put.clone()).await? {
+                Some(id) => {
+                    return self.index().barrier().filter(|barrier| barrier.id == id).ok_or(BARRIER_LOST);
+                }
+                None => self.pass_barrier().await?,
             }
         }
         Err(ServiceError::Busy("other backups are being made"))
     }
 
-    /// Returns whether the fence was still there.
-    async fn lift_fence(&self, fence: &QueueEntry) -> Result<bool, ServiceError> {
-        let delete = TopicCommand::Delete { id: fence.id, revision: fence.revision, cascades: false };
-        Ok(self.change_fence(delete).await?.is_some())
+    /// Returns whether the barrier was still there.
+    async fn lift_barrier(&self, barrier: &QueueEntry) -> Result<bool, ServiceError> {
+        let delete = TopicCommand::Delete { id: barrier.id, revision: barrier.revision, cascades: false };
+        Ok(self.change_barrier(delete).await?.is_some())
     }
 
     /// None: somebody else was faster.
-    async fn change_fence(&self, command: TopicCommand) -> Result<Option<QueueId>, ServiceError> {
+    async fn change_barrier(&self, command: TopicCommand) -> Result<Option<QueueId>, ServiceError> {
         match self.node.request(Request::Catalogue(CatalogueCommand::Topic(command))).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
             Reply::Catalogue(Err(CatalogueRefusal::Changed | CatalogueRefusal::Missing)) => Ok(None),
