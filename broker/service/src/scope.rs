@@ -57,6 +57,13 @@ impl Scope {
         self.is_console
     }
 
+    fn refusal(&self, what: &'static str) -> ServiceError {
+        match &self.identity {
+            Some(identity) => ServiceError::AccessDenied(format!("{identity} may not {what}")),
+            None => ServiceError::OutOfScope(what),
+        }
+    }
+
     fn starter(&self) -> Starter {
         if self.is_console {
             return Starter::Console;
@@ -119,7 +126,7 @@ impl Service {
             C::Redrive { name, target: None, .. } => {
                 if self.directory.hides_source_of(self.find_stored(name).await?.id) {
                     let what = "send dead letters back to other queues; name a destination";
-                    return Err(self.out_of_scope(what));
+                    return Err(scope.refusal(what));
                 }
                 (name, None)
             }
@@ -132,12 +139,12 @@ impl Service {
                 return Err(match self.find_stored(name).await {
                     Ok(_) => ServiceError::QueueExists(name.to_string()),
                     Err(ServiceError::QueueMissing(_)) => {
-                        self.out_of_scope("create queues; declare a Queue instead")
+                        scope.refusal("create queues; declare a Queue instead")
                     }
                     Err(error) => error,
                 });
             }
-            _ => return Err(self.out_of_scope("change the broker")),
+            _ => return Err(scope.refusal("change the broker")),
         };
         let mut owners = vec![(name.clone(), self.owner(name).await?.namespace)];
         if let Some(target) = target {
@@ -146,13 +153,6 @@ impl Service {
         let is_redrive = matches!(command, C::Redrive { .. });
         let command = C::IfOwned { owners, command: Box::new(command) };
         if is_redrive { self.core.with_note(command, &scope.starter()).await } else { Ok(command) }
-    }
-
-    fn out_of_scope(&self, what: &'static str) -> ServiceError {
-        match self.directory.identity() {
-            Some(identity) => ServiceError::AccessDenied(format!("{identity} may not {what}")),
-            None => ServiceError::OutOfScope(what),
-        }
     }
 
     async fn owner(&self, name: &str) -> Result<ObjectRef, ServiceError> {

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cmq_admin::access::Identity;
 use cmq_admin::names::{Naming, qualify};
 use cmq_engine::catalogue::{Labels, ObjectRef, QueueEntry, Realm};
 use futures_util::future::join_all;
@@ -13,7 +14,7 @@ use super::declare::ITEMS_AT_ONCE;
 use super::entry::Draft;
 use super::labels::{AUTHORIZED_QUEUES, CONFINED, PerQueue, QUEUE_OWNERS, QueueOwner, SUBSCRIBER};
 use super::{Subscription, SubscriptionSettings, Topic};
-use crate::{Core, Service, grants};
+use crate::{Core, grants};
 
 /// Labels with the owner of each queue of the settings. `find` gets its name and its recorded owner, which stays if nothing is found.
 fn record_owners(
@@ -87,14 +88,11 @@ impl Topic {
     }
 }
 
-impl Service {
-    /// The labels of a subscription that the caller makes, or makes its own.
-    pub(super) fn subscribed_by_caller(&self, labels: &Labels) -> Labels {
-        let mut labels =
-            SUBSCRIBER.with(labels, self.directory.identity().map(|identity| identity.as_str().into()));
-        AUTHORIZED_QUEUES.write(&mut labels, None);
-        QUEUE_OWNERS.with(&labels, None)
-    }
+/// The labels of a subscription that a caller with this identity makes, or makes its own.
+pub(super) fn subscribed_by(identity: Option<&Identity>, labels: &Labels) -> Labels {
+    let mut labels = SUBSCRIBER.with(labels, identity.map(|identity| identity.as_str().into()));
+    AUTHORIZED_QUEUES.write(&mut labels, None);
+    QUEUE_OWNERS.with(&labels, None)
 }
 
 impl Core {

@@ -8,6 +8,7 @@ use cmq_engine::catalogue::{Labels, ObjectRef};
 use cmq_engine::limits::{FAN_OUT_BYTES_MAX, TOPIC_SUBSCRIPTIONS_MAX, tenant_share};
 use tokio::sync::MutexGuard;
 
+use super::agreement::subscribed_by;
 use super::entry::Draft;
 use super::labels::{SHORT_TOPIC_NAME, subscriber_namespace};
 use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
@@ -124,7 +125,8 @@ impl Service {
                 None => self.check_may_create()?,
             }
             let short_name = (topic_name.len() < topic.name.len()).then(|| topic_name.into());
-            let labels = SHORT_TOPIC_NAME.with(&self.subscribed_by_caller(&labels), short_name);
+            let labels =
+                SHORT_TOPIC_NAME.with(&subscribed_by(self.directory.identity(), &labels), short_name);
             let draft = Draft { settings: settings.clone(), labels, owner: None };
             is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
         }
@@ -139,7 +141,7 @@ impl Service {
         if old.owner.is_some() || !(lacks_agreement || names_subscriber) {
             return Ok(Commit::Done);
         }
-        let draft = Draft { labels: self.subscribed_by_caller(&old.labels), ..old.draft() };
+        let draft = Draft { labels: subscribed_by(self.directory.identity(), &old.labels), ..old.draft() };
         let outcome = self.put_subscription(topic, &old.name, Some(old), draft).await;
         // Repeating a subscription that delivers needs neither `send` on its queues nor room.
         if lacks_agreement { outcome } else { outcome.or(Ok(Commit::Done)) }
