@@ -19,36 +19,16 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_metrics::quotas::QuotaStats;
 use tokio::time::Instant;
 
-use crate::Service;
+use crate::Core;
 use crate::topics::faults::Fault;
 use ledger::Ledger;
 
+pub use crate::types::causes::QuotaExceeded;
 pub use file::{QuotaFile, QuotaFileError};
 pub(crate) use holdings::Holdings;
 #[cfg(test)]
 pub(crate) use ledger::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER, LOWERED_QUOTA_GRACE};
 pub(crate) use policy::Policy;
-pub(crate) use shares::SETTINGS_SHARE_USED;
-
-/// Why a quota refuses a call.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum QuotaExceeded {
-    /// The namespace, and the queues that it may declare.
-    #[error(
-        "namespace {0} has reached its quota of {1} queues on this broker; delete one, or have the quota raised"
-    )]
-    Queues(Box<str>, u32),
-    /// The namespace, and the messages per second that all brokers together admit.
-    #[error(
-        "namespace {0} exceeds its quota of {1} messages a second, which the brokers share equally; retry later, or have the quota raised"
-    )]
-    Rate(Box<str>, u32),
-    /// The namespace, and the bytes that it may store.
-    #[error(
-        "namespace {0} has reached its backlog quota of {1} bytes; consume its messages, lower rewindSeconds if set, or have the quota raised"
-    )]
-    Backlog(Box<str>, u64),
-}
 
 /// The quota state of one broker. Without a policy, sends take no lock.
 #[derive(Debug, Default)]
@@ -90,19 +70,19 @@ fn lock(ledger: &Mutex<Ledger>) -> MutexGuard<'_, Ledger> {
     ledger.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Service {
+impl Core {
     /// Charges new messages to the namespace that declares a queue or topic.
     pub(crate) fn admit_messages(&self, target: &QueueEntry, count: usize) -> Result<(), QuotaExceeded> {
-        let Some((namespace, mut ledger)) = target.namespace().zip(self.inner.quotas.ledger()) else {
+        let Some((namespace, mut ledger)) = target.namespace().zip(self.quotas.ledger()) else {
             return Ok(());
         };
         ledger.check_backlog(namespace)?;
         ledger.take_rate(namespace, count, self.directory.wanted(), Instant::now())
     }
 
-    /// As [`Service::admit_messages`], without the rate.
+    /// As [`Core::admit_messages`], without the rate.
     pub(crate) fn check_backlog_quota(&self, target: &QueueEntry) -> Result<(), QuotaExceeded> {
-        let charged = target.namespace().zip(self.inner.quotas.ledger());
+        let charged = target.namespace().zip(self.quotas.ledger());
         charged.map_or(Ok(()), |(namespace, mut ledger)| ledger.check_backlog(namespace))
     }
 
@@ -119,7 +99,7 @@ impl Service {
         else {
             return self.admit_messages(target, 1);
         };
-        let quotas = &self.inner.quotas;
+        let quotas = &self.quotas;
         quotas.ledger().map_or(Ok(()), |mut ledger| {
             ledger.take_rate(namespace, 1, self.directory.wanted(), Instant::now())
         })?;

@@ -21,16 +21,17 @@
 //!   back when their leases end. A retry is a longer lease.
 //! * **The status is replicated.** Once a second, a broker reports to the catalogue the subscriptions that began or ceased to fail, or gave up messages.
 //!   The latest observation wins, and counts add up. Reports make no revision, so shards do not hear of them.
-//! * **Between teams**, the fan-out runs outside the publisher's scope, by consent of both sides: the topic lists the subscription's namespace, and that
-//!   namespace owns the target queue. The first is checked at each publish, the second for each copy (`consent.rs`).
+//! * **Between teams**, the fan-out runs outside the publisher's scope, while both sides agree: the topic lists the subscription's namespace, and that
+//!   namespace owns the target queue. The first is checked at each publish, the second for each copy (`agreement.rs`).
 
 mod activity;
 mod address;
+mod agreement;
 mod annotate;
 mod backlogs;
+mod barrier;
 mod bounds;
 mod confirm;
-mod consent;
 mod consumer;
 mod copy;
 mod credentials;
@@ -41,7 +42,6 @@ mod entry;
 mod error;
 #[doc(hidden)]
 pub mod faults;
-mod fence;
 mod fifo;
 mod figures;
 #[cfg(feature = "fuzzing")]
@@ -51,6 +51,7 @@ mod give_up;
 pub(crate) mod handover;
 mod index;
 mod job;
+mod labels;
 mod manage;
 mod matches;
 mod memory;
@@ -83,7 +84,7 @@ use std::fmt::Debug;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 
-use super::Service;
+use super::{Core, Service};
 use crate::account::Region;
 use crate::envelope::Signer;
 
@@ -96,20 +97,21 @@ pub use cmq_admin::topics::{
     Target,
 };
 pub use confirm::CONFIRM_WITHIN;
-pub(crate) use consent::subscriber_namespace;
 pub use consumer::LEASE;
 pub(crate) use consumer::TRANSFER_MESSAGES_MAX;
 pub(crate) use copy::origin::take_origin;
 pub use copy::{MessageKind, PushMessage};
-pub use credentials::ENDPOINT_USER;
 pub use deactivate::with_unsubscribe_token;
 pub use declare::{check_declared_subscription, check_declared_topic};
+pub(crate) use deliver::CopySender;
 pub use entry::{BACKLOG_MESSAGES_MAX, BACKLOG_RETENTION, OUTBOX_IN_FLIGHT_MAX, Subscription, Topic};
 pub use error::TopicError;
 pub(crate) use fifo::{FifoGroup, FifoTopic};
 pub(super) use index::Index;
 pub(crate) use job::Job;
 pub use job::PushSettings;
+pub use labels::ENDPOINT_USER;
+pub(crate) use labels::subscriber_namespace;
 pub use manage::IfSubscribed;
 pub use memory::DISPATCH_BYTES_MAX;
 pub use outbox::{DELIVER_WITHIN, Leased, Outbox};
@@ -150,19 +152,21 @@ pub(super) struct Shared {
 impl Service {
     /// What signs SNS messages.
     pub fn signer(&self) -> &Signer {
-        &self.inner.topics.signer
+        &self.core.topics.signer
     }
 
     /// Says who checks endpoints. The first one stays.
     pub fn set_endpoints(&self, endpoints: Arc<dyn Endpoints>) {
-        _ = self.inner.topics.endpoints.set(endpoints);
+        _ = self.core.topics.endpoints.set(endpoints);
     }
 
     /// The origin of subscriptions that no SNS call made.
     pub fn default_origin(&self) -> Origin {
         Origin::of_account(self.account())
     }
+}
 
+impl Core {
     fn index(&self) -> &Index {
         self.directory.topics()
     }

@@ -1,5 +1,7 @@
 //! What the wire protocols ask of the service and what it answers, free of any protocol.
 
+pub(crate) mod causes;
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,6 +14,8 @@ use cmq_engine::shard::Counts;
 use cmq_replication::GroupId;
 use cmq_replication::keys::{message_number, message_place};
 
+pub use causes::BusyCause;
+
 /// Messages of one send, receive or delete at most.
 ///
 /// Beyond it: the caller gets code 4000, module 10370.
@@ -20,6 +24,11 @@ pub const BATCH_MESSAGES_MAX: usize = 16;
 pub const LIST_PAGE_MAX: usize = 50;
 /// Bytes of a name that a call may ask for: it may go into the log. No protocol makes a queue with a longer one.
 pub const NAME_BYTES_MAX: usize = 512;
+
+/// Messages that are ready, in flight or delayed.
+pub(crate) fn backlog(counts: &Counts) -> u64 {
+    counts.active + counts.in_flight + counts.delayed
+}
 
 /// Number of a message: shard, log index and position in the entry, in 63 bits. Kept over a dead-letter move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -267,7 +276,7 @@ pub enum ServiceError {
     QueueRate,
     /// The namespace of the queue or topic has reached a quota (`--quotas`).
     #[error(transparent)]
-    Quota(#[from] crate::quotas::QuotaExceeded),
+    Quota(#[from] causes::QuotaExceeded),
     /// Calls about queues come more often than they may (`--manage-rate`).
     #[error("too many calls that manage queues")]
     ManageRate,

@@ -16,7 +16,7 @@ use crate::Service;
 use crate::declare::{self, Leaving};
 use crate::topics::Subscription;
 use crate::topics::declare::{Declaration, ITEMS_AT_ONCE, Withdrawn};
-use crate::types::ServiceError;
+use crate::types::{BusyCause, ServiceError};
 
 /// How often a prune checks whether all shards have learned that an empty queue is closed.
 const CLOSING_CHECKS: usize = 100;
@@ -43,8 +43,7 @@ impl Service {
         let mut work = std::mem::take(&mut plan.work);
         let mut run = Run { service: self, steps: &mut plan.steps, outcome: Executed::Done };
         let (steps, queues): (Vec<_>, Vec<_>) = work.queues.drain(..).unzip();
-        let mut problems =
-            self.declare_with(REALM, &queues, &work.extras, Leaving::Named(&[])).await.problems;
+        let mut problems = self.declare_queues(REALM, &queues, Leaving::Named(&[])).await.problems;
         // Declaring a queue relabels the subscriptions that clients made for it, which is no conflict with their adoption.
         for old in work.subscriptions.iter_mut().filter_map(|(_, (_, old))| old.as_mut()) {
             if let Some(current) = self.directory.topics().subscription(old.id)
@@ -59,11 +58,10 @@ impl Service {
             run.remove_queues(work.removed_queues).await?;
             // A removed queue may have had the name or the quota that a new one needs.
             if !problems.is_empty() {
-                problems =
-                    self.declare_with(REALM, &queues, &work.extras, Leaving::Named(&[])).await.problems;
+                problems = self.declare_queues(REALM, &queues, Leaving::Named(&[])).await.problems;
             }
         }
-        run.fail_queues(&queues.into_iter().map(|queue| queue.name).zip(steps).collect(), problems);
+        run.fail_queues(&queues.into_iter().map(|queue| queue.base.name).zip(steps).collect(), problems);
         Ok(run.outcome)
     }
 }
@@ -86,7 +84,8 @@ impl Run<'_> {
                 self.open_topic_of(&it.object).is_some_and(|it| unreplaced.contains(&it))
             });
         self.remove_subscriptions(call, &due).await;
-        for (step, is_gone) in self.each(&work.removed_topics, |it| service.delete_drained_topic(it.id)).await
+        for (step, is_gone) in
+            self.each(&work.removed_topics, |it| service.core.delete_drained_topic(it.id)).await
         {
             self.steps[step].base.action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
         }
@@ -181,8 +180,9 @@ impl Run<'_> {
             kept.remove(&queue.name);
         }
         for checks_left in (0..CLOSING_CHECKS).rev() {
-            let due =
-                Vec::from_iter(dropped.extract_if(.., |it| checks_left == 0 || !service.has_sources(it)));
+            let due = Vec::from_iter(
+                dropped.extract_if(.., |it| checks_left == 0 || !service.directory.has_sources(it)),
+            );
             self.fail_queues(steps, service.withdraw_declared(&due).await);
             service.delete_closed_except(REALM, &kept).await?;
             left.retain(|queue| {
@@ -221,7 +221,7 @@ impl Run<'_> {
 
     fn fail_queues(&mut self, steps: &HashMap<Box<str>, StepId>, problems: Vec<declare::Problem>) {
         for declare::Problem { queue, error, .. } in problems {
-            let is_busy = matches!(error, ServiceError::Busy(why) if why != declare::NEEDS_UPGRADE);
+            let is_busy = error.busy_cause().is_some_and(|cause| cause != BusyCause::NeedsUpgrade);
             self.fail(steps[&queue], error.to_string(), is_busy);
         }
     }

@@ -38,7 +38,8 @@ impl Service {
         self.catch_up().await?;
         let index = self.directory.topics();
         let (queues, topics, subscriptions) = (self.queues(), index.topics(), index.subscriptions());
-        let by_name: HashMap<_, _> = wanted.queues.iter().map(|it| (&it.name, &it.attributes)).collect();
+        let by_name: HashMap<_, _> =
+            wanted.queues.iter().map(|it| (&it.base.name, &it.base.attributes)).collect();
         let is_at_risk = |queue: &&Arc<QueueEntry>| match (&queue.attributes, by_name.get(&queue.name)) {
             (old, Some(new)) => {
                 old.closed
@@ -59,10 +60,10 @@ impl Service {
             if old.is_some_and(|old| old.settings.target == *target) {
                 return None;
             }
-            Some((object.clone(), self.check_target(target, Some(&owner)).err()?.to_string()))
+            Some((object.clone(), self.core.check_target(target, Some(&owner)).err()?.to_string()))
         });
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
-        let (has_topics, account) = (self.has_topics().await?, self.account());
+        let (has_topics, account) = (self.core.has_topics().await?, self.account());
         Ok(Present { queues, counts, topics, subscriptions, copies, refused_endpoints, has_topics, account })
     }
 }

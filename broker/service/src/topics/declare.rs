@@ -16,9 +16,9 @@ use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
 use futures_util::future::join_all;
 
 use super::entry::Draft;
+use super::labels::{ADOPTED, BY_ADMIN_API, DELETION, DRAINING, SHORT_TOPIC_NAME, WHEN_BACKLOG_FULL};
 use super::manage::{CONTENDED, Commit};
-use super::{Subscription, Topic, TopicError, address, policy, validate};
-use crate::quotas::SETTINGS_SHARE_USED;
+use super::{Subscription, Topic, TopicError, validate};
 use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, grants};
@@ -43,7 +43,7 @@ impl Service {
         realm: Realm,
         request: &Declarations,
     ) -> Result<Outcomes, ServiceError> {
-        self.refresh().await?;
+        self.core.refresh().await?;
         let mut request = request.clone();
         self.resolve_declarations(realm, &mut request);
         let call = Declaration::begin(self, realm).await?;
@@ -60,12 +60,13 @@ impl Service {
             each(&request.subscriptions, |item| &item.base.object, |item| call.declare_subscription(item))
                 .await;
 
-        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.queues_of(topic)));
+        let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.core.queues_of(topic)));
         queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
-        let backlogs = self.backlogs(&queues).await?;
+        let backlogs = self.core.backlogs(&queues).await?;
         let mut response = Outcomes::default();
         response.topics = outcomes(topics, |topic| self.topic_row(&topic, &backlogs));
-        response.subscriptions = outcomes(subscriptions, |one| self.subscription_status(&one, &backlogs));
+        response.subscriptions =
+            outcomes(subscriptions, |one| self.core.subscription_status(&one, &backlogs));
         response.withdraw_topics = withdraw::outcomes(deleted, &mut response);
         response.withdraw_subscriptions = withdraw::outcomes(unsubscribed, &mut response);
         Ok(response)
@@ -93,11 +94,11 @@ pub(crate) struct Declaration<'a> {
 
 impl<'a> Declaration<'a> {
     pub(crate) async fn begin(service: &'a Service, realm: Realm) -> Result<Self, ServiceError> {
-        Ok(Self { service, realm, has_topics: service.has_topics().await? })
+        Ok(Self { service, realm, has_topics: service.core.has_topics().await? })
     }
 
     async fn declare_topic(&self, item: &TopicDeclaration) -> Result<Arc<Topic>, Problem> {
-        let (wanted, owner, index) = (&item.base, self.owner(&item.base.object), self.service.index());
+        let (wanted, owner, index) = (&item.base, self.owner(&item.base.object), self.service.core.index());
         check_topic(wanted, index.topic_declared_by(&owner).as_deref(), self.has_topics)?;
         let old = index.topic(&wanted.topic_name);
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
@@ -114,18 +115,20 @@ impl<'a> Declaration<'a> {
     ) -> Result<Arc<Topic>, Problem> {
         let wanted = &item.base;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
-        let labels = old.as_ref().map(|old| policy::not_draining(&old.labels)).unwrap_or_default();
-        let labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
-        let labels = policy::with_backlog_policy(&labels, item.when_backlog_full);
-        let labels = policy::with_deletion_policy(&labels, item.deletion_policy).with_trace(item.trace);
+        let mut labels =
+            old.as_ref().map(|old| old.labels.clone()).unwrap_or_default().with_trace(item.trace);
+        labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
+        DRAINING.write(&mut labels, false);
+        WHEN_BACKLOG_FULL.write(&mut labels, item.when_backlog_full);
+        DELETION.write(&mut labels, item.deletion_policy);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
-        let outcome = self.service.put_topic(name, old.as_deref(), draft.clone()).await;
+        let outcome = self.service.core.put_topic(name, old.as_deref(), draft.clone()).await;
         if let Some(old) = &old {
-            self.service.revoke_without_room(outcome.as_ref().err(), old, &draft).await?;
+            self.service.core.revoke_without_room(outcome.as_ref().err(), old, &draft).await?;
         }
         committed(outcome?)?;
-        let topic = self.service.index().topic(name).ok_or(CONTENDED)?;
-        self.service.report_grants(
+        let topic = self.service.core.index().topic(name).ok_or(CONTENDED)?;
+        self.service.core.report_grants(
             Object::Topic(name),
             old.as_ref().map(|old| &*old.entry),
             Some(&topic.entry),
@@ -135,14 +138,14 @@ impl<'a> Declaration<'a> {
 
     /// Files that the broker no longer reads own nothing, or nobody could ever change their topics.
     fn is_alive(&self, owner: &ObjectRef) -> bool {
-        owner.realm == self.realm || owner.realm != Realm::Manifests || self.service.inner.rules.has_manifests
+        owner.realm == self.realm || owner.realm != Realm::Manifests || self.service.core.rules.has_manifests
     }
 
     async fn declare_subscription(
         &self,
         item: &SubscriptionDeclaration,
     ) -> Result<Arc<Subscription>, Problem> {
-        let owned = self.service.index().subscription_declared_by(&self.owner(&item.base.object));
+        let owned = self.service.core.index().subscription_declared_by(&self.owner(&item.base.object));
         let old = owned.or_else(|| self.subscription_to_adopt(&item.base));
         if let Some(old) = old.as_deref().filter(|old| old.owner.is_none()) {
             let new = declared_settings(&item.base, Some(old), self.service.account());
@@ -164,11 +167,11 @@ impl<'a> Declaration<'a> {
         spec::check_object(&wanted.object)?;
         spec::check_object(&wanted.topic)?;
         check_engine(self.has_topics)?;
-        let (owner, index) = (self.owner(&wanted.object), self.service.index());
+        let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
         let topic = index
             .topic_declared_by(&self.owner(&wanted.topic))
             .ok_or_else(|| topic_missing(&wanted.topic))?;
-        if old.is_none() && self.service.inner.denied.has_namespace(&owner.namespace) {
+        if old.is_none() && self.service.core.denied.has_namespace(&owner.namespace) {
             let message =
                 format!("namespace {} is on the deny list of this broker; ask its owner", owner.namespace);
             return Err(Problem { code: ProblemCode::NamespaceNotAllowed, message });
@@ -185,9 +188,12 @@ impl<'a> Declaration<'a> {
         }
         let name = old.as_ref().map_or_else(|| self.free_name(&topic, &owner), |old| old.name.clone());
         let mut settings = declared_settings(wanted, old.as_deref(), self.service.account());
-        let mut labels = policy::with_deletion_policy(&Labels::default(), item.deletion_policy);
+        let mut labels = DELETION.with(&Labels::default(), item.deletion_policy);
         if let Some(old) = old.as_ref().filter(|old| old.was_made_by_client()) {
-            labels = address::with_address_of(&policy::adopted(&labels), old);
+            ADOPTED.write(&mut labels, true);
+            // It keeps the ARNs that its subscriber knows.
+            SHORT_TOPIC_NAME.copy(&old.labels, &mut labels);
+            BY_ADMIN_API.copy(&old.labels, &mut labels);
         }
         if item.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
@@ -195,7 +201,7 @@ impl<'a> Declaration<'a> {
                 is_draining,
                 "the subscription is not draining; declare it without `draining`",
             )?;
-            (labels, settings.is_paused) = (policy::draining(&labels), false);
+            (labels, settings.is_paused) = (DRAINING.with(&labels, true), false);
         }
         let draft = Draft { settings, labels, owner: Some(owner) };
         committed(self.service.put_subscription(&topic, &name, old.as_deref(), draft).await?)?;
@@ -205,7 +211,7 @@ impl<'a> Declaration<'a> {
     /// `NAMESPACE.NAME`, unless a renamed object has kept that. The suffix has an underscore, which no name of an object has.
     /// Concurrent calls for one object choose the same name, so the catalogue refuses all but one.
     fn free_name(&self, topic: &Topic, owner: &ObjectRef) -> String {
-        let (stem, index) = (format!("{}.{}", owner.namespace, owner.name), self.service.index());
+        let (stem, index) = (format!("{}.{}", owner.namespace, owner.name), self.service.core.index());
         let mut names = [stem.clone()].into_iter().chain((2..).map(|number| format!("{stem}_{number}")));
         let is_free = |name: &String| {
             index.subscription_named(topic, name).is_none_or(|it| it.owner.as_ref() == Some(owner))
@@ -297,7 +303,7 @@ impl From<TopicError> for Problem {
             TopicError::TooManyTopics | TopicError::TooManySubscriptions => ProblemCode::Limit,
             TopicError::Service(ServiceError::Internal(_)) => ProblemCode::Internal,
             TopicError::Service(_) => ProblemCode::Busy,
-            _ if error == SETTINGS_SHARE_USED => ProblemCode::Limit,
+            _ if error.is_share_used() => ProblemCode::Limit,
             _ => ProblemCode::Invalid,
         };
         Self { code, message: error.to_string() }

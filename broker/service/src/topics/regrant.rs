@@ -4,14 +4,13 @@ use cmq_admin::GrantsRequest;
 use cmq_engine::catalogue::Realm;
 
 use super::entry::Draft;
-use super::manage::{CONTENDED, Commit, texts_too_long};
+use super::manage::{CONTENDED, Commit};
 use super::{Topic, TopicError, TopicSettings};
-use crate::quotas::SETTINGS_SHARE_USED;
 use crate::trail::Object;
-use crate::{Service, grants};
+use crate::{Core, grants};
 
-impl Service {
-    /// [`Service::replace_grants`] for a Topic.
+impl Core {
+    /// [`Service::replace_grants`](crate::Service::replace_grants) for a Topic.
     pub(crate) async fn replace_topic_rights(&self, request: &GrantsRequest) -> Result<bool, TopicError> {
         let object = Realm::Cluster.object(&request.namespace, &request.name);
         let Some(topic) = self.index().topic_declared_by(&object) else { return Ok(false) };
@@ -32,7 +31,7 @@ impl Service {
         topic: &Topic,
         wanted: &Draft<TopicSettings>,
     ) -> Result<(), TopicError> {
-        if refusal.is_some_and(|refusal| [SETTINGS_SHARE_USED, texts_too_long()].contains(refusal)) {
+        if refusal.is_some_and(TopicError::is_lack_of_room) {
             let mut draft = topic.draft();
             draft.labels = draft
                 .labels

@@ -6,8 +6,8 @@ use cmq_admin::{Change, ChangedQueue, Problem, ProblemCode, WaitReason, Withdraw
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::ObjectRef;
 use cmq_manifests::field::FieldError;
-use cmq_service::declare::{self, Declared, State, WantedQueue};
-use cmq_service::types::ServiceError;
+use cmq_service::declare::{self, Declared, QueueDeclaration, State};
+use cmq_service::types::{BusyCause, ServiceError};
 
 use super::Declaration;
 use crate::admin::error::shortened_to;
@@ -48,7 +48,7 @@ impl Declaration {
     /// What became of the objects that were taken.
     pub(super) fn add_outcome(&mut self, declared: Declared) {
         let Declared { changes, problems, withdrawn } = declared;
-        let target = |queue: &WantedQueue| {
+        let target = |QueueDeclaration { base: queue, .. }: &QueueDeclaration| {
             Some((queue.owner.object.clone(), queue.dead_letter.as_ref()?.0.name.clone()))
         };
         let targets: HashMap<ObjectRef, Box<str>> = self.wanted.iter().filter_map(target).collect();
@@ -122,7 +122,8 @@ fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Proble
             Some("a FIFO queue for a FIFO queue, a standard queue for a standard queue".into()),
         ),
         E::KindIsFixed(_) => (P::Immutable, Some("fifo as it was when the queue was created".into())),
-        E::GrantsNeedUpgrade | E::Busy(declare::NEEDS_UPGRADE) => (P::EngineWaits, None),
+        E::GrantsNeedUpgrade => (P::EngineWaits, None),
+        error if error.busy_cause() == Some(BusyCause::NeedsUpgrade) => (P::EngineWaits, None),
         E::RecreatedTooSoon(_) => (P::Wait, None),
         E::TooManyQueues(_) => (P::TooManyQueues, None),
         E::Quota(_) | E::LabelsTooLarge(_) => (P::QuotaExceeded, None),
