@@ -41,7 +41,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
     push: impl Fn(Outbox, PushSettings) -> F,
     mut stop: watch::Receiver<bool>,
 ) {
-    let (core, sender) = (&*service.core, CopySender::new(service.core.clone(), service.directory.clone()));
+    let (core, sender) = (&*service.core, service.core.copy_sender());
     let mut supervisor =
         Supervisor { sender: sender.clone(), running: BTreeMap::new(), tasks: JoinSet::new() };
     tokio::select! {

@@ -21,7 +21,7 @@ use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::time::{interval, sleep};
 
 use crate::problems::RemovalLog;
-use crate::types::{ServiceError, backlog};
+use crate::types::{ServiceError, stored};
 use crate::{Service, view};
 use history::{Reading, Recorder, Sample};
 use snapshot::Snapshot;

@@ -26,7 +26,7 @@ pub const LIST_PAGE_MAX: usize = 50;
 pub const NAME_BYTES_MAX: usize = 512;
 
 /// Messages that are ready, in flight or delayed.
-pub(crate) fn backlog(counts: &Counts) -> u64 {
+pub(crate) fn stored(counts: &Counts) -> u64 {
     counts.active + counts.in_flight + counts.delayed
 }
 

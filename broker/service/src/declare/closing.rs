@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::{Problem, Withdrawal, in_parallel};
 use crate::directory::Directory;
 use crate::types::ServiceError;
+use crate::types::stored;
 use crate::{Core, Service};
 
 /// Queues in one look at the shards.
@@ -229,10 +230,7 @@ impl Directory {
 impl Core {
     async fn look_at(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Seen>, ServiceError> {
         let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
-        self.read_queues(&ids, LOOK_QUEUES, |driver, id| {
-            let counts = driver.counts(id);
-            (driver.is_drained(id), counts.active + counts.in_flight + counts.delayed)
-        })
-        .await
+        self.read_queues(&ids, LOOK_QUEUES, |driver, id| (driver.is_drained(id), stored(&driver.counts(id))))
+            .await
     }
 }

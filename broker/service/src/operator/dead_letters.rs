@@ -17,7 +17,7 @@ use super::walk::batches;
 use super::{BodyPart, MessageRef, OperatorError, SEARCHED_BYTES_MAX, SeenMessage, Selection, StoredMessage};
 use crate::directory::Directory;
 use crate::trail::Object;
-use crate::types::backlog;
+use crate::types::stored;
 use crate::{Core, Service, view};
 
 /// Messages and lanes that are counted for the groups of one queue.
@@ -41,7 +41,7 @@ impl Service {
         let (mut report, mut groups) = (DeadLetterGroups::default(), Groups::new());
         report.partial = !self.count_dead_letters(&queue, &mut groups).await?;
         report.total =
-            backlog(&self.core.read_queues(&[queue.id], 1, |driver, id| driver.counts(id)).await?[0]);
+            stored(&self.core.read_queues(&[queue.id], 1, |driver, id| driver.counts(id)).await?[0]);
         report.counted = groups.values().map(|group| group.count).sum();
         report.groups = groups.into_values().collect();
         report.groups.sort_by_key(|group| Reverse(group.count));
@@ -136,7 +136,7 @@ impl Service {
             None => None,
         };
         let (page, mut progress) =
-            self.core.step(&self.directory, &queue, selection, BodyPart::Whole, |_| true).await?;
+            self.core.ready_page(&self.directory, &queue, selection, BodyPart::Whole, |_| true).await?;
         let is_fifo = queue.attributes.kind != QueueKind::Standard;
         let (mut copies, mut moves) = (Vec::new(), Vec::new());
         for message in page {

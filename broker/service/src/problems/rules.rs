@@ -11,7 +11,7 @@ use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_metrics::quotas::{QuotaStats, Resource};
 
 use super::readings::{Deleted, Groups, Reading};
-use crate::types::backlog;
+use crate::types::stored;
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
@@ -52,7 +52,7 @@ impl Findings {
         groups: Groups,
         is_dead_letter_queue: bool,
     ) {
-        let held = backlog(&reading.counts);
+        let held = stored(&reading.counts);
         let rescue = if is_dead_letter_queue {
             format!("Run `cmq redrive {queue}`, or raise its retention.")
         } else {
@@ -195,7 +195,7 @@ impl Findings {
 
     /// Finds what is about to expire in `parts`, and what they have lost. `rescue` says how to keep their messages.
     pub(super) fn check_retention(&mut self, subject: &Subject, parts: &[Reading], rescue: &str) {
-        let expiries = parts.iter().filter(|part| backlog(&part.counts) > 0).filter_map(|part| part.expiry);
+        let expiries = parts.iter().filter(|part| stored(&part.counts) > 0).filter_map(|part| part.expiry);
         let times = expiries.map(|expiry| (expiry.at_ms.saturating_sub(self.now_ms), expiry.retention_ms));
         if let Some((left_ms, _)) = times.filter(|(left_ms, retention_ms)| *left_ms <= retention_ms / 4).min()
         {

@@ -12,7 +12,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 
 use super::series::{Column, Point, Series};
-use super::{QueueStats, backlog};
+use super::{QueueStats, stored};
 
 /// The time between two samples.
 pub(super) const STEP: Duration = Duration::from_millis(STEP_MS);
@@ -145,7 +145,7 @@ impl Recorder {
         let arrived =
             subscriptions.map(|(id, count)| count.saturating_sub(*self.dead_letters.get(id).unwrap_or(&0)));
         let columns = [
-            backlog(counts),
+            stored(counts),
             sample.now_ms.saturating_sub(counts.oldest_ms.unwrap_or(sample.now_ms)) / 1_000,
             totals.sent.saturating_sub(before.sent),
             totals.received.saturating_sub(before.received),

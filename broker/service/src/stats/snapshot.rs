@@ -10,7 +10,7 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::time::Instant;
 
-use super::{QueueStats, backlog};
+use super::{QueueStats, stored};
 use crate::types::ServiceError;
 use crate::{Service, view};
 
@@ -30,7 +30,7 @@ impl Ranking {
     /// A lower rank comes first.
     fn rank(self, stats: &QueueStats) -> u64 {
         match self {
-            Self::Backlog => u64::MAX - backlog(&stats.counts),
+            Self::Backlog => u64::MAX - stored(&stats.counts),
             Self::Age => stats.counts.oldest_ms.unwrap_or(u64::MAX),
         }
     }

@@ -34,7 +34,7 @@ fn record_owners(
             find(name, old).filter(|it| it.owner.is_some() || !old.is_some_and(QueueOwner::keeps_claim));
         Some((name, queue.as_deref().map(QueueOwner::of).or_else(|| old.cloned())?))
     });
-    QUEUE_OWNERS.with(labels, PerQueue::new(owners))
+    QUEUE_OWNERS.with(labels, PerQueue::non_empty(owners))
 }
 
 impl Subscription {

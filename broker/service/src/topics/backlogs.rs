@@ -12,10 +12,11 @@ use cmq_replication::GroupId;
 use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::task::coop::consume_budget;
 
-use super::bounds::{Bounds, Intake, Usage, stored};
+use super::bounds::{Bounds, Intake, Usage};
 use super::{Shared, Subscription, Target, Topic};
 use crate::Core;
 use crate::types::ServiceError;
+use crate::types::stored;
 
 /// What some hidden queues hold, and what their ledgers count as removed.
 #[derive(Debug, Default)]

@@ -3,6 +3,7 @@
 //! Frameworks delete temporary queues and leave their subscriptions behind. Such an *abandoned* backlog, like parked copies, must never
 //! fail a publish or fill a volume. So both kinds share one pool of bytes. A bound only stops intake: it takes no copy out.
 
+use crate::types::stored;
 use std::time::Duration;
 
 use cmq_admin::topics::WhenBacklogFull;
@@ -193,10 +194,6 @@ impl Usage {
     pub(super) fn backlog_excess(&self, allowance: &Allowance) -> u64 {
         stored(&self.backlog).saturating_sub(allowance.messages * 9 / 10)
     }
-}
-
-pub(super) fn stored(counts: &Counts) -> u64 {
-    counts.active + counts.in_flight + counts.delayed
 }
 
 pub(super) fn percent(part: u64, whole: u64) -> u32 {

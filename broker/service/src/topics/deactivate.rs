@@ -114,7 +114,9 @@ impl Service {
 impl Core {
     /// The token in the `UnsubscribeURL` of a subscription, if it has one.
     pub(super) fn unsubscribe_token(&self, subscription: &Subscription) -> Option<String> {
-        let tokens = subscription.state.has_unsubscribe_token.then(|| self.index().tokens())??;
-        Some(tokens.for_unsubscribe(&subscription.uuid))
+        if !subscription.state.has_unsubscribe_token {
+            return None;
+        }
+        Some(self.index().tokens()?.for_unsubscribe(&subscription.uuid))
     }
 }

@@ -13,7 +13,6 @@ use super::copy::{MessageCopy, Source};
 use super::faults::Fault;
 use super::traced::{CopyNote, CopyNotes};
 use super::{FailureCause, Subscription, Target};
-use crate::directory::Directory;
 use crate::types::{BusyCause, Outgoing, ServiceError};
 use crate::{Core, failure, send};
 
@@ -39,8 +38,6 @@ pub(super) enum Rejection {
 #[derive(Clone, Debug)]
 pub(crate) struct CopySender {
     pub(crate) core: Arc<Core>,
-    /// It limits no delivery. A queue that is created anew during a send counts as missing, unless this shows the new one.
-    pub(super) directory: Directory,
 }
 
 /// Copies that one command stores.
@@ -55,8 +52,8 @@ struct Batch {
 }
 
 impl Core {
-    pub(super) fn copy_sender(self: &Arc<Self>) -> CopySender {
-        CopySender::new(self.clone(), self.directory.clone())
+    pub(crate) fn copy_sender(self: &Arc<Self>) -> CopySender {
+        CopySender { core: self.clone() }
     }
 
     /// None: it is missing, or the target is an endpoint.
@@ -85,10 +82,6 @@ impl Core {
 }
 
 impl CopySender {
-    pub(crate) fn new(core: Arc<Core>, directory: Directory) -> Self {
-        Self { core, directory }
-    }
-
     /// Stores copies for a subscription of a standard topic. What its queue does not take goes to the outbox, so a subscriber's trouble
     /// never fails the publish.
     pub(super) async fn deliver(
@@ -206,7 +199,7 @@ impl CopySender {
                     notes.iter().for_each(|notes| notes.stored(&noted, shard, &bodies))
                 }
                 Reply::Refused(refusal) => {
-                    return Err(self.core.refused(&self.directory, refusal, queue).await);
+                    return Err(self.core.refused(&self.core.directory, refusal, queue).await);
                 }
                 other => return Err(failure(other)),
             }

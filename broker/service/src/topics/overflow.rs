@@ -77,7 +77,7 @@ impl CopySender {
                 && usage.parked_percent(&allowance) >= 100
                 && let Some(parked) = subscription.parked_queue()
                 && let Ok((page, _)) =
-                    self.core.stored_messages(&self.directory, parked, MessageQuery::all(1)).await
+                    self.core.stored_messages(&self.core.directory, parked, MessageQuery::all(1)).await
             {
                 _ = self.core.discard_all(&page).await;
             }
@@ -103,7 +103,7 @@ impl CopySender {
                 ..MessageQuery::all(usize::try_from(overflow.at_most).unwrap_or(usize::MAX))
             };
             let (page, next) =
-                self.core.stored_messages(&self.directory, &subscription.entry, &query).await.ok()?;
+                self.core.stored_messages(&self.core.directory, &subscription.entry, &query).await.ok()?;
             self.dead_letter_page(&subscription, page, overflow.reason).await?;
             cursor = Some(next?);
         }

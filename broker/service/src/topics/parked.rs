@@ -45,8 +45,10 @@ impl Service {
     ) -> Result<CopiesDone, OperatorError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
-        let (page, progress) =
-            self.core.step(&self.directory, parked, selection.into(), BodyPart::Whole, |_| true).await?;
+        let (page, progress) = self
+            .core
+            .ready_page(&self.directory, parked, selection.into(), BodyPart::Whole, |_| true)
+            .await?;
         self.redrive_page(parked, Some(subscription), page, progress).await
     }
 
@@ -65,8 +67,10 @@ impl Service {
         let is_wanted = |it: &StoredMessage| {
             it.origin().is_some_and(|origin| only.is_none_or(|only| only.gave_up(&origin)))
         };
-        let (page, progress) =
-            self.core.step(&self.directory, &queue, selection.into(), BodyPart::Whole, is_wanted).await?;
+        let (page, progress) = self
+            .core
+            .ready_page(&self.directory, &queue, selection.into(), BodyPart::Whole, is_wanted)
+            .await?;
         self.redrive_page(&queue, only, page, progress).await
     }
 
@@ -82,7 +86,7 @@ impl Service {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
         let (page, mut progress) =
-            self.core.step(&self.directory, parked, selection.into(), BodyPart::None, |_| true).await?;
+            self.core.ready_page(&self.directory, parked, selection.into(), BodyPart::None, |_| true).await?;
         progress.done = self.core.discard_all(&page).await? as u64;
         Ok(progress)
     }
@@ -187,8 +191,8 @@ impl Directory {
 }
 
 impl Core {
-    /// The ready messages of one page, and where the next step goes on. A FIFO group stays from its first wanted message that is not ready.
-    pub(crate) async fn step(
+    /// The ready messages of one page, and where the next page begins. A FIFO group stays from its first wanted message that is not ready.
+    pub(crate) async fn ready_page(
         &self,
         directory: &Directory,
         queue: &QueueEntry,

@@ -10,13 +10,13 @@ use tokio::task::coop::consume_budget;
 use tokio::time::{Instant, sleep};
 
 use super::backlogs::Backlogs;
-use super::bounds::stored;
 use super::labels::DRAINING;
 use super::manage::Commit;
 use super::{FailureCause, IfSubscribed, Subscription, Topic, TopicError};
 use crate::Core;
 use crate::trail::Object;
 use crate::types::ServiceError;
+use crate::types::stored;
 
 /// How long the deletion of a topic waits for its copies to arrive, before its caller is told to ask again.
 const FLUSH_WITHIN: Duration = Duration::from_secs(10);

@@ -30,7 +30,7 @@ impl Service {
             let queue = sender.stored_queue(agreed.as_ref().map_or(name.as_str(), |queue| &queue.name))?;
             authorized.push((name.as_str(), queue.namespace().unwrap_or_default().into()));
         }
-        AUTHORIZED_QUEUES.write(&mut draft.labels, PerQueue::new(authorized));
+        AUTHORIZED_QUEUES.write(&mut draft.labels, PerQueue::non_empty(authorized));
         Ok(())
     }
 

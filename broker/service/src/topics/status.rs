@@ -9,11 +9,12 @@ use cmq_engine::attributes::QueueId;
 use tokio::task::coop::consume_budget;
 
 use super::backlogs::Backlogs;
-use super::bounds::{Intake, percent, stored};
+use super::bounds::{Intake, percent};
 use super::deliver::queue_missing;
 use super::{BACKLOG_MESSAGES_MAX, FailureCause, Subscription, Target, Topic, TopicError};
 use crate::operator::{MessageOrder, MessageQuery, OperatorError, Selection};
 use crate::types::ServiceError;
+use crate::types::stored;
 use crate::view::declared_by;
 use crate::{Core, Service};
 

@@ -20,7 +20,7 @@ use super::view::View;
 use super::{AnyId, caller, consumers};
 use crate::operator::{BodyPart, CALL_LOOKS_MAX, OperatorError, SeenMessage};
 use crate::topics::{Format, Target, take_origin};
-use crate::types::{MessageId, ServiceError, backlog};
+use crate::types::{MessageId, ServiceError, stored};
 use crate::{Service, view};
 
 /// Messages that a search looks at.
@@ -270,7 +270,7 @@ impl<'a> Search<'a> {
                 Vec::from_iter(ids.into_iter().map(|id| (id, driver.counts_by_shard(id))))
             });
             for (queue, shards) in counted.await? {
-                let sizes = shards.iter().map(|(shard, counts)| (backlog(counts), queue, *shard));
+                let sizes = shards.iter().map(|(shard, counts)| (stored(counts), queue, *shard));
                 parts.extend(sizes.filter(|(messages, ..)| *messages > 0));
             }
         }

@@ -12,7 +12,7 @@ use cmq_engine::catalogue::{DeletionPolicy, QueueEntry};
 use super::{Fate, Planner, REALM, StepId, address, ours};
 use crate::apply::Prune;
 use crate::topics::Subscription;
-use crate::types::backlog;
+use crate::types::stored;
 
 impl<'a> Planner<'a> {
     pub(super) fn remove_queues(&mut self) {
@@ -40,7 +40,7 @@ impl<'a> Planner<'a> {
                 self.plan.work.removed_queues.push((step, queue.clone()));
             }
             if action != ApplyAction::Delete {
-                self.plan.steps[step].keeps = backlog(&self.present.counts[&queue.id]);
+                self.plan.steps[step].keeps = stored(&self.present.counts[&queue.id]);
                 sources.extend(links.get(&queue.id).map(|target| (*target, &*queue.name)));
             }
         }
@@ -75,8 +75,8 @@ impl<'a> Planner<'a> {
         if let Some(source) = source {
             self.plan.steps[step].waits =
                 Some(format!("it stays while it is the dead-letter queue of {source}"));
-        } else if (policy == DeletionPolicy::Delete || backlog(&counts) == 0)
-            && self.may_drop(step, "is deleted", backlog(&counts) + counts.rewindable)
+        } else if (policy == DeletionPolicy::Delete || stored(&counts) == 0)
+            && self.may_drop(step, "is deleted", stored(&counts) + counts.rewindable)
         {
             return ApplyAction::Delete;
         }

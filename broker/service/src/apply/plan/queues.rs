@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
 use crate::declare::{DeclaredLabels, QueueDeclaration, WantedQueue, differences};
-use crate::types::backlog;
+use crate::types::stored;
 use crate::{grants, view};
 
 impl Planner<'_> {
@@ -81,7 +81,7 @@ impl Planner<'_> {
             new < old && !self.may_drop(step, format!("lowers {field} from {old} to {new}"), messages)
         };
         // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
-        if is_held("retentionSeconds", old.retention_seconds, new.retention_seconds, backlog(&counts)) {
+        if is_held("retentionSeconds", old.retention_seconds, new.retention_seconds, stored(&counts)) {
             new.retention_seconds = old.retention_seconds;
         }
         if is_held("rewindSeconds", old.rewind_seconds, new.rewind_seconds, counts.rewindable) {

@@ -17,7 +17,7 @@ impl<T> PerQueue<T> {
     }
 
     /// None without a queue.
-    pub(crate) fn new<'a>(values: impl IntoIterator<Item = (&'a str, T)>) -> Option<Self> {
+    pub(crate) fn non_empty<'a>(values: impl IntoIterator<Item = (&'a str, T)>) -> Option<Self> {
         let values = Vec::from_iter(values.into_iter().map(|(name, value)| (name.into(), value)));
         (!values.is_empty()).then_some(Self(values))
     }
@@ -46,7 +46,7 @@ pub(crate) enum QueueOwner {
     /// `cluster/NAMESPACE`.
     Cluster(Box<str>),
     /// `manifests/NAMESPACE`, or a realm that this release does not know.
-    Files { realm: Box<str>, namespace: Box<str> },
+    Manifests { realm: Box<str>, namespace: Box<str> },
     /// `#ID`: an undeclared queue stands for itself.
     Undeclared(QueueId),
     /// Any other text. It counts as an undeclared queue, and is written back as it was.
@@ -57,14 +57,16 @@ impl QueueOwner {
     pub(crate) fn of(queue: &QueueEntry) -> Self {
         match queue.owner.as_ref().map(|owner| &owner.object) {
             Some(object) if object.realm == Realm::Cluster => Self::Cluster(object.namespace.clone()),
-            Some(object) => Self::Files { realm: "manifests".into(), namespace: object.namespace.clone() },
+            Some(object) => {
+                Self::Manifests { realm: "manifests".into(), namespace: object.namespace.clone() }
+            }
             None => Self::Undeclared(queue.id),
         }
     }
 
     pub(crate) fn namespace(&self) -> Option<&str> {
         match self {
-            Self::Cluster(namespace) | Self::Files { namespace, .. } => Some(namespace),
+            Self::Cluster(namespace) | Self::Manifests { namespace, .. } => Some(namespace),
             Self::Undeclared(_) | Self::Unreadable(_) => None,
         }
     }
@@ -75,7 +77,7 @@ impl QueueOwner {
         let Some(object) = queue.owner.as_ref().map(|owner| &owner.object) else { return true };
         match self {
             Self::Cluster(namespace) => object.namespace == *namespace && object.realm == Realm::Cluster,
-            Self::Files { namespace, .. } => object.namespace == *namespace,
+            Self::Manifests { namespace, .. } => object.namespace == *namespace,
             _ if object.realm == Realm::Manifests => true,
             Self::Undeclared(id) => *id == queue.id,
             Self::Unreadable(text) => text.trim_start_matches('#').parse() == Ok(queue.id.0),
@@ -84,7 +86,11 @@ impl QueueOwner {
 
     /// Whether it stays the owner while the queue of that name is undeclared, as a namespace does.
     pub(crate) fn keeps_claim(&self) -> bool {
-        !self.to_string().starts_with('#')
+        match self {
+            Self::Cluster(_) => true,
+            Self::Undeclared(_) => false,
+            Self::Manifests { realm: text, .. } | Self::Unreadable(text) => !text.starts_with('#'),
+        }
     }
 }
 
@@ -92,7 +98,7 @@ impl From<&str> for QueueOwner {
     fn from(text: &str) -> Self {
         match text.split_once('/') {
             Some(("cluster", namespace)) => Self::Cluster(namespace.into()),
-            Some((realm, namespace)) => Self::Files { realm: realm.into(), namespace: namespace.into() },
+            Some((realm, namespace)) => Self::Manifests { realm: realm.into(), namespace: namespace.into() },
             None => {
                 let queue =
                     text.strip_prefix('#').and_then(|id| Some(Self::Undeclared(QueueId(id.parse().ok()?))));
@@ -106,7 +112,7 @@ impl Display for QueueOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cluster(namespace) => write!(f, "cluster/{namespace}"),
-            Self::Files { realm, namespace } => write!(f, "{realm}/{namespace}"),
+            Self::Manifests { realm, namespace } => write!(f, "{realm}/{namespace}"),
             Self::Undeclared(id) => write!(f, "#{}", id.0),
             Self::Unreadable(text) => f.write_str(text),
         }

@@ -32,7 +32,7 @@ async fn read_page(service: &Service, from: &QueueEntry) -> Vec<StoredMessage> {
     service.catch_up().await.unwrap();
     service
         .core
-        .step(&service.directory, from, everything().into(), BodyPart::Whole, |_| true)
+        .ready_page(&service.directory, from, everything().into(), BodyPart::Whole, |_| true)
         .await
         .unwrap()
         .0
@@ -99,7 +99,7 @@ async fn a_redrive_waits_for_a_delayed_dead_letter_and_deletes_one_that_was_rece
         assert_eq!(received.unwrap().len(), 1);
         assert_eq!(service.redrive_page(&dead, None, page, Default::default()).await.unwrap().done, 1);
         assert_eq!(bodies(&service, "q", 1).await, [large(0)]);
-        assert_eq!(bounds::stored(&service.describe_queue("dead").await.unwrap().counts), 0);
+        assert_eq!(crate::types::stored(&service.describe_queue("dead").await.unwrap().counts), 0);
         assert_eq!(removed(&service, RemovalCause::Removed).await, 0);
     }
 }
