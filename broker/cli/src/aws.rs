@@ -1,23 +1,25 @@
-//! The few SQS and SNS calls that `import` and `move` need.
+//! The few SQS and SNS calls that `import`, `move` and `work` need.
 //!
 //! Requests go only to the endpoint that the user named: never to a host in a response, and never to a metadata service.
 
 mod credentials;
+mod refusal;
 mod service;
 pub(crate) mod sns;
 pub(crate) mod sqs;
+mod web_identity;
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub(crate) use credentials::{HELP, Options};
-pub(crate) use service::Refusal;
+pub(crate) use refusal::Refusal;
 
 /// Attributes of a queue, topic, subscription or message. An empty value counts as absent.
-#[derive(Clone, Default, Deserialize)]
+#[derive(Clone, Default, Deserialize, Serialize)]
 pub(crate) struct Attributes(BTreeMap<String, Option<String>>);
 
 impl Attributes {

@@ -25,6 +25,8 @@ mod topics;
 mod trace;
 mod transfer;
 mod upgrade;
+#[cfg(unix)]
+mod work;
 
 use anyhow::Result;
 use clap::{CommandFactory, Subcommand};
@@ -49,6 +51,9 @@ pub(crate) enum Command {
     Publish(send::Publish),
     /// Receive messages as a consumer does
     Receive(receive::Receive),
+    /// Run a Lambda handler or a web application for each message of a queue
+    #[cfg(unix)]
+    Work(work::Work),
     /// Read and search the messages of a queue, or the parked ones of a subscription, without receiving them
     Peek(peek::Peek),
     /// Show where a message is, and what happened to it
@@ -120,6 +125,8 @@ impl Command {
             Self::Send(command) => command.run(target, terminal).await,
             Self::Publish(command) => command.run(target, terminal).await,
             Self::Receive(command) => command.run(target, terminal).await,
+            #[cfg(unix)]
+            Self::Work(command) => command.run(terminal).await,
             Self::Peek(command) => command.run(target, terminal).await,
             Self::Trace(command) => command.run(target, terminal).await,
             Self::Consumers(command) => command.run(target, terminal).await,

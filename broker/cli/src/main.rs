@@ -1,7 +1,7 @@
 //! `cmq`, the command line. Under the name `kubectl-cmq` it is a plugin for kubectl.
 //!
 //! Each of the [`commands`] calls the public admin API through a [`client`]. The [`target`] decides where that client connects: to a URL,
-//! or through a port forward into [`kubernetes`]. `import` and `move` also call a foreign SQS or SNS endpoint, through [`aws`]. All text for
+//! or through a port forward into [`kubernetes`]. `import`, `move` and `work` call an SQS or SNS endpoint, through [`aws`]. All text for
 //! people passes through [`terminal`], which escapes control characters.
 
 mod aws;
@@ -16,6 +16,7 @@ mod listing;
 mod quorum;
 mod retry;
 mod selection;
+mod signals;
 mod subscription;
 mod target;
 mod terminal;

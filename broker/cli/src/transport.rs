@@ -10,8 +10,8 @@ use http::{Request, Response, Uri};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper_rustls::{FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::TokioExecutor;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -59,7 +59,12 @@ impl Transport {
     }
 
     pub(crate) async fn send(&self, request: Request<Bytes>) -> Result<Response<Incoming>> {
-        in_time(self.0.request(request.map(Full::new))).await
+        in_time(self.send_without_timeout(request)).await
+    }
+
+    /// For a server that may work for hours. The error tells whether a connection was made.
+    pub(crate) fn send_without_timeout(&self, request: Request<Bytes>) -> ResponseFuture {
+        self.0.request(request.map(Full::new))
     }
 }
 

@@ -1,6 +1,7 @@
-//! The access key and region for an SQS or SNS endpoint, from the environment or the shared credentials file.
+//! The access key and region for an SQS or SNS endpoint, from the environment, a token or the shared credentials file.
 
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
@@ -8,13 +9,17 @@ use clap::Args;
 use cmq_base::sigv4::Signer;
 use configparser::ini::Ini;
 
-use crate::input::{self, variable};
-use crate::retry::Retry;
+use super::Refusal;
+use super::web_identity::WebIdentity;
+use crate::input;
+use crate::retry::{Failure, Retry};
+use crate::transport::{Tls, parse_url};
 
 const RETRY_SECONDS: u32 = 300;
 
 pub(crate) const HELP: &str = "\
 The key for SQS comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
+A token in AWS_WEB_IDENTITY_TOKEN_FILE is exchanged for a key at AWS_ENDPOINT_URL_STS.
 For SSO and roles, first run: eval \"$(aws configure export-credentials --format env)\"
 A server without authentication takes any key.";
 
@@ -30,6 +35,8 @@ pub(crate) struct Options {
     /// Retry a call for this long after throttling, a quota, a full queue or an outage [default: 300]
     #[arg(long, value_name = "SECONDS")]
     retry_for: Option<u32>,
+    #[arg(skip)]
+    prefix: &'static str,
 }
 
 impl Options {
@@ -42,38 +49,94 @@ impl Options {
         self.retry_for = self.retry_for.or(Some(seconds));
     }
 
-    pub(super) fn signer(&self, host: &str, service: &'static str) -> Result<Signer> {
+    /// Reads only variables with this prefix, so that the keys of two clouds never mix.
+    pub(crate) fn read_variables_with(&mut self, prefix: &'static str) {
+        self.prefix = prefix;
+    }
+
+    pub(super) fn tls(&self) -> Tls {
+        self.variable("AWS_CA_BUNDLE").map_or(Tls::System, |file| Tls::CaFile(file.into()))
+    }
+
+    /// The first of these that is given: `--profile`, a key in the environment, `AWS_PROFILE`, a token, the default profile.
+    pub(super) fn key(&self, host: &str, service: &'static str) -> Result<Key> {
         let region = self.region.clone().or_else(|| region_in(host).map(String::from));
-        let region = region.or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
+        let region =
+            region.or_else(|| self.variable("AWS_REGION")).or_else(|| self.variable("AWS_DEFAULT_REGION"));
         let region = region.unwrap_or_else(|| "us-east-1".into());
-        let from = |lookup: &dyn Fn(&str) -> Option<String>| -> Result<Signer> {
+        let from = |lookup: &dyn Fn(&str) -> Option<String>| -> Result<Key> {
             let required = |name| lookup(name).with_context(|| format!("{name} is not set"));
             let (id, secret) = (required("AWS_ACCESS_KEY_ID")?, required("AWS_SECRET_ACCESS_KEY")?);
-            Ok(Signer { id, secret, token: lookup("AWS_SESSION_TOKEN"), region, service })
+            let (token, region) = (lookup("AWS_SESSION_TOKEN"), region.clone());
+            Ok(Key::Fixed(Rc::new(Signer { id, secret, token, region, service })))
         };
-        let signer = if self.profile.is_none() && variable("AWS_ACCESS_KEY_ID").is_some() {
-            from(&variable)
+        let from_profile = |profile: &str| {
+            let key = self.read_file().and_then(|file| from(&|name| entry(&file, profile, name)));
+            key.with_context(|| format!("profile {profile}"))
+        };
+        let token_file = self.variable("AWS_WEB_IDENTITY_TOKEN_FILE");
+        let key = if self.profile.is_none() && self.variable("AWS_ACCESS_KEY_ID").is_some() {
+            from(&|name| self.variable(name))
+        } else if let Some(profile) = self.profile.clone().or_else(|| self.variable("AWS_PROFILE")) {
+            from_profile(&profile)
+        } else if let (Some(file), Some(endpoint)) = (&token_file, self.variable("AWS_ENDPOINT_URL_STS")) {
+            let endpoint = parse_url(&endpoint).context("invalid AWS_ENDPOINT_URL_STS")?;
+            let role = self.variable("AWS_ROLE_ARN").context("AWS_ROLE_ARN is not set")?;
+            let identity =
+                WebIdentity::new(endpoint, &self.tls(), file.into(), role, region.clone(), service)?;
+            Ok(Key::Renewed(Box::new(identity)))
+        } else if token_file.is_some() {
+            // The default endpoint is Amazon's, which must not see a token for a broker.
+            from_profile("default")
+                .context("a token is exchanged only at AWS_ENDPOINT_URL_STS, which is not set")
         } else {
-            let profile =
-                self.profile.clone().or_else(|| variable("AWS_PROFILE")).unwrap_or_else(|| "default".into());
-            let signer = read_file().and_then(|file| from(&|name| entry(&file, &profile, name)));
-            signer.with_context(|| format!("profile {profile}"))
+            from_profile("default")
         };
-        signer.map_err(|error| anyhow!("no key for SQS: {error:#}\n{HELP}"))
+        key.map_err(|error| anyhow!("no key for SQS: {error:#}\n{HELP}"))
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        input::variable(&format!("{}{name}", self.prefix))
+    }
+
+    fn read_file(&self) -> Result<Ini> {
+        let path = self.variable("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
+        let path = path
+            .or_else(|| Some(std::env::home_dir()?.join(".aws/credentials")))
+            .context("HOME is not set")?;
+        let unreadable = || format!("cannot read {}", path.display());
+        let text = input::text(&path)?;
+        let mut file = Ini::new_cs();
+        // A secret may contain `#` and `;`.
+        file.set_inline_comment_symbols(Some(&[]));
+        file.read(text).map_err(anyhow::Error::msg).with_context(unreadable)?;
+        Ok(file)
     }
 }
 
-fn read_file() -> Result<Ini> {
-    let path = variable("AWS_SHARED_CREDENTIALS_FILE").map(PathBuf::from);
-    let path =
-        path.or_else(|| Some(std::env::home_dir()?.join(".aws/credentials"))).context("HOME is not set")?;
-    let unreadable = || format!("cannot read {}", path.display());
-    let text = input::text(&path)?;
-    let mut file = Ini::new_cs();
-    // A secret may contain `#` and `;`.
-    file.set_inline_comment_symbols(Some(&[]));
-    file.read(text).map_err(anyhow::Error::msg).with_context(unreadable)?;
-    Ok(file)
+/// What requests are signed with.
+pub(super) enum Key {
+    Fixed(Rc<Signer>),
+    Renewed(Box<WebIdentity>),
+}
+
+impl Key {
+    pub(super) async fn signer(&self) -> Result<Rc<Signer>, Failure> {
+        match self {
+            Self::Fixed(signer) => Ok(signer.clone()),
+            Self::Renewed(identity) => identity.signer().await,
+        }
+    }
+
+    /// Takes note that the server calls the key expired. The call may be repeated only if there will be another key.
+    pub(super) async fn expire(&self, refusal: Refusal) -> Failure {
+        let Self::Renewed(identity) = self else {
+            let remedy = "the temporary key has expired, so start the command again with a new one";
+            return Failure::Permanent(anyhow::Error::new(refusal).context(remedy));
+        };
+        identity.forget_key().await;
+        Failure::Transient(refusal.into())
+    }
 }
 
 /// Case matters in the names of profiles, but not in their keys.

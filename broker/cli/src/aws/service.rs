@@ -7,17 +7,16 @@ use anyhow::{Context, Result};
 use bytes::Bytes;
 use cmq_base::sigv4::Signer;
 use http::{Request, StatusCode, Uri};
-use serde_json::Value;
 use time::OffsetDateTime;
 
-use super::credentials::Options;
-use crate::input::variable;
+use super::Refusal;
+use super::credentials::{Key, Options};
 use crate::retry::{self, Failure, Retry};
-use crate::transport::{Tls, Transport, read_to_end};
+use crate::transport::{Transport, read_to_end};
 
 pub(super) struct Service {
     url: Uri,
-    signer: Signer,
+    key: Key,
     transport: Transport,
     retry: Retry,
     /// Until a call has succeeded, an outage is more likely a wrong URL.
@@ -26,11 +25,10 @@ pub(super) struct Service {
 
 impl Service {
     pub(super) fn new(name: &'static str, url: Uri, options: &Options) -> Result<Self> {
-        let tls = variable("AWS_CA_BUNDLE").map_or(Tls::System, |file| Tls::CaFile(file.into()));
-        let signer = options.signer(url.host().unwrap_or_default(), name)?;
+        let key = options.key(url.host().unwrap_or_default(), name)?;
         Ok(Self {
-            transport: Transport::new(&url, &tls)?,
-            signer,
+            transport: Transport::new(&url, &options.tls())?,
+            key,
             url,
             retry: options.retry(),
             has_served: false.into(),
@@ -62,31 +60,35 @@ impl Service {
         body: Bytes,
         start: Instant,
     ) -> Result<String, Failure> {
-        let response = self.send(self.request(headers, body)?).await;
-        let outlasts_outage = self.has_served.get() || start.elapsed() < retry::BRIEF;
+        let outlasts_outage = || self.has_served.get() || start.elapsed() < retry::BRIEF;
+        let signer = self.key.signer().await.map_err(|failure| match failure {
+            Failure::Transient(error) => Failure::transient_if(outlasts_outage(), error),
+            permanent => permanent,
+        })?;
+        let response = self.send(self.request(&signer, headers, body)?).await;
+        let outlasts_outage = outlasts_outage();
         let (status, text) = response.map_err(|error| Failure::transient_if(outlasts_outage, error))?;
         if status.is_success() {
             self.has_served.set(true);
             return Ok(text);
         }
-        let refusal = Refusal::parse(&text).unwrap_or_else(|| Refusal::new("HTTP", &status.to_string()));
-        if refusal.is_any(&["ExpiredToken"]) {
-            let remedy = "the temporary key has expired, so start the command again with a new one";
-            return Err(Failure::Permanent(anyhow::Error::new(refusal).context(remedy)));
+        let refusal = Refusal::of_response(status, &text);
+        if refusal.is_expired_key() {
+            return Err(self.key.expire(refusal).await);
         }
         let is_throttled = status == StatusCode::TOO_MANY_REQUESTS || refusal.is_throttling();
         let is_outage = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
         Err(Failure::transient_if(is_throttled || (is_outage && outlasts_outage), refusal))
     }
 
-    fn request(&self, headers: &[(&str, &str)], body: Bytes) -> Result<Request<Bytes>> {
+    fn request(&self, signer: &Signer, headers: &[(&str, &str)], body: Bytes) -> Result<Request<Bytes>> {
         let host = self.url.authority().context("the URL has no host")?.as_str();
         let request = Request::post(&self.url).header("host", host);
         let mut request = headers
             .iter()
             .fold(request, |request, (name, value)| request.header(*name, *value))
             .body(body)?;
-        self.signer
+        signer
             .sign(&mut request, OffsetDateTime::now_utc())
             .context("the key or region has invalid characters")?;
         Ok(request)
@@ -95,56 +97,5 @@ impl Service {
     async fn send(&self, request: Request<Bytes>) -> Result<(StatusCode, String)> {
         let (head, body) = self.transport.send(request).await?.into_parts();
         Ok((head.status, String::from_utf8(read_to_end(body).await?)?))
-    }
-}
-
-/// A server's refusal of a call, or of one entry in it.
-#[derive(Debug, thiserror::Error)]
-#[error("{code}: {message}")]
-pub(crate) struct Refusal {
-    code: String,
-    message: String,
-}
-
-impl Refusal {
-    pub(super) fn new(code: &str, message: &str) -> Self {
-        Self { code: code.into(), message: message.into() }
-    }
-
-    /// Reads an error response in JSON or XML.
-    fn parse(text: &str) -> Option<Self> {
-        if let Ok(error) = serde_json::from_str::<Value>(text) {
-            let message = error["message"].as_str().or(error["Message"].as_str());
-            return Some(Self::new(
-                error["__type"].as_str()?.rsplit('#').next()?,
-                message.unwrap_or_default(),
-            ));
-        }
-        let document = roxmltree::Document::parse(text).ok()?;
-        let field = |name| document.descendants().find(|node| node.has_tag_name(name))?.text();
-        Some(Self::new(field("Code")?, field("Message").unwrap_or_default()))
-    }
-
-    pub(super) fn is_throttling(&self) -> bool {
-        self.is_any(&["Throttl", "OverLimit", "RequestLimitExceeded", "TooManyRequests"])
-    }
-
-    pub(crate) fn is_not_found(&self) -> bool {
-        self.is_any(&["NotFound", "QueueDoesNotExist", "NonExistentQueue"])
-    }
-
-    /// For an entry with a receipt handle: whether that delivery has ended.
-    pub(super) fn is_stale_handle(&self) -> bool {
-        self.is_any(&["ReceiptHandleIsInvalid", "MessageNotInflight", "InvalidParameterValue"])
-    }
-
-    /// Whether the key is valid, but lacks the right.
-    pub(crate) fn is_denial(&self) -> bool {
-        self.is_any(&["AccessDenied", "AuthorizationError"])
-    }
-
-    /// Servers and protocols add their own prefixes and suffixes to a code.
-    fn is_any(&self, codes: &[&str]) -> bool {
-        codes.iter().any(|code| self.code.contains(code))
     }
 }

@@ -9,13 +9,13 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use futures_util::future::join_all;
 use indicatif::ProgressBar;
-use tokio::signal::ctrl_c;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::timeout;
 
 use super::batch::{self, Outcomes};
 use crate::aws::sqs::{BATCH_MAX, StaleHandle};
 use crate::retry::{Failure, Retry};
+use crate::signals;
 use crate::terminal::format::count;
 use crate::terminal::{note, progress};
 
@@ -126,24 +126,13 @@ impl<'a, D: Direction> Workers<'a, D> {
 
     pub(super) async fn run(&self, concurrency: u8) -> Result<End> {
         let workers = (0..concurrency).map(|_| async { self.drain().await.inspect_err(|_| self.stop()) });
-        let signals = async {
-            stop_signal().await?;
-            self.stop();
-            note("Finishing the current batches. Press Ctrl-C again to abort.");
-            stop_signal().await?;
-            anyhow::Ok(End::Aborted)
-        };
         let work = async {
             let results = join_all(workers).await;
             self.release().await;
             results.into_iter().collect::<Result<()>>()?;
             anyhow::Ok(if self.stopping.get() { End::Stopped } else { End::Drained })
         };
-        tokio::select! {
-            biased;
-            end = signals => end,
-            end = work => end,
-        }
+        signals::run_until_aborted(work, || self.stop()).await?.unwrap_or(Ok(End::Aborted))
     }
 
     /// Erases the status line, and returns the number of moved messages.
@@ -275,21 +264,4 @@ impl<'a, D: Direction> Workers<'a, D> {
             }
         }
     }
-}
-
-/// Waits for Ctrl-C, or for the SIGTERM of a supervisor.
-#[cfg(unix)]
-async fn stop_signal() -> std::io::Result<()> {
-    use tokio::signal::unix::{SignalKind, signal};
-
-    let mut terminate = signal(SignalKind::terminate())?;
-    tokio::select! {
-        interrupt = ctrl_c() => interrupt,
-        _ = terminate.recv() => Ok(()),
-    }
-}
-
-#[cfg(not(unix))]
-async fn stop_signal() -> std::io::Result<()> {
-    ctrl_c().await
 }

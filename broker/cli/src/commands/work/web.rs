@@ -1,0 +1,152 @@
+//! `--http`: posts each message to a web application, with the headers of Elastic Beanstalk's worker daemon.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use anyhow::{Error, Result, ensure};
+use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, Uri};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use jiff::Timestamp;
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+use super::handler::{Handler, Verdict};
+use crate::aws::sqs::Message;
+use crate::retry::Failure;
+use crate::terminal::note;
+use crate::transport::{Tls, Transport, parse_url};
+
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
+/// Many servers refuse a request with more than 8 KiB of headers. Attributes that would exceed this are left out.
+const ATTRIBUTE_BYTES_MAX: usize = 6 << 10;
+/// Some libraries accept jobs only from an agent that begins like the daemon's.
+const USER_AGENT: &str = concat!("aws-sqsd/1.1 cmq/", env!("CARGO_PKG_VERSION"));
+/// These statuses speak of the application or of the URL, not of one message.
+const UNHEALTHY: [StatusCode; 6] = [
+    StatusCode::NOT_FOUND,
+    StatusCode::METHOD_NOT_ALLOWED,
+    StatusCode::TOO_MANY_REQUESTS,
+    StatusCode::BAD_GATEWAY,
+    StatusCode::SERVICE_UNAVAILABLE,
+    StatusCode::GATEWAY_TIMEOUT,
+];
+
+#[derive(Clone)]
+pub(super) struct WebApplication {
+    url: Uri,
+    queue_name: String,
+    transport: Rc<Transport>,
+    /// Whether the last request got a response. A probe before each message would double the connections.
+    has_responded: bool,
+}
+
+pub(super) fn parse_handler_url(text: &str) -> Result<Uri> {
+    let url = parse_url(text)?;
+    ensure!(
+        !url.path().starts_with("/2015-03-31/"),
+        "Lambda's interface emulator responds with 200 to a failure, which would delete the message; use --lambda"
+    );
+    Ok(url)
+}
+
+impl WebApplication {
+    pub(super) fn new(url: Uri, queue_name: &str) -> Result<Self> {
+        let transport = Rc::new(Transport::new(&url, &Tls::System)?);
+        Ok(Self { url, queue_name: queue_name.to_owned(), transport, has_responded: false })
+    }
+
+    async fn probe(&self) -> std::io::Result<()> {
+        let default_port = if self.url.scheme_str() == Some("https") { 443 } else { 80 };
+        let (host, port) = (self.url.host().unwrap_or_default(), self.url.port_u16().unwrap_or(default_port));
+        TcpStream::connect(format!("{host}:{port}")).await.map(drop)
+    }
+
+    fn request(&self, message: &Message) -> Request<Bytes> {
+        let mut request = Request::new(Bytes::from(message.body.clone()));
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = self.url.clone();
+        *request.headers_mut() = self.headers(message);
+        request
+    }
+
+    /// Leaves out what is no valid header, because the message would fail each time.
+    fn headers(&self, message: &Message) -> HeaderMap {
+        let mut headers = HeaderMap::new();
+        let mut add = |name: &str, value: &str| {
+            if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::from_str(value)) {
+                headers.insert(name, value);
+            }
+        };
+        add("content-type", "application/json");
+        add("user-agent", USER_AGENT);
+        add("x-aws-sqsd-msgid", &message.message_id);
+        add("x-aws-sqsd-queue", &self.queue_name);
+        add("x-aws-sqsd-receive-count", message.attributes.get("ApproximateReceiveCount").unwrap_or("1"));
+        if let Some(time) = first_received_at(message) {
+            add("x-aws-sqsd-first-received-at", &time.to_string());
+        }
+        let mut room = ATTRIBUTE_BYTES_MAX;
+        for (name, attribute) in message.message_attributes.iter().filter(|(_, it)| !it.is_binary()) {
+            let name = format!("x-aws-sqsd-attr-{name}");
+            if let Some(left) = room.checked_sub(name.len() + attribute.value().len()) {
+                add(&name, attribute.value());
+                room = left;
+            }
+        }
+        headers
+    }
+}
+
+impl Handler for WebApplication {
+    async fn ready(&mut self) -> Result<(), Failure> {
+        if !self.has_responded
+            && let Err(error) = self.probe().await
+        {
+            note(format_args!("Waiting for {}: {error}", self.url));
+            while self.probe().await.is_err() {
+                sleep(PROBE_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn handle(&mut self, batch: &[Message], _: Duration) -> Verdict {
+        let [message] = batch else {
+            return Verdict::Unhealthy("a receive of one message got several".into());
+        };
+        let broke_off =
+            |error: Error| Verdict::Unhealthy(format!("no whole response: {}", error.root_cause()));
+        self.has_responded = false;
+        let (head, body) = match self.transport.send_without_timeout(self.request(message)).await {
+            Ok(response) => response.into_parts(),
+            Err(error) if error.is_connect() => {
+                note(format_args!("Cannot connect to {}: {}", self.url, Error::new(error).root_cause()));
+                return Verdict::NotDelivered;
+            }
+            Err(error) => return broke_off(error.into()),
+        };
+        // An application that streams its response may crash after the status.
+        if let Err(error) = discard(body).await {
+            return broke_off(error.into());
+        }
+        self.has_responded = true;
+        let reason = || format!("the handler responded with {}", head.status);
+        match head.status {
+            status if status.is_success() => Verdict::Handled { failed_ids: Vec::new() },
+            status if UNHEALTHY.contains(&status) => Verdict::Unhealthy(reason()),
+            _ => Verdict::Failed(reason()),
+        }
+    }
+}
+
+fn first_received_at(message: &Message) -> Option<Timestamp> {
+    let milliseconds: i64 = message.attributes.get("ApproximateFirstReceiveTimestamp")?.parse().ok()?;
+    Timestamp::from_second(milliseconds / 1_000).ok()
+}
+
+async fn discard(mut body: Incoming) -> hyper::Result<()> {
+    while body.frame().await.transpose()?.is_some() {}
+    Ok(())
+}
