@@ -1,8 +1,9 @@
 # syntax=docker/dockerfile:1
-# The two images. The cache mounts need BuildKit (Docker's buildx plugin) or buildah:
+# The images. The cache mounts need BuildKit (Docker's buildx plugin) or buildah:
 #
 #   docker build --target broker   -t cmq-broker:0.4.0 .
 #   docker build --target operator -t cmq-operator:0.4.0 .
+#   docker build --target cli      -t cmq-cli:0.4.0 .
 #
 # Both bases can be others, such as mirrors; the second needs the C library and certificates, nothing else.
 # .ci/release/image replaces a build stage with a program that is built already.
@@ -30,6 +31,19 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
 FROM source AS build-operator
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,id=target-operator \
     cargo build --locked --release -p cmq-operator && install -D target/release/cmq-operator /out/cmq-operator
+
+FROM source AS build-cli
+RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target,id=target-cli \
+    cargo build --locked --release -p cmq-cli && install -D target/release/cmq /out/cmq-cli
+
+FROM ${BASE_IMAGE} AS cli
+LABEL org.opencontainers.image.title="cmq-cli" \
+      org.opencontainers.image.description="The command line of CMQ, which also runs handlers for queues" \
+      org.opencontainers.image.licenses="Apache-2.0"
+COPY --from=build-cli /out/licenses /usr/share/licenses/cmq
+COPY --from=build-cli /out/cmq-cli /usr/local/bin/cmq
+USER 65532:65532
+ENTRYPOINT ["/usr/local/bin/cmq"]
 
 FROM ${BASE_IMAGE} AS operator
 LABEL org.opencontainers.image.title="cmq-operator" \
