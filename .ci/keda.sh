@@ -9,6 +9,7 @@ step_keda() {
         skip "KEDA is built with go, which is not installed"
         return
     fi
+    build_tests
     need_ledger
     .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION"
     build_keda
@@ -41,6 +42,7 @@ fetch_keda() {
 keda_on_cluster() {
     local cluster="$1"
     load_chart_images "$cluster" charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
+    "$cluster" image cmq-cli:e2e target/debug/cmq
     "$cluster" image keda-operator:e2e "$KEDA_BUILT/bin/operator"
     "$cluster" image keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
     .venv/bin/python e2e/clients/python/load_image.py cmq-e2e-client:e2e "$cluster" image

@@ -1,5 +1,6 @@
 # Workers that scale with their queue, from zero and back, with TLS and without a static key. docs/operate.md#autoscale-workers explains it.
-# It needs KEDA 2.21 in the namespace `keda`, which must know the audience of the scaler's token:
+# It needs the image cmq-cli (docs/install.md#build-the-images), and KEDA 2.21 in the namespace `keda`, which must know
+# the audience of the scaler's token:
 #
 #   kubectl -n keda set env deployment/keda-operator \
 #     KEDA_SERVICE_ACCOUNT_TOKEN_AUDIENCES='[{namespace: default, serviceAccountName: scaler, audience: jobs-cmq.default.svc}]'
@@ -44,20 +45,27 @@ spec:
       serviceAccountName: worker
       # Kubernetes may stop a busy pod rather than an idle one. This covers a poll and the longest job.
       terminationGracePeriodSeconds: 150
-      containers:
-        - name: worker
+      # As a sidecar, the application is stopped only after `cmq work` has finished its job.
+      initContainers:
+        - name: application
+          restartPolicy: Always
           image: python:3.13-slim
-          command: [sh, -c, pip install --quiet boto3 && exec python -c "$0"]
+          command: [python, -u, -c]
           args:
             - |
-              import os, signal, threading, time, boto3
-              stopping = threading.Event()
-              signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-              sqs, url = boto3.client("sqs"), os.environ["QUEUE_URL"]
-              while not stopping.is_set():
-                  for message in sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20).get("Messages", []):
-                      time.sleep(float(message["Body"]))
-                      sqs.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
+              import http.server, os, signal, time
+              class Jobs(http.server.BaseHTTPRequestHandler):
+                  def do_POST(self):
+                      body = self.rfile.read(int(self.headers["Content-Length"])).decode()
+                      time.sleep(float(body))
+                      self.send_response(204)
+                      self.end_headers()
+              signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+              http.server.ThreadingHTTPServer(("127.0.0.1", 8080), Jobs).serve_forever()
+      containers:
+        - name: worker
+          image: cmq-cli:0.4.0
+          args: [work, "--http=http://127.0.0.1:8080/", --timeout=2m]
           envFrom: [{secretRef: {name: jobs}}]
           volumeMounts: [{name: cmq, mountPath: /var/run/secrets/cmq.dev}]
       volumes:

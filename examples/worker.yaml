@@ -1,8 +1,8 @@
 # A queue, a producer that sends 100 messages, and a worker that processes them.
-# The pods install boto3 when they start, so there is no image to build.
+# The worker is `cmq work` beside a web application, and needs the image cmq-cli: docs/install.md#build-the-images.
 #
 #   kubectl apply -f examples/worker.yaml
-#   kubectl rollout status deployment/tasks-worker && kubectl logs --follow deployment/tasks-worker
+#   kubectl rollout status deployment/tasks-worker && kubectl logs --follow deployment/tasks-worker -c application
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata:
@@ -15,41 +15,6 @@ spec:
   broker:
     storage: {deletionPolicy: Delete}
 ---
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: tasks-code
-data:
-  producer.py: |
-    import os
-
-    import boto3
-
-    queue = boto3.resource("sqs").Queue(os.environ["QUEUE_URL"])
-    for number in range(100):
-        queue.send_message(MessageBody=f"task {number}")
-  worker.py: |
-    import os
-    import signal
-    import threading
-
-    import boto3
-    from botocore.exceptions import BotoCoreError, ClientError
-
-    # On SIGTERM, finish the current batch. A poll of 20 s fits into the pod's grace period of 30 s.
-    stopping = threading.Event()
-    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
-
-    queue = boto3.resource("sqs").Queue(os.environ["QUEUE_URL"])
-    while not stopping.is_set():
-        try:
-            for message in queue.receive_messages(MaxNumberOfMessages=10, WaitTimeSeconds=20):
-                print("processing", message.body, flush=True)  # must be idempotent: a message can arrive twice
-                message.delete()
-        except (BotoCoreError, ClientError) as error:
-            print("retrying:", error, flush=True)
-            stopping.wait(1)
----
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -61,10 +26,14 @@ spec:
       containers:
         - name: producer
           image: python:3.13-slim
-          command: [sh, -c, pip install --quiet boto3 && exec python /code/producer.py]
+          command: [sh, -c, pip install --quiet boto3 && exec python -c "$0"]
+          args:
+            - |
+              import os, boto3
+              sqs = boto3.client("sqs")
+              for number in range(100):
+                  sqs.send_message(QueueUrl=os.environ["QUEUE_URL"], MessageBody=f"task {number}")
           envFrom: [{secretRef: {name: tasks-binding}}]
-          volumeMounts: [{name: code, mountPath: /code}]
-      volumes: [{name: code, configMap: {name: tasks-code}}]
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -77,10 +46,25 @@ spec:
     metadata:
       labels: {app: tasks-worker}
     spec:
+      # As a sidecar, the application is stopped only after `cmq work` has finished its job.
+      initContainers:
+        - name: application
+          restartPolicy: Always
+          image: python:3.13-slim
+          command: [python, -u, -c]
+          args:
+            - |
+              import http.server, os, signal
+              class Jobs(http.server.BaseHTTPRequestHandler):
+                  def do_POST(self):
+                      body = self.rfile.read(int(self.headers["Content-Length"])).decode()
+                      print("processing", body)  # must be idempotent: a message can arrive twice
+                      self.send_response(204)
+                      self.end_headers()
+              signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+              http.server.ThreadingHTTPServer(("127.0.0.1", 8080), Jobs).serve_forever()
       containers:
         - name: worker
-          image: python:3.13-slim
-          command: [sh, -c, pip install --quiet boto3 && exec python /code/worker.py]
+          image: cmq-cli:0.4.0
+          args: [work, "--http=http://127.0.0.1:8080/"]
           envFrom: [{secretRef: {name: tasks-binding}}]
-          volumeMounts: [{name: code, mountPath: /code}]
-      volumes: [{name: code, configMap: {name: tasks-code}}]

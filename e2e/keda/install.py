@@ -49,7 +49,9 @@ def install_example() -> None:
 
     pod = by_kind["Deployment"]["spec"]["template"]["spec"]
     pod["terminationGracePeriodSeconds"] = 1
-    pod["containers"][0].update(image="cmq-e2e-client:e2e", command=["python", "-c"], env=[NO_METADATA])
+    pod["initContainers"][0]["image"] = "cmq-e2e-client:e2e"
+    pod["containers"][0]["image"] = "cmq-cli:e2e"
+    pod["containers"][0]["args"][-1] = "--timeout=1h"
 
     autoscaler = {"horizontalPodAutoscalerConfig": {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}}}}
     by_kind["ScaledObject"]["spec"].update(pollingInterval=2, cooldownPeriod=5, advanced=autoscaler)
