@@ -67,7 +67,12 @@ def has_committed(db: psycopg.Connection, transaction_id: UUID) -> bool:
 def settle(db: psycopg.Connection, message: Message, destination: Queue) -> None:
     """Forwards or deletes a half message, or leaves it for the next check. `db` must be in autocommit mode."""
     try:
-        if has_committed(db, UUID(message.message_attributes["transaction"]["StringValue"])):
+        transaction_id = UUID((message.message_attributes or {})["transaction"]["StringValue"])
+    except (KeyError, ValueError):
+        print(f"message {message.message_id} names no transaction; delete it with `cmq delete`", flush=True)
+        return
+    try:
+        if has_committed(db, transaction_id):
             # The broker deletes the half message and stores the new one atomically.
             destination.send_message(
                 MessageBody=message.body,

@@ -48,6 +48,12 @@ def test_a_check_of_an_open_transaction_decides_nothing(deployment, half, commit
     assert deployment.drain("orders") == (["slow"] if commits else [])
 
 
+def test_a_message_without_a_transaction_is_left_alone(deployment, half):
+    half.send_message(MessageBody="stray")
+    settle(deployment.db, receive(half), deployment.queue("orders"))
+    assert (deployment.backlog("orders-half"), deployment.backlog("orders")) == (1, 0)
+
+
 def test_a_check_before_the_transaction_fences_it(deployment, half):
     def send_and_check(**message):
         half.send_message(**message)

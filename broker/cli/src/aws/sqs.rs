@@ -34,11 +34,7 @@ pub(crate) struct Message {
     pub(crate) attributes: Attributes,
     #[serde(default, deserialize_with = "or_default")]
     pub(crate) message_attributes: BTreeMap<String, MessageAttribute>,
-    pub(crate) receipt_handle: String,
-    #[serde(rename = "MD5OfBody")]
-    pub(crate) md5_of_body: Option<String>,
-    #[serde(rename = "MD5OfMessageAttributes")]
-    pub(crate) md5_of_message_attributes: Option<String>,
+    receipt_handle: String,
 }
 
 #[derive(Clone, Deserialize)]
@@ -148,7 +144,7 @@ impl Sqs {
     }
 
     pub(crate) async fn delete(&self, url: &str, messages: &[&Message]) -> Result<()> {
-        fail_if_stale(self.call_batch("DeleteMessageBatch", url, messages, json!({})).await?)
+        self.call_batch("DeleteMessageBatch", url, messages, json!({})).await
     }
 
     /// Hides messages for so many seconds from now; 0 releases them.
@@ -158,33 +154,21 @@ impl Sqs {
         messages: &[&Message],
         seconds: u32,
     ) -> Result<()> {
-        let fields = json!({ "VisibilityTimeout": seconds });
-        fail_if_stale(self.call_batch("ChangeMessageVisibilityBatch", url, messages, fields).await?)
-    }
-
-    /// Hides messages for so many seconds from now. Fails with [`StaleHandle`] only if all their deliveries have ended.
-    pub(crate) async fn extend_any(&self, url: &str, messages: &[&Message], seconds: u32) -> Result<()> {
-        let fields = json!({ "VisibilityTimeout": seconds });
-        match self.call_batch("ChangeMessageVisibilityBatch", url, messages, fields).await? {
-            stale if stale.len() == messages.len() => fail_if_stale(stale),
-            _ => Ok(()),
-        }
+        self.call_batch(
+            "ChangeMessageVisibilityBatch",
+            url,
+            messages,
+            json!({ "VisibilityTimeout": seconds }),
+        )
+        .await
     }
 
     pub(crate) fn retry(&self) -> &Retry {
         self.0.retry()
     }
 
-    /// Sends an entry with `fields` for each message, and repeats those that fail through no fault of the caller. Returns the refusals of
-    /// stale handles.
-    async fn call_batch(
-        &self,
-        action: &str,
-        url: &str,
-        messages: &[&Message],
-        fields: Value,
-    ) -> Result<Vec<Refusal>> {
-        let mut stale = Vec::new();
+    /// Sends an entry with `fields` for each message, and repeats those that fail through no fault of the caller.
+    async fn call_batch(&self, action: &str, url: &str, messages: &[&Message], fields: Value) -> Result<()> {
         let mut entries = Vec::from_iter(messages.iter().enumerate().map(|(index, message)| {
             let mut entry = fields.clone();
             entry["Id"] = json!(index.to_string());
@@ -194,18 +178,15 @@ impl Sqs {
         let attempt = async || {
             let response = self.call(action, &json!({ "QueueUrl": url, "Entries": entries })).await?;
             let failed: Vec<Value> = field(&response, "Failed")?;
-            let (ended, failed): (Vec<_>, Vec<_>) =
-                failed.into_iter().partition(|failure| entry_refusal(failure).0.is_stale_handle());
-            stale.extend(ended.iter().map(|failure| entry_refusal(failure).0));
             entries.retain(|entry| failed.iter().any(|failure| failure["Id"] == entry["Id"]));
             let Some(first) = failed.first() else { return Ok(()) };
             let (refusal, is_transient) = entry_refusal(first);
+            if refusal.is_stale_handle() {
+                return Err(Failure::Permanent(anyhow::Error::new(refusal).context(StaleHandle)));
+            }
             Err(Failure::transient_if(is_transient, refusal))
         };
-        if !messages.is_empty() {
-            self.retry().run(attempt).await?;
-        }
-        Ok(stale)
+        if messages.is_empty() { Ok(()) } else { self.retry().run(attempt).await }
     }
 
     async fn call(&self, action: &str, request: &Value) -> Result<Value> {
@@ -237,19 +218,12 @@ impl Message {
 }
 
 impl MessageAttribute {
-    pub(crate) fn is_binary(&self) -> bool {
-        self.data_type.starts_with("Binary")
-    }
-
     /// The text, or base64 for a binary type.
     pub(crate) fn value(&self) -> &str {
-        let value = if self.is_binary() { &self.binary_value } else { &self.string_value };
+        let value =
+            if self.data_type.starts_with("Binary") { &self.binary_value } else { &self.string_value };
         value.as_deref().unwrap_or_default()
     }
-}
-
-fn fail_if_stale(stale: Vec<Refusal>) -> Result<()> {
-    stale.into_iter().next().map_or(Ok(()), |refusal| Err(anyhow::Error::new(refusal).context(StaleHandle)))
 }
 
 /// Reads an item of `Failed`, and says whether its entry may succeed later.
