@@ -182,6 +182,15 @@ def test_a_fifo_handler_is_killed_when_its_lease_is_lost(broker, work):
     queue.wait_empty()
 
 
+def test_a_fifo_handler_outlives_its_message(broker, work):
+    queue = Queue(broker, "jobs.fifo")
+    queue.send(f"job sleep {2 * LEASE}", group="a")
+    worker = work(queue, *JOBS)
+    until(lambda: lines("handled"))
+    queue.sqs.purge_queue(QueueUrl=queue.url)
+    assert "Handled 1 message, with 0 failures." in worker.stop()
+
+
 def test_nothing_is_received_for_a_handler_that_is_not_ready(broker, work):
     queue = Queue(broker, receives=1)
     queue.send("job")
@@ -227,7 +236,7 @@ def test_a_web_application_gets_the_headers_of_beanstalk(broker, work):
         queue.wait_empty()
         log = worker.stop()
     assert sorted(broker.bodies(queue.dead)) == ["302", "500", "503"]
-    assert re.findall(r"with (\d+) .*\nPausing", log) == ["503"]
+    assert sorted(re.findall(r"with (\d+) .*\nPausing", log)) == ["302", "503"]
     request = dict(requests)[b"200"]
     headers = {name.lower().removeprefix("x-aws-sqsd-"): value for name, value in request.headers.items()}
     assert (request.path, headers["queue"], headers["receive-count"]) == ("/jobs", "jobs", "1")

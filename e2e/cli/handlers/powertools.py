@@ -17,4 +17,5 @@ def handle_record(record: SqsRecordModel):
 
 def handler(event, context):
     assert context.get_remaining_time_in_millis() > 60_000
+    assert int(context.memory_limit_in_mb) > 0
     return process_partial_response(event, handle_record, processor, context)

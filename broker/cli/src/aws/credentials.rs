@@ -19,7 +19,7 @@ const RETRY_SECONDS: u32 = 300;
 
 pub(crate) const HELP: &str = "\
 The key for SQS comes from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or from ~/.aws/credentials.
-A token in AWS_WEB_IDENTITY_TOKEN_FILE is exchanged for a key at AWS_ENDPOINT_URL_STS.
+Without these, a token in AWS_WEB_IDENTITY_TOKEN_FILE is exchanged for a key at AWS_ENDPOINT_URL_STS.
 For SSO and roles, first run: eval \"$(aws configure export-credentials --format env)\"
 A server without authentication takes any key.";
 
@@ -58,7 +58,7 @@ impl Options {
         self.variable("AWS_CA_BUNDLE").map_or(Tls::System, |file| Tls::CaFile(file.into()))
     }
 
-    /// The first of these that is given: `--profile`, a key in the environment, `AWS_PROFILE`, a token, the default profile.
+    /// The first of these that is given: `--profile`, a key in the environment, `AWS_PROFILE`, the default profile, a token.
     pub(super) fn key(&self, host: &str, service: &'static str) -> Result<Key> {
         let region = self.region.clone().or_else(|| region_in(host).map(String::from));
         let region =
@@ -74,25 +74,35 @@ impl Options {
             let key = self.read_file().and_then(|file| from(&|name| entry(&file, profile, name)));
             key.with_context(|| format!("profile {profile}"))
         };
-        let token_file = self.variable("AWS_WEB_IDENTITY_TOKEN_FILE");
         let key = if self.profile.is_none() && self.variable("AWS_ACCESS_KEY_ID").is_some() {
             from(&|name| self.variable(name))
         } else if let Some(profile) = self.profile.clone().or_else(|| self.variable("AWS_PROFILE")) {
             from_profile(&profile)
-        } else if let (Some(file), Some(endpoint)) = (&token_file, self.variable("AWS_ENDPOINT_URL_STS")) {
-            let endpoint = parse_url(&endpoint).context("invalid AWS_ENDPOINT_URL_STS")?;
-            let role = self.variable("AWS_ROLE_ARN").context("AWS_ROLE_ARN is not set")?;
-            let identity =
-                WebIdentity::new(endpoint, &self.tls(), file.into(), role, region.clone(), service)?;
-            Ok(Key::Renewed(Box::new(identity)))
-        } else if token_file.is_some() {
-            // The default endpoint is Amazon's, which must not see a token for a broker.
-            from_profile("default")
-                .context("a token is exchanged only at AWS_ENDPOINT_URL_STS, which is not set")
+        } else if let Some(file) = self.variable("AWS_WEB_IDENTITY_TOKEN_FILE") {
+            // Beside a binding with a prefix, the default profile belongs to the handler.
+            let default = self.prefix.is_empty().then(|| from_profile("default").ok()).flatten();
+            default.map_or_else(|| self.web_identity(file.into(), region.clone(), service), Ok)
         } else {
             from_profile("default")
         };
         key.map_err(|error| anyhow!("no key for SQS: {error:#}\n{HELP}"))
+    }
+
+    fn web_identity(&self, token_file: PathBuf, region: String, service: &'static str) -> Result<Key> {
+        // The default endpoint is Amazon's, which must not see a token for a broker.
+        let endpoint = self.variable("AWS_ENDPOINT_URL_STS");
+        let endpoint =
+            endpoint.context("a token is exchanged only at AWS_ENDPOINT_URL_STS, which is not set")?;
+        let endpoint = parse_url(&endpoint).context("invalid AWS_ENDPOINT_URL_STS")?;
+        let role = self.variable("AWS_ROLE_ARN").context("AWS_ROLE_ARN is not set")?;
+        Ok(Key::Renewed(Box::new(WebIdentity::new(
+            endpoint,
+            &self.tls(),
+            token_file,
+            role,
+            region,
+            service,
+        )?)))
     }
 
     fn variable(&self, name: &str) -> Option<String> {

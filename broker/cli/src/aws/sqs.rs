@@ -34,7 +34,11 @@ pub(crate) struct Message {
     pub(crate) attributes: Attributes,
     #[serde(default, deserialize_with = "or_default")]
     pub(crate) message_attributes: BTreeMap<String, MessageAttribute>,
-    receipt_handle: String,
+    pub(crate) receipt_handle: String,
+    #[serde(rename = "MD5OfBody")]
+    pub(crate) md5_of_body: Option<String>,
+    #[serde(rename = "MD5OfMessageAttributes")]
+    pub(crate) md5_of_message_attributes: Option<String>,
 }
 
 #[derive(Clone, Deserialize)]
@@ -218,10 +222,13 @@ impl Message {
 }
 
 impl MessageAttribute {
+    pub(crate) fn is_binary(&self) -> bool {
+        self.data_type.starts_with("Binary")
+    }
+
     /// The text, or base64 for a binary type.
     pub(crate) fn value(&self) -> &str {
-        let value =
-            if self.data_type.starts_with("Binary") { &self.binary_value } else { &self.string_value };
+        let value = if self.is_binary() { &self.binary_value } else { &self.string_value };
         value.as_deref().unwrap_or_default()
     }
 }

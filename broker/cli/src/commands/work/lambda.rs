@@ -21,6 +21,9 @@ use process::Child;
 pub(super) use process::Reaper;
 use runtime_api::{Call, Invocation, RuntimeApi};
 
+/// The memory that a runtime is told of where no container limits it.
+const MEMORY_MIB_DEFAULT: u64 = 3_008;
+
 /// One runtime at a time. It is started again whenever it ends.
 pub(super) struct Lambda<'a> {
     command: &'a [OsString],
@@ -52,6 +55,7 @@ impl<'a> Lambda<'a> {
         let defaults = [
             ("AWS_LAMBDA_FUNCTION_NAME", resource_name(self.queue_arn)),
             ("AWS_LAMBDA_FUNCTION_VERSION", "$LATEST"),
+            ("AWS_LAMBDA_FUNCTION_MEMORY_SIZE", &memory_mib().to_string()),
         ];
         command.envs(defaults.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()));
         let child =
@@ -143,4 +147,10 @@ impl Handler for Lambda<'_> {
             runtime.child.terminate().await;
         }
     }
+}
+
+/// The container's limit. The runtimes for Java and Node.js size their heaps by it, and that for Rust does not start without.
+fn memory_mib() -> u64 {
+    let limit = std::fs::read_to_string("/sys/fs/cgroup/memory.max").unwrap_or_default();
+    limit.trim().parse::<u64>().map_or(MEMORY_MIB_DEFAULT, |bytes| bytes >> 20)
 }

@@ -71,8 +71,10 @@ impl Queue {
             since = Instant::now();
             let elapsed = u32::try_from((since - received).as_secs()).unwrap_or(u32::MAX);
             seconds = seconds.min(HIDDEN_SECONDS_MAX.saturating_sub(elapsed));
-            match timeout_at(end, self.sqs.extend_any(&self.url, &messages, seconds)).await {
+            match timeout_at(end, self.sqs.change_visibility(&self.url, &messages, seconds)).await {
                 Ok(Ok(())) => {}
+                // Within the lease, no other worker has such a message: it is gone, perhaps by the handler's own delete.
+                Ok(Err(error)) if error.is::<StaleHandle>() && Instant::now() < end => {}
                 Ok(Err(error)) => return error,
                 Err(_) => return anyhow!("the broker did not extend it in time"),
             }

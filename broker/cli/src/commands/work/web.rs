@@ -23,8 +23,10 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const ATTRIBUTE_BYTES_MAX: usize = 6 << 10;
 /// Some libraries accept jobs only from an agent that begins like the daemon's.
 const USER_AGENT: &str = concat!("aws-sqsd/1.1 cmq/", env!("CARGO_PKG_VERSION"));
-/// These statuses speak of the application or of the URL, not of one message.
-const UNHEALTHY: [StatusCode; 6] = [
+/// Like redirects, these statuses speak of the application or of the URL, not of one message.
+const UNHEALTHY: [StatusCode; 8] = [
+    StatusCode::UNAUTHORIZED,
+    StatusCode::FORBIDDEN,
     StatusCode::NOT_FOUND,
     StatusCode::METHOD_NOT_ALLOWED,
     StatusCode::TOO_MANY_REQUESTS,
@@ -135,7 +137,7 @@ impl Handler for WebApplication {
         let reason = || format!("the handler responded with {}", head.status);
         match head.status {
             status if status.is_success() => Verdict::Handled { failed_ids: Vec::new() },
-            status if UNHEALTHY.contains(&status) => Verdict::Unhealthy(reason()),
+            status if status.is_redirection() || UNHEALTHY.contains(&status) => Verdict::Unhealthy(reason()),
             _ => Verdict::Failed(reason()),
         }
     }

@@ -62,16 +62,19 @@ pub(super) fn verdict(response: &[u8], batch: &[Message]) -> Verdict {
     }
 }
 
-/// A handler that reports no failures may return any JSON, or nothing.
+/// A handler that reports no failures may return anything else, or nothing.
 fn failed_ids(response: &[u8], batch: &[Message]) -> Result<Vec<String>> {
-    if response.trim_ascii().is_empty() {
+    if !response.trim_ascii_start().starts_with(b"{") {
+        // Such as a report that was encoded twice, or a bare list.
+        let names_failures = String::from_utf8_lossy(response).to_lowercase().contains("itemidentifier");
+        ensure!(
+            !names_failures,
+            "the handler's response names failures, but is no object with batchItemFailures"
+        );
         return Ok(Vec::new());
     }
-    let response: Value = serde_json::from_slice(response).context("the handler's response is not JSON")?;
-    if !response.is_object() {
-        return Ok(Vec::new());
-    }
-    let response = BatchResponse::deserialize(response).context("batchItemFailures is malformed")?;
+    let response: BatchResponse =
+        serde_json::from_slice(response).context("the handler's response is malformed")?;
     let ids =
         Vec::from_iter(response.batch_item_failures.into_iter().flatten().map(|item| item.item_identifier));
     for id in &ids {
@@ -129,6 +132,14 @@ mod tests {
             "[",
         ] {
             assert_eq!(failed(&format!(r#"{{"batchItemFailures":{list}}}"#)), None, "{list}");
+        }
+    }
+
+    #[test]
+    fn a_report_in_the_wrong_wrapping_deletes_nothing() {
+        let list = json!([{ "itemIdentifier": "a" }]);
+        for response in [json!(json!({ "batchItemFailures": list }).to_string()), list] {
+            assert!(failed_ids(response.to_string().as_bytes(), &[]).is_err(), "{response}");
         }
     }
 
