@@ -1,8 +1,6 @@
 //! Every child of a handful of Brokers, and what binding Secrets hold, compared with what is committed: a difference in a pod template restarts users' pods.
 //! `CMQ_UPDATE=1` writes the files anew.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
 use std::fs;
 use std::path::{Path, PathBuf};
 

@@ -1,13 +1,5 @@
 //! What the definitions take, the operator's types read, and write again as it was.
 
-#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-
-// Here, because only the tests of the operator see all crates, and a test binary of its own would be one more to link.
-#[path = "releases/written_for_0_2_0.rs"]
-mod written_for_0_2_0;
-#[path = "releases/written_for_0_3_0.rs"]
-mod written_for_0_3_0;
-
 use std::fmt::Debug;
 
 use cmq_broker::manifests::definition::Kind;

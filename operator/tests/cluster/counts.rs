@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::faults::Faults;
-use crate::operator::{Operator, run_to_rest};
-use crate::scenario::simulated;
-use crate::scenarios::{get, orders, orders_are_placed, queue};
-use crate::world::{Snapshot, World};
+use crate::cluster::faults::Faults;
+use crate::cluster::operator::{Operator, run_to_rest};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::{get, orders, orders_are_placed, queue};
+use crate::cluster::world::{Snapshot, World};
 
 #[test]
 fn a_pod_that_is_not_ready_is_not_believed() {

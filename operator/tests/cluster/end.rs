@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::api::kinds::named;
-use crate::api::store::place;
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::place;
+use crate::cluster::world::World;
 
 /// Objects by kind, namespace and name, and what the brokers hold.
 pub(crate) type End = BTreeMap<String, Value>;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::faults::{Faults, Plan, WriteFailure};
-use crate::operator::{Operator, run_to_rest};
-use crate::scenario::simulated;
-use crate::scenarios::{annotate, apply, delete, get, orders, ready, set, three};
-use crate::world::{Snapshot, World};
+use crate::cluster::faults::{Faults, Plan, WriteFailure};
+use crate::cluster::operator::{Operator, run_to_rest};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::{annotate, apply, delete, get, orders, ready, set, three};
+use crate::cluster::world::{Snapshot, World};
 
 /// Whether a pod is deleted instead of evicted, when it restarts after this.
 fn is_deleted(trouble: impl FnOnce(&World, &Faults)) -> bool {

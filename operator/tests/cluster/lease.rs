@@ -5,8 +5,8 @@ use std::time::Duration;
 use cmq_operator::lease::{Candidate, DURATION};
 use tokio::time::{Instant, timeout};
 
-use crate::api::Server;
-use crate::api::store::Store;
+use crate::cluster::api::Server;
+use crate::cluster::api::store::Store;
 
 #[tokio::test(start_paused = true)]
 async fn the_second_works_when_the_first_is_gone_and_not_before() {

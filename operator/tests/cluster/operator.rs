@@ -22,14 +22,14 @@ use http::{Request, Response};
 use jiff::Timestamp;
 use tokio::task::JoinHandle;
 
-use crate::api::kinds::named;
-use crate::api::refusal::Refusal;
-use crate::api::{Body, Call, Server, refused};
-use crate::broker::Brokers;
-use crate::end::{self, End};
-use crate::faults::{Faults, WriteFailure};
-use crate::scenarios::get;
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::refusal::Refusal;
+use crate::cluster::api::{Body, Call, Server, refused};
+use crate::cluster::broker::Brokers;
+use crate::cluster::end::{self, End};
+use crate::cluster::faults::{Faults, WriteFailure};
+use crate::cluster::scenarios::get;
+use crate::cluster::world::World;
 
 /// The image of brokers that name none.
 pub(crate) const IMAGE: &str = "registry.test/cmq-broker:1";
@@ -135,7 +135,7 @@ pub(crate) async fn run_to_rest(world: &World, faults: &Faults, operator: &mut O
 
 /// The same, but the wait is short in a state that is known to be one of rest.
 pub(crate) async fn run_to(known: &End, world: &World, faults: &Faults, operator: &mut Operator) {
-    let is_known = || !crate::sweeps_all() && faults.left().is_empty() && end::of(world) == *known;
+    let is_known = || !crate::cluster::sweeps_all() && faults.left().is_empty() && end::of(world) == *known;
     run_until(world, faults, operator, is_known).await;
 }
 

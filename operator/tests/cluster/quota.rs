@@ -5,13 +5,13 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::api::admission::QUOTA;
-use crate::faults::Faults;
-use crate::operator::{Operator, run_to_rest};
-use crate::scenario::simulated;
-use crate::scenarios::refused::quota;
-use crate::scenarios::{broker, condition, delete, get};
-use crate::world::{Snapshot, World};
+use crate::cluster::api::admission::QUOTA;
+use crate::cluster::faults::Faults;
+use crate::cluster::operator::{Operator, run_to_rest};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::refused::quota;
+use crate::cluster::scenarios::{broker, condition, delete, get};
+use crate::cluster::world::{Snapshot, World};
 
 #[test]
 fn a_growth_goes_on_within_a_minute() {

@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::faults::{Faults, Plan, WriteFailure};
-use crate::operator::{Operator, run_to_rest};
-use crate::scenario::simulated;
-use crate::scenarios::{annotate, broker, condition, delete, get, queue};
-use crate::world::{Snapshot, World};
+use crate::cluster::faults::{Faults, Plan, WriteFailure};
+use crate::cluster::operator::{Operator, run_to_rest};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::{annotate, broker, condition, delete, get, queue};
+use crate::cluster::world::{Snapshot, World};
 
 const QUEUES: [&str; 2] = ["first", "second"];
 

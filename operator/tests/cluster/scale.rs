@@ -1,7 +1,7 @@
 //! The benchmark of operator/README.md#tests: an operator process of its own against this server over HTTP.
 //!
 //! ```sh
-//! cargo test --release -p cmq-operator --test cluster -- --ignored --nocapture scale::measure
+//! cargo test --release -p cmq-operator --test main -- --ignored --nocapture scale::measure
 //! ```
 
 use std::collections::BTreeSet;
@@ -29,9 +29,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::api::kinds::named;
-use crate::api::{Body, Server};
-use crate::world::{Snapshot, World};
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::{Body, Server};
+use crate::cluster::world::{Snapshot, World};
 
 const BROKERS: usize = 50;
 const QUEUES: usize = 10_000;
@@ -61,13 +61,13 @@ fn measure() {
             for broker in 0..BROKERS {
                 let meta = json!({ "name": format!("bus-{broker}"), "namespace": "shop" });
                 let object = json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": "Broker", "metadata": meta, "spec": {} });
-                crate::api::created(store, object);
+                crate::cluster::api::created(store, object);
             }
             for queue in 0..QUEUES {
                 let meta = json!({ "name": format!("queue-{queue}"), "namespace": "shop" });
                 let spec = json!({ "brokerRef": { "name": format!("bus-{}", queue % BROKERS) } });
                 let object = json!({ "apiVersion": "cmq.dev/v1alpha1", "kind": "Queue", "metadata": meta, "spec": spec });
-                crate::api::created(store, object);
+                crate::cluster::api::created(store, object);
             }
         });
         let traffic = Arc::new(Mutex::new(Traffic { last: Instant::now(), calls: 0, declared: BTreeSet::new() }));
@@ -118,7 +118,7 @@ struct Process(Child);
 impl Process {
     fn start(address: SocketAddr) -> Self {
         let mut command = Command::new(env::current_exe().unwrap());
-        command.args(["--ignored", "--exact", "scale::only_the_operator", "--nocapture"]);
+        command.args(["--ignored", "--exact", "cluster::scale::only_the_operator", "--nocapture"]);
         Self(command.env(ADDRESS, format!("http://{address}")).spawn().unwrap())
     }
 
@@ -213,7 +213,7 @@ fn only_the_operator() {
         let connector = Arc::new(Remote(client.clone()));
         let (context, writers) = Context::new(
             client,
-            crate::operator::settings(),
+            crate::cluster::operator::settings(),
             connector,
             Arc::new(SystemClock),
             Arc::new(Metrics::new()),

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::end::{self, End};
-use crate::faults::{self, Faults, Plan};
-use crate::operator::{Operator, run_to, run_to_rest};
-use crate::truth;
-use crate::world::{Snapshot, World};
+use crate::cluster::end::{self, End};
+use crate::cluster::faults::{self, Faults, Plan};
+use crate::cluster::operator::{Operator, run_to, run_to_rest};
+use crate::cluster::truth;
+use crate::cluster::world::{Snapshot, World};
 
 /// One thing that a user, or the world, does. Each begins when the cluster is at rest.
 pub(crate) type Act = fn(&World);

@@ -4,10 +4,10 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 
-use crate::api::kinds::named;
-use crate::api::store::Deletion;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::Deletion;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 mod access;
 mod backups;
@@ -111,7 +111,7 @@ pub(crate) fn secret(world: &World, name: &str, data: &[(&str, &str)]) {
     }
     let metadata = json!({ "name": name, "namespace": SHOP });
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
-    world.server.write(|store| crate::api::created(store, secret));
+    world.server.write(|store| crate::cluster::api::created(store, secret));
 }
 
 /// The text of an entry of a Secret.
@@ -135,7 +135,7 @@ pub(crate) fn apply_in(world: &World, namespace: &str, kind: &str, name: &str, s
     let object = json!({
         "apiVersion": kind.api_version(), "kind": kind.name, "metadata": { "name": name, "namespace": namespace }, "spec": spec,
     });
-    let by = crate::api::Applier { manager: "kubectl", status: false, force: true };
+    let by = crate::cluster::api::Applier { manager: "kubectl", status: false, force: true };
     world.server.write(|store| store.apply(kind, object, &by)).expect("a user applies what is right");
 }
 
@@ -255,7 +255,7 @@ pub(crate) fn remember_pods(world: &World) {
     for pod in pods {
         let (name, uid) = (text(&pod["metadata"]["name"]), text(&pod["metadata"]["uid"]));
         world.server.write(|store| {
-            crate::api::created(store, json!({
+            crate::cluster::api::created(store, json!({
                 "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": format!("seen-{name}"), "namespace": SHOP },
                 "data": { "uid": uid },
             }))

@@ -6,13 +6,13 @@ use cmq_operator::context::Settings;
 use cmq_operator::watch::Scope;
 use serde_json::json;
 
-use crate::api::kinds::named;
-use crate::api::store::Deletion;
-use crate::faults::Faults;
-use crate::operator::{CLOSED, Operator, run_to_rest, settings};
-use crate::scenario::simulated;
-use crate::scenarios::{SHOP, apply_in, delete, get, orders, pod, queue, ready, set, three};
-use crate::world::{Snapshot, World};
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::Deletion;
+use crate::cluster::faults::Faults;
+use crate::cluster::operator::{CLOSED, Operator, run_to_rest, settings};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::{SHOP, apply_in, delete, get, orders, pod, queue, ready, set, three};
+use crate::cluster::world::{Snapshot, World};
 
 /// As after the deletion of a namespace, which takes the roles in it along.
 #[test]
@@ -71,7 +71,7 @@ async fn two_namespaces() -> (World, Faults, Operator) {
             "metadata": { "name": BINDING, "namespace": namespace },
             "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": BINDING },
         });
-        world.server.write(|store| crate::api::created(store, binding));
+        world.server.write(|store| crate::cluster::api::created(store, binding));
     }
     let mut operator = bound(&world, &faults);
     apply_in(

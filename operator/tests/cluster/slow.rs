@@ -8,11 +8,13 @@ use futures_util::StreamExt;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use crate::faults::{Faults, Plan, WriteFailure};
-use crate::operator::{Operator, run_to_rest};
-use crate::scenario::simulated;
-use crate::scenarios::{annotate, broker, condition, delete, get, messages, queue, ready, set, three};
-use crate::world::{Snapshot, World};
+use crate::cluster::faults::{Faults, Plan, WriteFailure};
+use crate::cluster::operator::{Operator, run_to_rest};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::{
+    annotate, broker, condition, delete, get, messages, queue, ready, set, three,
+};
+use crate::cluster::world::{Snapshot, World};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -134,7 +136,7 @@ fn a_second_list_gives_no_queue_that_the_view_lacks() {
                 return Ok(server.answer(request));
             }
             sleep(MINUTE).await;
-            let gone = json!({ "type": "ERROR", "object": crate::api::refusal::Refusal::expired().status() });
+            let gone = json!({ "type": "ERROR", "object": crate::cluster::api::refusal::Refusal::expired().status() });
             let body = http_body_util::Full::new(bytes::Bytes::from(format!("{gone}\n")));
             Ok(http::Response::new(http_body_util::BodyExt::boxed_unsync(body)))
         });

@@ -7,9 +7,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use crate::faults::Plan;
-use crate::scenario::{Scenario, Stage};
-use crate::scenarios;
+use crate::cluster::faults::Plan;
+use crate::cluster::scenario::{Scenario, Stage};
+use crate::cluster::scenarios;
 
 /// A scenario with what a faultless run of it gave.
 struct Recorded {
@@ -22,7 +22,7 @@ impl Recorded {
     fn runs(&self) -> Vec<Vec<Plan>> {
         let plans = self.stages.iter().flat_map(|stage| &stage.plans);
         let plans = plans.filter(|plan| is_chosen(&plan.to_string(), "CMQ_FAULT"));
-        if crate::sweeps_all() {
+        if crate::cluster::sweeps_all() {
             return plans.map(|plan| vec![plan.clone()]).collect();
         }
         let sample: Vec<&Plan> = plans.skip(self.scenario.name.len() % SAMPLE).step_by(SAMPLE).collect();
@@ -52,9 +52,9 @@ const RUNS: usize = 2;
 #[test]
 #[ignore = "takes minutes: `.ci/run simulations` runs it"]
 fn every_scenario_survives_every_fault_at_every_write() {
-    crate::log();
+    crate::cluster::log();
     let (recorded, mut findings) = sort(on_all_cores(&chosen(), record));
-    crate::statuses::stop();
+    crate::cluster::statuses::stop();
     let runs: Vec<(&Recorded, Vec<Plan>)> = recorded
         .iter()
         .flat_map(|recorded| recorded.runs().into_iter().map(move |plans| (recorded, plans)))

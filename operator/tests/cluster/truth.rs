@@ -6,12 +6,12 @@ use cmq_crds::queue::status::EffectiveAttributes;
 use cmq_engine::attributes::QueueAttributes;
 use serde_json::Value;
 
-use crate::api::admission::bytes;
-use crate::api::kinds::named;
-use crate::api::store::place;
-use crate::broker::Queue as HeldQueue;
-use crate::scenarios::decoded;
-use crate::world::World;
+use crate::cluster::api::admission::bytes;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::place;
+use crate::cluster::broker::Queue as HeldQueue;
+use crate::cluster::scenarios::decoded;
+use crate::cluster::world::World;
 
 /// # Panics
 ///

@@ -9,10 +9,10 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::PostParams;
 use kube::{Api, ResourceExt};
 
-use crate::faults::Faults;
-use crate::operator::{Operator, run_to_rest};
-use crate::scenarios::{delete, get, shared, topics};
-use crate::world::{Snapshot, World};
+use crate::cluster::faults::Faults;
+use crate::cluster::operator::{Operator, run_to_rest};
+use crate::cluster::scenarios::{delete, get, shared, topics};
+use crate::cluster::world::{Snapshot, World};
 
 /// A Broker with Queues, which the operator of `cmq-system` looks after.
 async fn installed() -> (World, Operator) {

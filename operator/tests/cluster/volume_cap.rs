@@ -3,11 +3,11 @@
 use cmq_operator::config::Options;
 use serde_json::json;
 
-use crate::faults::Faults;
-use crate::operator::{Operator, run_to_rest, settings};
-use crate::scenario::simulated;
-use crate::scenarios::{broker, get, ready, set};
-use crate::world::{Snapshot, World};
+use crate::cluster::faults::Faults;
+use crate::cluster::operator::{Operator, run_to_rest, settings};
+use crate::cluster::scenario::simulated;
+use crate::cluster::scenarios::{broker, get, ready, set};
+use crate::cluster::world::{Snapshot, World};
 
 fn caps(world: &World) -> Vec<String> {
     let pod = get(world, "Pod", "bus-cmq-0");

@@ -10,11 +10,11 @@ use serde_json::Value;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::api::Server;
-use crate::api::kinds::named;
-use crate::api::store::{Store, place};
-use crate::broker::Brokers;
-use crate::operator::IMAGE;
+use crate::cluster::api::Server;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::{Store, place};
+use crate::cluster::broker::Brokers;
+use crate::cluster::operator::IMAGE;
 
 mod claims;
 mod garbage;
@@ -147,7 +147,7 @@ impl Snapshot {
                 "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": { "name": name },
                 "provisioner": "toy", "allowVolumeExpansion": grows,
             });
-            crate::api::created(&mut store, class);
+            crate::cluster::api::created(&mut store, class);
         }
         Self { store, brokers: Brokers::default(), image: IMAGE.into() }
     }

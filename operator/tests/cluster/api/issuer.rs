@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::kinds::named;
 use super::store::Store;
-use crate::scenarios::SHOP;
+use crate::cluster::scenarios::SHOP;
 
 /// The ConfigMap whose entry `kid` is the issuer's only key; `name` and `curve` are optional. Without it, the server has no issuer.
 pub(crate) const ISSUER: &str = "issuer";

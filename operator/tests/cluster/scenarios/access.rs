@@ -6,9 +6,9 @@ use super::{
     SHOP, apply, broker, condition, decoded, delete, edit, get, queue, ready, remember_pods, same_pod,
     secret, set,
 };
-use crate::api::issuer::ISSUER;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::issuer::ISSUER;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 pub(super) const OLD_IMAGE: &str = "registry.test/cmq-broker:0.1.0";
 
@@ -16,7 +16,7 @@ fn publish_issuer(world: &World) {
     let metadata = json!({ "name": ISSUER, "namespace": SHOP });
     let map =
         json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": { "kid": "first" } });
-    world.server.write(|store| crate::api::created(store, map));
+    world.server.write(|store| crate::cluster::api::created(store, map));
 }
 
 fn open(world: &World) {

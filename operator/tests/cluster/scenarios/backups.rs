@@ -7,10 +7,10 @@ use super::trust::skip_days;
 use super::{
     SHOP, annotate, condition, delete, get, orders, ready, remember_pods, same_pod, says, secret, set,
 };
-use crate::api::created;
-use crate::api::kinds::named;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::created;
+use crate::cluster::api::kinds::named;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 const RECIPIENT: &str = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7";
 
@@ -143,7 +143,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 set(world, "Queue", "orders", "/spec/broker/placement/nodeSelector", json!({ "pool": "b" }));
             },
             |world| {
-                runs_with(world, crate::operator::IMAGE, Value::Null);
+                runs_with(world, crate::cluster::operator::IMAGE, Value::Null);
                 set(world, "Queue", "orders", "/spec/broker/image", json!("registry.test/cmq-broker:2"));
             },
         ],

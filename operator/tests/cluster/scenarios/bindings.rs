@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use super::{
     apply_in, broker, condition, decoded, delete, delete_in_foreground, get, queue, ready, secret, set,
 };
-use crate::api::kinds::named;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 /// The namespace of another team.
 const BANK: &str = "bank";
@@ -43,7 +43,7 @@ fn vault(world: &World) {
     let data = vault_keys("");
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data });
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": BANK } });
-    world.server.write(|store| [namespace, secret].map(|object| crate::api::created(store, object)));
+    world.server.write(|store| [namespace, secret].map(|object| crate::cluster::api::created(store, object)));
     let access = json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } });
     let spec = json!({ "access": access, "allowedNamespaces": { "names": [super::SHOP] } });
     apply_in(world, BANK, "Broker", "vault", spec);

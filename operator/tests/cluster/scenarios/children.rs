@@ -5,8 +5,8 @@ use serde_json::json;
 use super::{
     broker, condition, delete, edit, get, messages, orders, orders_are_placed, ready, remember_pods, same_pod,
 };
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 const WITH_EVERYTHING: &[Act] = &[everything, remember_pods];
 
@@ -81,7 +81,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[|world| {
         world.server.write(|store| {
-            crate::api::created(store, json!({
+            crate::cluster::api::created(store, json!({
                 "apiVersion": "v1", "kind": "Service", "metadata": { "name": "orders-cmq", "namespace": "shop" },
                 "spec": { "selector": { "app": "another" }, "ports": [{ "port": 80 }] },
             }))

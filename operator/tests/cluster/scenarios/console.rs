@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{annotate, broker, decoded, delete, get, ready, secret};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 fn console(world: &World) -> Value {
     get(world, "Secret", "cmq-console")

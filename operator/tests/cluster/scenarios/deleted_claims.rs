@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{condition, delete, get, messages, pod, ready, remember_pods, same_pod, set, shared, three};
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 const ONE_POD: &[Act] = &[shared, fill, remember_pods];
 
@@ -78,7 +78,7 @@ fn policy_fails(world: &World) {
         "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
         "metadata": { "name": "bus-cmq", "namespace": super::SHOP }, "spec": { "podSelector": {} },
     });
-    world.server.write(|store| crate::api::created(store, policy));
+    world.server.write(|store| crate::cluster::api::created(store, policy));
     set(world, "Broker", "bus", "/spec/networkPolicy", json!({ "clients": { "names": ["shop"] } }));
 }
 

@@ -8,10 +8,10 @@ use super::{
     SHOP, annotate, broker, condition, delete, delete_in_foreground, get, messages, orders,
     orders_are_placed, queue, shared,
 };
-use crate::api::kinds::named;
-use crate::api::store::Deletion;
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::Deletion;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 fn own(world: &World, deletion: &str, volumes: &str) {
     let broker = json!({ "storage": { "deletionPolicy": volumes } });

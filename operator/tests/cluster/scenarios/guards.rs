@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{broker, condition, get, ready, remember_pods, same_pod, secret, set, three};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 fn one(world: &World) {
     broker(world, "bus", json!({}));
@@ -43,7 +43,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 assert!(same_pod(world, "bus-cmq-0"), "the image is not tried again");
                 assert_eq!(condition(world, "Broker", "bus", "Ready"), "True RolloutStuck");
                 assert_eq!(get(world, "Broker", "bus")["status"]["storage"]["smallestCapacity"], "20Gi");
-                change(world, "image", crate::operator::IMAGE);
+                change(world, "image", crate::cluster::operator::IMAGE);
             },
         ],
         |world| ready(world, "Broker", &["bus"]),

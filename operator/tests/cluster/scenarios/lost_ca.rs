@@ -5,8 +5,8 @@ use serde_json::json;
 
 use super::trust::{skip_days, with_client_tls};
 use super::{annotate, condition, decoded, delete, get, ready, says, secret, shared};
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 /// An order from before the loss must not count as consent.
 const ROTATED_BEFORE: &[Act] = &[with_client_tls, |world| order(world, "old")];

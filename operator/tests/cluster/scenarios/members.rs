@@ -8,8 +8,8 @@ use super::{
     annotate, broker, condition, delete, get, messages, orders, orders_are_placed, pod, queue, ready,
     remember_pods, same_pod, set, three,
 };
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 const ONE: &[Act] = &[orders, orders_are_placed, remember_pods];
 const THREE: &[Act] = &[

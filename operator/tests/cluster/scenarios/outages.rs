@@ -3,9 +3,9 @@
 use serde_json::json;
 
 use super::{SHOP, broker, condition, delete, get, ready, set, three};
-use crate::api::admission::{NO_MONITORS, NO_WEBHOOK};
-use crate::scenario::Scenario;
-use crate::world::{NO_REGISTRY, NO_RESIZER, World};
+use crate::cluster::api::admission::{NO_MONITORS, NO_WEBHOOK};
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::{NO_REGISTRY, NO_RESIZER, World};
 
 fn one(world: &World) {
     broker(world, "bus", json!({}));
@@ -14,7 +14,7 @@ fn one(world: &World) {
 fn begin(world: &World, outage: &str) {
     let metadata = json!({ "name": outage, "namespace": SHOP });
     let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-    world.server.write(|store| crate::api::created(store, sign));
+    world.server.write(|store| crate::cluster::api::created(store, sign));
 }
 
 fn end(world: &World, outage: &str) {

@@ -6,9 +6,9 @@ use super::{
     SHOP, annotate, broker, condition, delete, get, messages, orders, queue, ready, remember_pods, same_pod,
     set, shared,
 };
-use crate::api::kinds::named;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 /// The status of the Queue `invoices` of another team.
 fn theirs(world: &World) -> Value {
@@ -29,7 +29,7 @@ fn they_want_invoices(world: &World) {
 fn they_copy_the_finalizer(world: &World) {
     let changed = world.server.write(|store| {
         store.change(
-            crate::api::kinds::named("Queue"),
+            crate::cluster::api::kinds::named("Queue"),
             "default",
             "invoices",
             "kubectl-edit",
@@ -200,7 +200,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                     "metadata": { "name": "invoices", "namespace": "default", "annotations": annotations },
                     "spec": { "brokerRef": { "name": "bus", "namespace": SHOP } },
                 });
-                world.server.write(|store| crate::api::created(store, queue));
+                world.server.write(|store| crate::cluster::api::created(store, queue));
             },
             |world| {
                 they_are_refused(world, "OtherQueueDeclares");

@@ -6,9 +6,9 @@ use super::{
     broker, condition, delete, edit, get, messages, orders, orders_are_placed, pod, ready, remember_pods,
     same_pod, secret, set, shared, three,
 };
-use crate::api::admission::QUOTA;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::admission::QUOTA;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 /// A priority class that the cluster lacks.
 fn unknown_class() -> Value {
@@ -19,7 +19,7 @@ fn unknown_class() -> Value {
 pub(crate) fn quota(world: &World) {
     let metadata = json!({ "name": QUOTA, "namespace": super::SHOP });
     let quota = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-    world.server.write(|store| crate::api::created(store, quota));
+    world.server.write(|store| crate::cluster::api::created(store, quota));
 }
 
 /// The message of a condition.

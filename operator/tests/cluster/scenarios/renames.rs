@@ -9,8 +9,8 @@ use super::{
     annotate, apply, broker, condition, delete, delete_in_foreground, get, messages, orders_are_placed,
     queue, ready, says, set,
 };
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 const OBJECTS: [(&str, &str); 4] =
     [("Queue", "dead"), ("Queue", "orders"), ("Topic", "events"), ("Subscription", "billing")];

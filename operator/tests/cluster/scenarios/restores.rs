@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::backups::{account, allow_account};
 use super::storage::backup;
 use super::{broker, condition, get, messages, queue, ready, secret, set};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 fn paused_pods(world: &World) -> usize {
     let flag = |ordinal: i32| world.brokers().setting(&format!("shop/bus-cmq-{ordinal}"), "CMQ_PUSH_PAUSED");

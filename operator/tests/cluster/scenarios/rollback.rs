@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{allow_removal, annotate, broker, condition, get, ready, set, text};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 const FENCE: &str = "cmq.dev/rollback-fence";
 

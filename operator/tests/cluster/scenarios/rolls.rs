@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{annotate, broker, condition, get, pod, ready, remember_pods, same_pod, set, text, three};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 fn new_image(world: &World) {
     set(world, "Broker", "bus", "/spec/image", json!("registry.test/cmq-broker:2"));
@@ -69,7 +69,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             |world| {
                 let good = &get(world, "Pod", "bus-cmq-2")["metadata"]["labels"]["controller-revision-hash"];
                 assert_eq!(get(world, "StatefulSet", "bus-cmq")["status"]["currentRevision"], *good);
-                set(world, "Broker", "bus", "/spec/image", json!(crate::operator::IMAGE));
+                set(world, "Broker", "bus", "/spec/image", json!(crate::cluster::operator::IMAGE));
                 // Whether the new claims grew or were replaced hangs on time.
                 set(world, "Broker", "bus", "/spec/replicas", json!(3));
             },

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use super::{
     SHOP, annotate, apply_in, broker, condition, delete, get, messages, queue, ready, says, set, shared,
 };
-use crate::api::kinds::named;
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(

@@ -6,12 +6,12 @@ use super::{
     annotate, broker, condition, get, messages, orders, orders_are_placed, pod, queue, ready, remember_pods,
     same_pod, set, shared, three,
 };
-use crate::api::admission::FROZEN;
-use crate::api::kinds::named;
-use crate::api::store::Deletion;
-use crate::operator::IMAGE;
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::api::admission::FROZEN;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::Deletion;
+use crate::cluster::operator::IMAGE;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 const WITH_ORDERS: &[Act] = &[orders, orders_are_placed, remember_pods];
 
@@ -221,7 +221,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 forged["spec"]["replicas"] = json!(0);
                 forged["spec"]["selector"]["matchLabels"] = json!({ "app": "ghost" });
                 forged["spec"]["template"]["metadata"]["labels"] = json!({ "app": "ghost" });
-                world.server.write(|store| crate::api::created(store, forged));
+                world.server.write(|store| crate::cluster::api::created(store, forged));
             },
             |world| world.upgrade("registry.test/cmq-broker:2"),
         ],
@@ -352,7 +352,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[single, remember_pods, |world| {
         let metadata = json!({ "name": FROZEN, "namespace": super::SHOP });
         let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-        world.server.write(|store| crate::api::created(store, sign));
+        world.server.write(|store| crate::cluster::api::created(store, sign));
         pause_others(world, true);
     }]),
     Scenario::new(

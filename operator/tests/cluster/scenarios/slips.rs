@@ -6,8 +6,8 @@ use super::{
     SHOP, annotate, broker, condition, get, messages, orders_are_placed, queue, ready, remember_pods,
     same_pod, says, secret, set, shared,
 };
-use crate::scenario::Scenario;
-use crate::world::{SMALL_NODE, World};
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::{SMALL_NODE, World};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
@@ -162,7 +162,7 @@ fn is_held(world: &World, kind: &str) {
 
 fn small_node(world: &World) {
     let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": SMALL_NODE, "namespace": SHOP } });
-    world.server.write(|store| crate::api::created(store, sign));
+    world.server.write(|store| crate::cluster::api::created(store, sign));
 }
 
 fn request(world: &World, cpu: &str) {

@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::{apply, broker, condition, decoded, delete, get, messages, orders, queue, ready, secret, set};
-use crate::api::admission::KUBERNETES_1_31;
-use crate::api::kinds::named;
-use crate::scenario::Scenario;
-use crate::world::{NO_RESIZER, World};
+use crate::cluster::api::admission::KUBERNETES_1_31;
+use crate::cluster::api::kinds::named;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::{NO_RESIZER, World};
 
 fn fifo_without_broker(world: &World) {
     queue(world, "orders.fifo", json!({ "fifo": {} }));
@@ -143,7 +143,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         for name in [KUBERNETES_1_31, NO_RESIZER] {
             let metadata = json!({ "name": name, "namespace": super::SHOP });
             let switch = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-            world.server.write(|store| crate::api::created(store, switch));
+            world.server.write(|store| crate::cluster::api::created(store, switch));
         }
         set(world, "Queue", "orders", "/spec/broker/storage/size", json!("200Gi"));
     }]),

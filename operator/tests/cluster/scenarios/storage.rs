@@ -6,8 +6,8 @@ use super::{
     SHOP, annotate, broker, condition, delete, get, messages, orders, orders_are_placed, ready,
     remember_pods, same_pod, set, three,
 };
-use crate::scenario::Scenario;
-use crate::world::{NO_REGISTRY, World};
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::{NO_REGISTRY, World};
 
 /// What the operator says of a claim that outlived its Broker.
 fn volume(world: &World, claim: &str) -> Value {
@@ -20,7 +20,7 @@ pub(super) fn backup(world: &World) {
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": { "name": "backup", "namespace": SHOP },
         "spec": { "accessModes": ["ReadWriteOnce"], "resources": { "requests": { "storage": "1Gi" } } },
     });
-    world.server.write(|store| crate::api::created(store, claim));
+    world.server.write(|store| crate::cluster::api::created(store, claim));
     world.brokers().keep_backup("backup", "latest", "found", 3);
 }
 
@@ -121,7 +121,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[backup, |world| {
         let metadata = json!({ "name": NO_REGISTRY, "namespace": SHOP });
         let outage = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-        world.server.write(|store| crate::api::created(store, outage));
+        world.server.write(|store| crate::cluster::api::created(store, outage));
         three(world);
     }]),
     Scenario::new(

@@ -9,11 +9,11 @@ use super::{
     SHOP, annotate, apply, apply_in, broker, condition, decoded, delete, get, messages, queue, ready,
     remember_pods, same_pod, says, set, text,
 };
-use crate::api::issuer::ISSUER;
-use crate::api::kinds::named;
-use crate::api::store::Deletion;
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::api::issuer::ISSUER;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::Deletion;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 pub(super) mod revocation;
 

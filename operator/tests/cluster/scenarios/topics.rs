@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 use super::{
     SHOP, annotate, apply, apply_in, broker, condition, delete, get, orders, queue, ready, secret, set,
 };
-use crate::api::kinds::named;
-use crate::api::store::Deletion;
-use crate::broker::topics::Topics;
-use crate::scenario::{Act, Scenario};
-use crate::world::World;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::Deletion;
+use crate::cluster::broker::topics::Topics;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::world::World;
 
 pub(super) mod undelivered;
 
@@ -87,16 +87,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 fn all_kinds_stay_ready_through_a_short_outage_and_none_through_a_long_one() {
     use std::time::Duration;
 
-    use crate::operator::{Operator, run_to_rest};
-    use crate::world::{NO_REGISTRY, Snapshot};
+    use crate::cluster::operator::{Operator, run_to_rest};
+    use crate::cluster::world::{NO_REGISTRY, Snapshot};
 
-    crate::scenario::simulated(async {
-        let (world, faults) = (World::start(Snapshot::empty(), &[]), crate::faults::Faults::default());
+    crate::cluster::scenario::simulated(async {
+        let (world, faults) =
+            (World::start(Snapshot::empty(), &[]), crate::cluster::faults::Faults::default());
         let mut operator = Operator::start(&world, &faults);
         EVERYTHING[0](&world);
         run_to_rest(&world, &faults, &mut operator).await;
         let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": NO_REGISTRY, "namespace": SHOP } });
-        world.server.write(|store| crate::api::created(store, sign));
+        world.server.write(|store| crate::cluster::api::created(store, sign));
         delete(&world, "Pod", "bus-cmq-0");
         for expected in ["True", "False"] {
             tokio::time::sleep(Duration::from_secs(50)).await;

@@ -10,8 +10,8 @@ use serde_json::json;
 use super::{
     annotate, condition, get, orders, orders_are_placed, ready, remember_pods, same_pod, secret, set, shared,
 };
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 /// The Secret of the client port's certificate.
 const CLIENT_TLS: &str = "bus-cmq-client-tls";

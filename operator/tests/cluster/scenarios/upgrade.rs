@@ -4,8 +4,8 @@ use cmq_admin::{EngineInfo, EngineWait};
 use serde_json::{Value, json};
 
 use super::{annotate, get, queue, ready, text};
-use crate::scenario::Scenario;
-use crate::world::World;
+use crate::cluster::scenario::Scenario;
+use crate::cluster::world::World;
 
 fn upgrade_waits_for(world: &World, nodes: &[u64]) {
     let wait = EngineWait { version: 2, left_ms: 3_600_000, nodes: nodes.into() };

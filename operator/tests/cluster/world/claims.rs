@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::api::admission::bytes;
-use crate::api::kinds::named;
-use crate::api::store::{Store, place};
-use crate::broker::Brokers;
+use crate::cluster::api::admission::bytes;
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::{Store, place};
+use crate::cluster::broker::Brokers;
 
 use super::{NO_RESIZER, Timers, all, change, ends, uid};
 

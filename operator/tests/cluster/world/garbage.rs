@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::api::kinds::named;
-use crate::api::store::{Deletion, FOREGROUND, Store, owners};
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::{Deletion, FOREGROUND, Store, owners};
 
 use super::uid;
 

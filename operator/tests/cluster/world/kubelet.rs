@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 
-use crate::api::kinds::named;
-use crate::api::store::{Store, place};
-use crate::broker::{Brokers, Launch};
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::{Store, place};
+use crate::cluster::broker::{Brokers, Launch};
 
 use super::claims::{claim_of, mounted};
 use super::{NO_REGISTRY, SMALL_NODE, Timers, all, ends, report, uid};

@@ -1,7 +1,7 @@
 //! The end of a namespace: everything in it is deleted, and when nothing is left, so is the namespace.
 
-use crate::api::kinds::named;
-use crate::api::store::{Deletion, Store, place};
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::{Deletion, Store, place};
 
 use super::{all, ends};
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use crate::api::kinds::named;
-use crate::api::store::{Deletion, Store, owners, place};
+use crate::cluster::api::kinds::named;
+use crate::cluster::api::store::{Deletion, Store, owners, place};
 
 use super::{all, change, ends, report, uid};
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use serde_json::{Map, Value, json};
 
 use super::{Change, Key, LOG_MAX, Object, Store, owners, place};
-use crate::api::admission;
-use crate::api::defaults;
-use crate::api::fields::{self, Manager};
-use crate::api::kinds::{Kind, named};
-use crate::api::refusal::Refusal;
+use crate::cluster::api::admission;
+use crate::cluster::api::defaults;
+use crate::cluster::api::fields::{self, Manager};
+use crate::cluster::api::kinds::{Kind, named};
+use crate::cluster::api::refusal::Refusal;
 
 impl Store {
     /// Takes an owner out of whatever it owns.
@@ -97,7 +97,7 @@ impl Store {
     ) -> Arc<Value> {
         let mut new = with_managers(new, &managers);
         new["metadata"]["resourceVersion"] = json!((self.revision + 1).to_string());
-        crate::statuses::record(&new);
+        crate::cluster::statuses::record(&new);
         let value = Arc::new(new);
         let (namespace, name) = place(&value);
         let key = (kind.name, namespace, name);

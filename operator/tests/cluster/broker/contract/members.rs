@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::broker::{Brokers, Process, Volume};
+use crate::cluster::broker::{Brokers, Process, Volume};
 
 /// The arguments of a broker, a line each; set for the processes that are only that.
 const ARGUMENTS: &str = "CMQ_CONTRACT_BROKER";
@@ -50,7 +50,12 @@ impl Real {
         }
         let log = File::create(dir.with_extension("log")).unwrap();
         let mut command = Command::new(env::current_exe().unwrap());
-        command.args(["--ignored", "--exact", "broker::contract::members::only_a_broker", "--nocapture"]);
+        command.args([
+            "--ignored",
+            "--exact",
+            "cluster::broker::contract::members::only_a_broker",
+            "--nocapture",
+        ]);
         command.env(ARGUMENTS, arguments).stdout(Stdio::null()).stderr(log);
         Self { process: command.spawn().unwrap(), admin, peer }
     }

@@ -5,7 +5,7 @@ use cmq_broker::service::topics::testing::{message, publish};
 use serde_json::{Value, json};
 
 use super::real::Real;
-use crate::broker::topics::Topics;
+use crate::cluster::broker::topics::Topics;
 
 fn problems(response: &Outcomes) -> Vec<Option<ProblemCode>> {
     fn code<T>(outcome: &Outcome<T>) -> Option<ProblemCode> {

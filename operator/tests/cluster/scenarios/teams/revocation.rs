@@ -6,13 +6,13 @@ use super::{
     BANK, BANK_IS_FIRST, ROLE, SHOP_ALONE, base, grants, guards_metrics, is_fenced, of_bank, revoke, shared,
     shut_out, subjects, subscribe,
 };
-use crate::operator::NO_ROLES;
-use crate::scenario::{Act, Scenario};
-use crate::scenarios::access::file;
-use crate::scenarios::{
+use crate::cluster::operator::NO_ROLES;
+use crate::cluster::scenario::{Act, Scenario};
+use crate::cluster::scenarios::access::file;
+use crate::cluster::scenarios::{
     SHOP, annotate, condition, delete, get, queue, ready, remember_pods, same_pod, says, secret, set,
 };
-use crate::world::World;
+use crate::cluster::world::World;
 
 const WITH_HELD_ROLE: &[Act] = &[shared, |world| base(world, SHOP), |world| switch(world, true), hold_role];
 
@@ -23,7 +23,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
             |world| {
                 let metadata = json!({ "name": NO_ROLES, "namespace": SHOP });
                 let marker = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
-                world.server.write(|store| crate::api::created(store, marker));
+                world.server.write(|store| crate::cluster::api::created(store, marker));
                 switch(world, false);
             },
             release_role,
