@@ -2,12 +2,15 @@
 //! processes in the pods. [`scenarios`] says what happens to it, and [`sweep`] what goes wrong meanwhile.
 
 mod api;
+mod applied;
 mod broker;
 mod counts;
+mod declared;
 mod end;
 mod eviction;
 mod faults;
 mod lease;
+mod library;
 mod operator;
 mod quota;
 mod recovery;

@@ -13,7 +13,7 @@ use cmq_operator::admin::{
     QueueDeclarations, QueuePage,
 };
 use cmq_operator::config::Options;
-use cmq_operator::context::{Clock, Context, Settings};
+use cmq_operator::context::{Clock, Context, Settings, Writers};
 use cmq_operator::metrics::Metrics;
 use cmq_operator::watch::Scope;
 use futures_util::FutureExt;
@@ -108,6 +108,13 @@ impl Drop for Operator {
     fn drop(&mut self) {
         self.kill();
     }
+}
+
+/// A context on which no controller runs yet.
+pub(crate) fn context(world: &World) -> (Arc<Context>, Writers) {
+    let (faults, ended) = Default::default();
+    let life = Arc::new(Life { world: world.clone(), faults, ended, is_confined: false, binding: None });
+    Context::new(world.server.plain_client(), settings(), life.clone(), life, Arc::new(Metrics::new()))
 }
 
 pub(crate) fn settings() -> Settings {
