@@ -143,6 +143,13 @@ pub struct QueueStatus {
 
 extends!(QueueStatus, queue::QueueStatus, [schedules]);
 
+impl Queue {
+    /// The name by which clients call this queue: `spec.queueName`, else `metadata.name`, else nothing.
+    pub fn wire_name(&self) -> &str {
+        self.spec.wire_name(&self.metadata)
+    }
+}
+
 /// The attributes of a topic, and the Broker that it is on.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Topic", namespaced)]

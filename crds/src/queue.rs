@@ -2,6 +2,7 @@
 
 use cmq_admin::QueueSettings;
 use kube::CustomResource;
+use kube::core::ObjectMeta;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -275,7 +276,13 @@ impl Default for QueueSpec {
 impl Queue {
     /// The name by which clients call this queue: `spec.queueName`, else `metadata.name`, else nothing.
     pub fn wire_name(&self) -> &str {
-        self.spec.queue_name.as_deref().or(self.metadata.name.as_deref()).unwrap_or_default()
+        self.spec.wire_name(&self.metadata)
+    }
+}
+
+impl QueueSpec {
+    pub(crate) fn wire_name<'a>(&'a self, metadata: &'a ObjectMeta) -> &'a str {
+        self.queue_name.as_deref().or(metadata.name.as_deref()).unwrap_or_default()
     }
 }
 
