@@ -57,7 +57,7 @@ macro_rules! extends {
 pub mod backup;
 
 /// The pods that serve queues, their volumes, and who may call them. A broker that runs alone ignores all of it.
-#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Broker", namespaced)]
 #[kube(status = "broker::BrokerStatus", derive = "PartialEq")]
 #[kube(validation = sharing::naming_kept(), validation = sharing::self_service_has_tokens())]

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use cmq_crds::accepted;
+use cmq_crds::accepted::{self, Accepted};
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions, PropagationPolicy};
@@ -12,8 +12,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::consent;
+use crate::consent::InForce;
 use crate::labels::{FIELD_MANAGER, STATUS_MANAGER};
+use crate::watch::Watchable;
+pub use compat::status;
+
+mod compat;
 
 /// Why a child was not applied or removed.
 #[derive(Debug, thiserror::Error)]
@@ -93,10 +97,20 @@ where
 }
 
 /// Writes the status of an object, with the record of its accepted spec. One that is gone has no need of it.
-///
-/// # Errors
-/// As the API server says; a conflict when the object was made anew under its name.
-pub async fn status<K>(client: &Client, object: &K, status: &impl Serialize) -> kube::Result<()>
+pub(crate) async fn write_status<K: Watchable>(
+    client: &Client,
+    object: &InForce<K>,
+    status: &impl Serialize,
+) -> kube::Result<()> {
+    patch_status::<K>(client, object, object.accepted(), status).await
+}
+
+async fn patch_status<K>(
+    client: &Client,
+    object: &K,
+    record: Option<&Accepted>,
+    status: &impl Serialize,
+) -> kube::Result<()>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + Debug + DeserializeOwned,
@@ -110,7 +124,7 @@ where
     });
     let parameters = PatchParams::apply(STATUS_MANAGER).force();
     let (name, mut with_record) = (object.name_any(), body.clone());
-    if let Some(record) = consent::record(object) {
+    if let Some(record) = record {
         with_record["status"][accepted::FIELD] = json!(record);
     }
     let written = match api.patch_status(&name, &parameters, &Patch::Apply(with_record)).await {

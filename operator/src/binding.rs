@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use cmq_admin::AccessKey;
 use cmq_admin::access::{StaticKey, check_static_keys};
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use cmq_crds::queue::BindingCredentials;
 use cmq_crds::queue::status::Binding;
 use cmq_crds::reference::SecretKeyRef;

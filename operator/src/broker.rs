@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::{Broker, Queue};
 use futures_util::{StreamExt, future};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
@@ -16,18 +16,19 @@ use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::reflector::ObjectRef;
-use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::Event;
 use kube::{Api, Client, ResourceExt};
 use tokio::time::timeout;
 
 use crate::apply::ApplyError;
 use crate::condition::{ConditionType, Finding, State, merge};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue::neighbours::Part;
 use crate::reason::Reason;
 use crate::wakes::Key;
-use crate::{apply, consent, finalizer, issuer, labels, retry, watch};
+use crate::watch::{self, Feed};
+use crate::{apply, finalizer, issuer, labels, retry};
 use observe::Observed;
 use refusal::Refusal;
 use status::Outcome;
@@ -35,20 +36,20 @@ use status::Outcome;
 mod access;
 mod advance;
 mod backup;
-pub mod build;
 mod certificates;
 mod cleanup;
 pub mod cluster;
+mod compat;
 mod console;
 mod fence;
 mod keeper;
 mod members;
-pub mod model;
 mod observe;
 mod pause;
 mod pods;
 mod quorum;
 pub mod refusal;
+pub(crate) mod render;
 mod roll;
 mod self_service;
 pub(crate) mod served;
@@ -61,6 +62,7 @@ mod upgrade;
 mod volumes;
 
 pub(crate) use backup::trouble as backup_trouble;
+pub use compat::{build, controller, model};
 
 /// Brokers looked at at once in one part of the scope.
 const CONCURRENCY: u16 = 4;
@@ -81,22 +83,22 @@ const PERSON_WAIT_MAX: Duration = Duration::from_secs(60);
 const FAILURES_UNTOLD: u32 = 3;
 
 /// Runs until `stop`, then ends once running looks have ended.
-pub async fn controller(
+pub(crate) async fn run(
     context: Arc<Context>,
-    writers: Vec<Writer<Broker>>,
+    feeds: Vec<Feed<Broker>>,
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
     let config = Config::default().concurrency(CONCURRENCY).debounce(DEBOUNCE);
-    let parts = context.settings.scope.parts().into_iter().zip(writers).zip(&context.broker_wakes);
-    let controllers = parts.map(|((part, writer), wakes)| {
-        let (store, seen) = (writer.as_reader(), context.clone());
+    let parts = context.settings.scope.parts().into_iter().zip(feeds).zip(&context.broker_wakes);
+    let controllers = parts.map(|((part, feed), wakes)| {
+        let (store, seen) = (feed.store(), context.clone());
         let mut listed = Part::new(part);
-        let brokers = watch::own_kind(&context.client, part, writer, move |event| {
+        let brokers = feed.watch(&context.client, part, move |event| {
             if let Event::Delete(broker) = event {
                 seen.contested.forget(&Key::of(broker));
                 seen.without_roles.forget(&Key::of(broker));
             }
-            seen.tell(seen.neighbours.broker_event(&mut listed, event));
+            seen.tell(seen.neighbours.note_broker(&mut listed, event));
         });
         let controller = Controller::for_stream(brokers, store)
             .reconcile_on(wakes.clone().stream())
@@ -115,7 +117,11 @@ pub async fn controller(
 
 /// A controller that looks at a Broker when something of it changes or goes. Metadata is enough: what is there is read anew.
 /// Secrets are not watched, for the right to do so is the right to read all of them: one that goes comes back with the next look.
-fn triggered(controller: Controller<Broker>, client: &Client, part: Option<&str>) -> Controller<Broker> {
+fn triggered(
+    controller: Controller<InForce<Broker>>,
+    client: &Client,
+    part: Option<&str>,
+) -> Controller<InForce<Broker>> {
     controller
         .watches_stream(watch::children::<StatefulSet>(client, part), owner)
         .watches_stream(watch::children::<Pod>(client, part), owner)
@@ -130,7 +136,7 @@ fn triggered(controller: Controller<Broker>, client: &Client, part: Option<&str>
 }
 
 /// The Broker that something belongs to by its label.
-fn owner<K: ResourceExt>(child: K) -> Option<ObjectRef<Broker>> {
+fn owner<K: ResourceExt>(child: K) -> Option<ObjectRef<InForce<Broker>>> {
     let name = child.labels().get(labels::INSTANCE)?;
     Some(ObjectRef::new(name).within(&child.namespace()?))
 }
@@ -180,7 +186,10 @@ enum Failure {
 }
 
 /// Never fails: what goes wrong is in the status of the object, in the log and in the metrics, and decides about the next look.
-async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action, std::convert::Infallible> {
+async fn reconcile(
+    broker: Arc<InForce<Broker>>,
+    context: Arc<Context>,
+) -> Result<Action, std::convert::Infallible> {
     let counted = context.metrics.reconcile("broker");
     let key = Key::of(&*broker);
     let (namespace, name) = (&*key.namespace, &*key.name);
@@ -206,7 +215,7 @@ async fn reconcile(broker: Arc<Broker>, context: Arc<Context>) -> Result<Action,
         counted.failed("forbidden");
         tracing::warn!(namespace, name, error = message, "the API server refuses a call");
         // The watch may not have shown the last status yet, and would take it back.
-        let current = timeout(TIME_MAX, watch::current(&context.client, &*broker)).await;
+        let current = timeout(TIME_MAX, watch::current(&context.client, &**broker)).await;
         let current = current.ok().and_then(Result::ok).flatten();
         // Without the right to write the status nothing is left but the log.
         let _ = forbidden(current.as_ref().unwrap_or(&broker), &context, reason, &message).await;
@@ -254,7 +263,7 @@ fn is_paused(broker: &Broker) -> bool {
 /// Takes every step that can be taken now. What keeps a Broker from going on is a part of the outcome; an error may pass, and is in
 /// the status only when it lasts.
 async fn advance(
-    broker: &Broker,
+    broker: &InForce<Broker>,
     context: &Context,
     observed: &Observed,
     outcome: &mut Outcome<'_>,
@@ -290,12 +299,13 @@ async fn advance(
 }
 
 /// What is seen before anything is done; of certificates, what was known before.
-fn seen<'a>(broker: &Broker, observed: &'a Observed) -> Outcome<'a> {
+fn seen<'a>(broker: &InForce<Broker>, observed: &'a Observed) -> Outcome<'a> {
     let before = broker.status.as_ref().and_then(|status| status.certificates.as_ref());
     let expire = before.and_then(|ends| Some(ends.internal_not_after.as_ref()?.0));
     let client_expires = before.and_then(|ends| Some(ends.client_not_after.as_ref()?.0));
     Outcome {
         certificates: certificates::Standing { expire, client_expires, ..certificates::Standing::default() },
+        pending_consent: broker.pending_consent(),
         pods: &observed.pods,
         claims: &observed.claims,
         infos: &observed.infos,
@@ -388,7 +398,7 @@ pub(crate) async fn adopts_volumes(context: &Context, broker: &Broker) -> kube::
 }
 
 /// A look at a Broker that is being deleted. As long as something blocks that, it is kept as any other.
-async fn leave(broker: &Broker, context: &Context) -> Result<Option<Duration>, Failure> {
+async fn leave(broker: &InForce<Broker>, context: &Context) -> Result<Option<Duration>, Failure> {
     let observed = observe::observe(context, broker).await?;
     let step = cleanup::advance(context, broker, &observed).await?;
     let blocked = match step {
@@ -423,11 +433,11 @@ async fn leave(broker: &Broker, context: &Context) -> Result<Option<Duration>, F
 fn queues(broker: &Broker, context: &Context) -> usize {
     let (namespace, name) = (broker.namespace().unwrap_or_default(), broker.name_any());
     let owners: Vec<_> = broker.owner_references().iter().map(|owner| owner.uid.as_str()).collect();
-    let of = |queue: &cmq_crds::queue::Queue| {
+    let of = |queue: &Queue| {
         cleanup::refers(queue, &namespace, &name)
             || queue.metadata.uid.as_deref().is_some_and(|uid| owners.contains(&uid))
     };
-    context.queues.filter(of).len()
+    context.queues().filter(of).len()
 }
 
 fn api(broker: &Broker, context: &Context) -> Api<Broker> {
@@ -435,12 +445,21 @@ fn api(broker: &Broker, context: &Context) -> Api<Broker> {
 }
 
 /// Writes the status where it differs from what is there.
-async fn write_status(broker: &Broker, context: &Context, outcome: &Outcome<'_>) -> kube::Result<()> {
+async fn write_status(
+    broker: &InForce<Broker>,
+    context: &Context,
+    outcome: &Outcome<'_>,
+) -> kube::Result<()> {
     let status = status::status(broker, outcome, context.clock.now());
     apply_status(broker, context, status).await
 }
 
-async fn forbidden(broker: &Broker, context: &Context, reason: Reason, message: &str) -> kube::Result<()> {
+async fn forbidden(
+    broker: &InForce<Broker>,
+    context: &Context,
+    reason: Reason,
+    message: &str,
+) -> kube::Result<()> {
     let mut status = broker.status.clone().unwrap_or_default();
     let ready =
         status.conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True");
@@ -456,16 +475,16 @@ async fn forbidden(broker: &Broker, context: &Context, reason: Reason, message: 
 }
 
 async fn apply_status(
-    broker: &Broker,
+    broker: &InForce<Broker>,
     context: &Context,
     status: cmq_crds::broker::status::BrokerStatus,
 ) -> kube::Result<()> {
-    if broker.status.as_ref() == Some(&status) && consent::is_recorded(broker) {
+    if broker.status.as_ref() == Some(&status) && broker.is_recorded() {
         return Ok(());
     }
     let before = broker.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     context.events.troubles(broker, before, &status.conditions).await;
-    apply::status(&context.client, broker, &status).await
+    apply::write_status(&context.client, broker, &status).await
 }
 
 #[cfg(test)]

@@ -1,9 +1,10 @@
 //! A spec that leaves out a protective field takes effect only with consent. Until then the last accepted spec stays in force.
 //!
-//! Each object is [reviewed](review) as it is read, and gets the spec that is in force. So no controller can act on the other one. The
-//! result of the review travels with the object, in an annotation that exists only in memory, and ends up in its status.
+//! Each object is [reviewed](review) as it is read, and gets the spec that is in force. So no controller can act on the other one.
+//! [`InForce`] keeps the result of the review with the object, until it is written to the status.
 
 use std::collections::BTreeSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use cmq_crds::accepted::{self, Accepted};
 use cmq_crds::annotation::ALLOW_REMOVAL;
@@ -11,17 +12,16 @@ use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::carried;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use authorship::Authorship;
 use guards::Removal;
+pub(crate) use in_force::InForce;
 
 mod authorship;
 mod guards;
+mod in_force;
 
-/// The in-memory annotation. The API server refuses this key, so no user can forge it.
-const REVIEW: &str = "cmq.dev/review (in memory)";
 /// Bytes of the list of removals with their effects. A condition has room for this, the annotation and a remedy.
 const EFFECTS_BYTES_MAX: usize = 600;
 /// Fields that follow the new spec while the rest waits, so that people can still scale, stop, revoke and delete.
@@ -38,25 +38,34 @@ const ALWAYS_FOLLOWED: [&str; 9] = [
 ];
 /// Blocks that say who gets in. They follow the new spec too, unless it lacks them altogether, which is probably a part of the slip.
 const FOLLOWED_IF_WRITTEN: [&str; 5] = ["access", "tls", "allowedNamespaces", "networkPolicy", "push"];
+/// Blocks of a Queue's spec whose types drop a written default, such as `push.paused: false`. The guards tell that from an omission.
+const KEPT_AS_WRITTEN: [&str; 2] = ["/broker/backup", "/broker/push"];
 
-#[derive(Default, Serialize, Deserialize)]
-struct Review {
+/// What [`review`] found. The default is that of an object without protective fields.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Review {
     /// What `status.accepted` should be.
     accepted: Option<Accepted>,
     /// Whether the status has something else.
     is_unrecorded: bool,
     /// What waits for consent.
     held: Option<String>,
+    /// The blocks of [`KEPT_AS_WRITTEN`] that the spec has.
+    written: Vec<(&'static str, Value)>,
 }
 
 impl Review {
-    fn of(object: &impl Resource) -> Self {
-        object.annotations().get(REVIEW).and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+    /// Changes whenever the outcome of the review does, which can happen within one generation.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        let accepted = self.accepted.as_ref().map(|it| (&it.spec, &it.used_consents));
+        (accepted, self.is_unrecorded, &self.held).hash(&mut hasher);
+        hasher.finish()
     }
 }
 
 /// Gives an object of our kinds the spec that is in force. Pure.
-pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) {
+pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> Review {
     let recorded = Accepted::deserialize(&object["status"][accepted::FIELD]).ok();
     let named = named(&object["metadata"]);
     let mut used: BTreeSet<_> = recorded.iter().flat_map(|it| it.used_consents.clone()).collect();
@@ -79,42 +88,34 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) {
     let needs_record =
         !is_own_broker(kind, object) && (guards::protects(kind, &object["spec"]) || !used.is_empty());
     let accepted = needs_record.then(|| Accepted::new(object["spec"].to_string(), Vec::from_iter(used)));
-    if accepted.is_some() || recorded.is_some() {
-        let review = Review { is_unrecorded: accepted != recorded, accepted, held };
-        object["metadata"]["annotations"][REVIEW] = json!(review).to_string().into();
-    }
-}
-
-/// Why the newest spec of an object is not in force, if it waits for consent.
-pub(crate) fn pending(object: &impl Resource) -> Option<Verdict> {
-    let detail = format!("the previous spec stays in force, because this one {}", Review::of(object).held?);
-    Some(Verdict::user_error(AnyReason::ConsentRequired, detail))
-}
-
-/// What every write of the object's status must include.
-pub(crate) fn record(object: &impl Resource) -> Option<Accepted> {
-    Review::of(object).accepted
-}
-
-/// Whether the status of an object has its [`record`].
-pub(crate) fn is_recorded(object: &impl Resource) -> bool {
-    !Review::of(object).is_unrecorded
+    let written =
+        KEPT_AS_WRITTEN.into_iter().filter_map(|at| Some((at, object["spec"].pointer(at)?.clone())));
+    Review { is_unrecorded: accepted != recorded, accepted, held, written: written.collect() }
 }
 
 /// Fails if a renamed object leaves out protective fields of its predecessor without consent.
-pub(crate) fn check_successor<K>(predecessor: &K, successor: &K) -> Result<(), Verdict>
+pub(crate) fn check_successor<K>(predecessor: &InForce<K>, successor: &InForce<K>) -> Result<(), Verdict>
 where
     K: Resource<DynamicType = ()> + Serialize,
 {
-    let (kind, old, new) = (K::kind(&()), carried::to_json(predecessor), carried::to_json(successor));
+    let (kind, old, new) = (K::kind(&()), as_written(predecessor), as_written(successor));
     let removals = guards::removals(&kind, &old["spec"], &new["spec"], &Authorship::default());
     // A renamed manifest brings the annotation of its predecessor along.
-    let used = record(predecessor).into_iter().flat_map(|it| it.used_consents).collect();
+    let used = predecessor.accepted().into_iter().flat_map(|it| it.used_consents.clone()).collect();
     let Some(held) = lacking_consent(&removals, &named(&new["metadata"]), &used) else {
         return Ok(());
     };
     let detail = format!("{kind} {} does not take over, because it {held}", successor.name_any());
     Err(Verdict::waiting(AnyReason::ConsentRequired, detail))
+}
+
+/// An object as JSON, with the blocks of [`KEPT_AS_WRITTEN`] as their author wrote them.
+fn as_written<K: Serialize>(object: &InForce<K>) -> Value {
+    let mut json = json!(**object);
+    for (path, block) in &object.review().written {
+        set(&mut json["spec"], path, Some(block.clone()));
+    }
+    json
 }
 
 /// Whether an object has anything to protect yet.

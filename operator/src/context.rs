@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cmq_crds::broker::{Broker, ImagePullPolicy};
+use cmq_crds::current;
 use cmq_crds::queue::Queue;
 use jiff::Timestamp;
 use k8s_openapi::NamespaceResourceScope;
@@ -13,6 +14,7 @@ use kube::{Api, Client, Resource};
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
 use crate::broker::turns::Turns;
 use crate::config::Options;
+use crate::consent::InForce;
 use crate::events::Events;
 use crate::issuer::IssuerCache;
 use crate::metrics::Metrics;
@@ -22,7 +24,7 @@ use crate::queue::neighbours::{Concerned, Neighbours};
 use crate::retry::Failures;
 use crate::topics::PubSub;
 use crate::wakes::{Key, Wakes};
-use crate::watch::{Scope, View};
+use crate::watch::{Cache, Objects, Scope, View};
 
 /// What the operator is configured with.
 #[derive(Clone, Debug)]
@@ -79,6 +81,10 @@ pub struct Context {
     pub brokers: View<Broker>,
     /// Queues as last seen by the watch; may be behind the API server.
     pub queues: View<Queue>,
+    /// The Brokers with all their fields. The operator reads them by [`Context::brokers()`], and never the public view.
+    pub(crate) broker_cache: Cache<current::Broker>,
+    /// The same for Queues, read by [`Context::queues()`].
+    pub(crate) queue_cache: Cache<current::Queue>,
     /// Topics and Subscriptions.
     pub(crate) pubsub: PubSub,
     /// Declares and withdraws queues, many in one call.
@@ -119,9 +125,9 @@ pub struct Context {
 
 /// The writing ends of a [`Context`]'s views; each controller fills the view of its kind, a writer for each part of the scope.
 pub struct Writers {
-    /// Fills [`Context::brokers`].
+    /// Fills [`Context::brokers`](field@Context::brokers).
     pub brokers: Vec<Writer<Broker>>,
-    /// Fills [`Context::queues`].
+    /// Fills [`Context::queues`](field@Context::queues).
     pub queues: Vec<Writer<Queue>>,
 }
 
@@ -151,6 +157,8 @@ impl Context {
         let events = Events::new(client.clone());
         let wakes = || settings.scope.parts().iter().map(|_| Arc::default()).collect();
         let context = Self {
+            broker_cache: Cache::new(&settings.scope),
+            queue_cache: Cache::new(&settings.scope),
             pubsub: PubSub::new(&settings.scope),
             batcher: Batcher::new(connector.clone()),
             identities: Identities::new(client.clone(), clock.clone()),
@@ -180,6 +188,16 @@ impl Context {
         (Arc::new(context), Writers { brokers: broker_writers, queues: queue_writers })
     }
 
+    /// The Brokers as last seen by the watch.
+    pub(crate) fn brokers(&self) -> Objects<'_, current::Broker, Broker> {
+        self.broker_cache.objects_or(&self.brokers, InForce::from_released)
+    }
+
+    /// The Queues as last seen by the watch.
+    pub(crate) fn queues(&self) -> Objects<'_, current::Queue, Queue> {
+        self.queue_cache.objects_or(&self.queues, InForce::from_released)
+    }
+
     /// The API of a kind in a namespace.
     pub(crate) fn api<K>(&self, namespace: &str) -> Api<K>
     where
@@ -193,7 +211,7 @@ impl Context {
     /// # Errors
     /// When the Broker or its certificates are not there.
     pub async fn pods(&self, broker: &Key) -> Result<Vec<PodAddress>, CallError> {
-        let known = self.brokers.get(broker);
+        let known = self.brokers().get(broker);
         let (replicas, source) =
             known.map_or((1, Source::Authority), |broker| (broker.spec.replicas, Source::of(&broker.spec)));
         let identity = self.identities.get(broker, source).await.map_err(|error| CallError::Unreachable {
@@ -213,7 +231,11 @@ impl Context {
     ///
     /// # Errors
     /// When the Broker's certificates are not there.
-    pub(crate) async fn pod(&self, broker: &Broker, ordinal: i32) -> Result<PodAddress, IdentityError> {
+    pub(crate) async fn pod(
+        &self,
+        broker: &current::Broker,
+        ordinal: i32,
+    ) -> Result<PodAddress, IdentityError> {
         let key = Key::of(broker);
         let identity = self.identities.get(&key, Source::of(&broker.spec)).await?;
         let (namespace, broker) = (key.namespace.to_string(), key.name.to_string());

@@ -12,7 +12,7 @@ use crate::wakes::Key;
 /// Sets the grants of an object that `verdict` keeps from being declared. If that fails too, the verdict says so.
 pub(crate) async fn enforce(context: &Context, broker: &Key, request: &GrantsRequest, verdict: &mut Verdict) {
     let responds = !matches!(verdict.reason, AnyReason::BrokerBusy | AnyReason::BrokerUnreachable)
-        && context.brokers.get(broker).is_some_and(|broker| serves(&broker) && !is_stopped(&broker));
+        && context.brokers().get(broker).is_some_and(|broker| serves(&broker) && !is_stopped(&broker));
     if !responds {
         return;
     }

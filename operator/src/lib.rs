@@ -9,9 +9,9 @@
 //! | [`names`], [`labels`] | how children are called and found; every annotation and finalizer |
 //! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
-//! | `binding`, `grants`, `naming`, `sharing` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name; what a Broker offers to teams |
+//! | `binding`, `grants`, `naming` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
-//! | `carried` | fields that the released Queue and Broker types lack |
+//! | `compat` | conversions between the released Broker and Queue types and the current ones |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
 //! | [`pki`] | authorities, certificates and their rotation |
@@ -25,15 +25,17 @@
 
 use std::sync::Arc;
 
+use cmq_crds::current::{Broker, Queue};
 use context::{Context, Writers};
 use futures_util::future;
+use watch::Feed;
 
 pub mod action;
 pub mod admin;
 pub mod apply;
 mod binding;
 pub mod broker;
-mod carried;
+mod compat;
 pub mod condition;
 pub mod config;
 mod consent;
@@ -57,10 +59,10 @@ pub mod pki;
 pub mod preflight;
 pub mod process;
 pub mod queue;
+mod queue_state;
 pub mod reason;
 pub mod retry;
 pub mod rights;
-mod sharing;
 mod succession;
 mod topics;
 pub mod uninstall;
@@ -74,8 +76,19 @@ pub async fn run(
     writers: Writers,
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
-    let brokers = broker::controller(context.clone(), writers.brokers, stop.clone());
+    let brokers = context.broker_cache.mirrored_feeds(writers.brokers);
+    let queues = context.queue_cache.mirrored_feeds(writers.queues);
+    controllers(context, brokers, queues, stop).await;
+}
+
+async fn controllers(
+    context: Arc<Context>,
+    brokers: Vec<Feed<Broker>>,
+    queues: Vec<Feed<Queue>>,
+    stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
+) {
+    let brokers = broker::run(context.clone(), brokers, stop.clone());
     let topics = topics::controllers(context.clone(), stop.clone());
-    let queues = queue::controller(context.clone(), writers.queues, stop);
+    let queues = queue::run(context.clone(), queues, stop);
     future::select(Box::pin(future::join3(brokers, queues, topics)), Box::pin(rights::keep(&context))).await;
 }

@@ -1,10 +1,11 @@
 //! What the operator counts about itself. `docs/reference/metrics.md` lists every name.
 
 use std::collections::BTreeSet;
+use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use kube::ResourceExt;
 use prometheus::core::Collector;
 use prometheus::{
@@ -13,6 +14,7 @@ use prometheus::{
 use tokio::time::Instant;
 
 use crate::broker::backup_trouble;
+use crate::compat::HasReleased;
 use crate::reason::AnyReason;
 use trouble::Troubles;
 
@@ -173,7 +175,14 @@ impl Metrics {
     }
 
     /// These are all Brokers. No scrape misses one that stays, which would begin the wait of its alerts anew.
-    pub fn set_brokers(&self, brokers: &[Arc<Broker>]) {
+    pub fn set_brokers(&self, brokers: &[Arc<cmq_crds::broker::Broker>]) {
+        self.show_brokers(&Vec::from_iter(
+            brokers.iter().map(|broker| Arc::new(Broker::from_released(broker))),
+        ));
+    }
+
+    /// [`Metrics::set_brokers`] for the current type.
+    pub(crate) fn show_brokers(&self, brokers: &[impl Deref<Target = Broker>]) {
         self.troubles.set("broker", brokers, |broker| Some(&broker.status.as_ref()?.conditions));
         let mut shown = self.brokers.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::take(&mut *shown);

@@ -1,16 +1,15 @@
 //! When a new Queue or Topic may take its name on a Broker that namespaces share.
 
-use cmq_crds::broker::Broker;
 use cmq_crds::broker::sharing::Naming;
+use cmq_crds::current::Broker;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 
-use crate::broker::build::policy;
+use crate::broker::render::policy;
 use crate::broker::served;
 use crate::context::Context;
 use crate::labels::{self, ADOPT};
 use crate::reason::Reason;
-use crate::sharing;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -19,7 +18,7 @@ const ENGINE_VERSION: i64 = 3;
 
 /// Whether the spec of a Broker gives each namespace its own names.
 pub(crate) fn is_per_namespace(broker: &Broker) -> bool {
-    sharing::of(broker).naming == Some(Naming::PerNamespace)
+    broker.spec.sharing.naming == Some(Naming::PerNamespace)
 }
 
 /// The name that an undeclared object wants.
@@ -41,7 +40,7 @@ impl Claim<'_> {
         let Self { name, broker, is_taken, conditions, reason } = *self;
         let refusal = format!("another namespace had the name {name} on Broker {broker} first");
         let was_refused = conditions.iter().any(|condition| condition.message.starts_with(&refusal));
-        let has_own_names = context.brokers.get(broker).is_some_and(|broker| is_per_namespace(&broker));
+        let has_own_names = context.brokers().get(broker).is_some_and(|broker| is_per_namespace(&broker));
         if has_own_names || labels::is_on(object, ADOPT) || !(is_taken || was_refused) {
             return Ok(());
         }

@@ -132,9 +132,11 @@ async fn work(config: &Config, options: Options) -> Result<(), ProcessError> {
     tracing::info!(identity, "leads");
 
     let connector = Arc::new(HttpsConnector::new(metrics.clone()));
-    let (context, writers) =
+    // Nothing in this process reads the views of the released types, so it keeps no second copy of each object there.
+    let (context, _) =
         Context::with_options(client, settings, options, connector, Arc::new(SystemClock), metrics.clone());
-    let controllers = crate::run(context, writers, stop.clone());
+    let (brokers, queues) = (context.broker_cache.feeds(), context.queue_cache.feeds());
+    let controllers = crate::controllers(context, brokers, queues, stop.clone());
     let ended = lead(controllers, &mut candidate, stop, &health).await;
     metrics.set_leader(false);
     ended?;

@@ -6,32 +6,32 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
-use cmq_crds::current;
-use cmq_crds::queue::{Queue, QueueStatus};
+use cmq_crds::current::{Broker, Queue, QueueStatus};
 use futures_util::{StreamExt, future};
 use kube::runtime::controller::{Action, Config, Controller};
-use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::Event;
 use kube::{Api, ResourceExt};
 use tokio::time::timeout;
 
 use crate::binding::Standing;
 use crate::condition::State;
+use crate::consent::InForce;
 use crate::context::Context;
+use crate::queue_state::{broker_of, schedule_statuses};
 use crate::reason::Reason;
 use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::Key;
-use crate::{apply, consent, finalizer, labels, naming, retry, succession, watch};
+use crate::watch::{self, Feed};
+use crate::{apply, finalizer, labels, naming, retry, succession};
 use cleanup::Cleanup;
 use error::Error;
-use neighbours::{Part, broker_of};
+use neighbours::Part;
 use status::Found;
 
 pub mod binding;
-mod carried;
 mod cleanup;
 pub(crate) mod coarse;
+mod compat;
 pub mod counts;
 pub(crate) mod declare;
 pub(crate) mod dereference;
@@ -49,6 +49,7 @@ mod status;
 mod successor;
 mod validate;
 
+pub use compat::controller;
 pub(crate) use status::is_open;
 
 /// Queues looked at at once, all parts of the scope together. Most of them wait at the batcher, where the calls of one Broker become one.
@@ -65,48 +66,50 @@ const BROKER_WAIT_MAX: Duration = Duration::from_secs(60);
 const NOT_EMPTY_WAIT: Duration = Duration::from_secs(30);
 
 /// Runs until `stop`, then ends once running reconciles have ended.
-pub async fn controller(
+pub(crate) async fn run(
     context: Arc<Context>,
-    writers: Vec<Writer<Queue>>,
+    feeds: Vec<Feed<Queue>>,
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
     let parts = context.settings.scope.parts();
     let concurrency =
         (CONCURRENCY / u16::try_from(parts.len()).unwrap_or(u16::MAX).max(1)).max(CONCURRENCY_MIN);
     let config = Config::default().concurrency(concurrency).debounce(DEBOUNCE);
-    let controllers =
-        parts.into_iter().zip(writers).zip(&context.queue_wakes).map(|((part, writer), wakes)| {
-            let (store, seen) = (writer.as_reader(), context.clone());
-            let mut listed = Part::new(part);
-            let queues = watch::own_kind(&context.client, part, writer, move |event| {
-                // Without a finalizer, a Queue goes without a last look.
-                if let Event::Delete(queue) = event {
-                    seen.queue_failures.forget(&Key::of(queue));
-                    seen.silences.forget(&Key::of(queue));
-                }
-                seen.tell(seen.neighbours.queue_event(&mut listed, event));
-            });
-            Controller::for_stream(queues, store)
-                .reconcile_on(wakes.clone().stream())
-                .with_config(config.clone())
-                .graceful_shutdown_on(stop.clone())
-                .run(reconcile, |_, error, _| match *error {}, context.clone())
-                .for_each(|result| async {
-                    if let Err(error) = result {
-                        tracing::debug!(%error, "a queue was not looked at");
-                    }
-                })
+    let controllers = parts.into_iter().zip(feeds).zip(&context.queue_wakes).map(|((part, feed), wakes)| {
+        let (store, seen) = (feed.store(), context.clone());
+        let mut listed = Part::new(part);
+        let queues = feed.watch(&context.client, part, move |event| {
+            // Without a finalizer, a Queue goes without a last look.
+            if let Event::Delete(queue) = event {
+                seen.queue_failures.forget(&Key::of(queue));
+                seen.silences.forget(&Key::of(queue));
+            }
+            seen.tell(seen.neighbours.note_queue(&mut listed, event));
         });
+        Controller::for_stream(queues, store)
+            .reconcile_on(wakes.clone().stream())
+            .with_config(config.clone())
+            .graceful_shutdown_on(stop.clone())
+            .run(reconcile, |_, error, _| match *error {}, context.clone())
+            .for_each(|result| async {
+                if let Err(error) = result {
+                    tracing::debug!(%error, "a queue was not looked at");
+                }
+            })
+    });
     future::select(Box::pin(future::join_all(controllers)), Box::pin(counts::keep(context.clone()))).await;
 }
 
 /// Never fails: what goes wrong is in the status of the object, in the log and in the metrics, and decides about the next look.
-async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, std::convert::Infallible> {
+async fn reconcile(
+    queue: Arc<InForce<Queue>>,
+    context: Arc<Context>,
+) -> Result<Action, std::convert::Infallible> {
     let reconcile = context.metrics.reconcile("queue");
     let key = Key::of(&*queue);
     let (namespace, name) = (&*key.namespace, &*key.name);
     // Neighbours in other namespaces, and Brokers, count only when all of them are known.
-    let ready = future::try_join(context.brokers.filled(), context.queues.filled());
+    let ready = future::try_join(context.brokers().filled(), context.queues().filled());
     let look = async {
         if ready.await.is_err() {
             return Ok(Action::requeue(retry::WAITING));
@@ -153,12 +156,12 @@ async fn reconcile(queue: Arc<Queue>, context: Arc<Context>) -> Result<Action, s
     Ok(Action::requeue(wait))
 }
 
-async fn look(queue: &Queue, context: &Context) -> kube::Result<Action> {
+async fn look(queue: &InForce<Queue>, context: &Context) -> kube::Result<Action> {
     if inheritance::restore_name(context, queue).await? {
         return Ok(Action::requeue(retry::WAITING));
     }
     if queue.metadata.deletion_timestamp.is_some() {
-        return match watch::current(&context.client, queue).await? {
+        return match watch::current::<Queue>(&context.client, queue).await? {
             Some(queue) => delete(&queue, context).await,
             None => Ok(Action::await_change()),
         };
@@ -251,7 +254,7 @@ async fn advance(
 }
 
 /// Cleans up after an object that is being deleted, and lets it go when that is done.
-async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
+async fn delete(queue: &InForce<Queue>, context: &Context) -> kube::Result<Action> {
     let key = Key::of(queue);
     if !finalizer::is_set(queue) {
         context.queue_failures.forget(&key);
@@ -301,7 +304,7 @@ async fn delete(queue: &Queue, context: &Context) -> kube::Result<Action> {
 }
 
 async fn report(
-    queue: &Queue,
+    queue: &InForce<Queue>,
     context: &Context,
     verdict: &Verdict,
     broker: Option<&Broker>,
@@ -319,6 +322,7 @@ async fn report(
         binding,
         stored_name,
         coarse: context.counts.get(&broker_of(queue), &key),
+        pending_consent: queue.pending_consent(),
     };
     let status = status::status(queue, &found, context.clock.now());
     write_status(queue, context, status).await?;
@@ -352,11 +356,14 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
 }
 
 /// Writes the status by server-side apply, unless it is there already.
-async fn write_status(queue: &Queue, context: &Context, status: QueueStatus) -> kube::Result<()> {
-    let (mut status, shown) = (current::QueueStatus::from(status), carried::schedule_statuses(queue));
-    status.schedules =
-        context.counts.schedules(&broker_of(queue), &Key::of(queue)).unwrap_or_else(|| shown.clone());
-    if queue.status.as_ref() == Some(&*status) && status.schedules == shown && consent::is_recorded(queue) {
+async fn write_status(
+    queue: &InForce<Queue>,
+    context: &Context,
+    mut status: QueueStatus,
+) -> kube::Result<()> {
+    let counted = context.counts.schedules(&broker_of(queue), &Key::of(queue));
+    status.schedules = counted.unwrap_or_else(|| schedule_statuses(queue).to_vec());
+    if queue.status.as_ref() == Some(&status) && queue.is_recorded() {
         return Ok(());
     }
     if let Some(before) = &queue.status {
@@ -365,7 +372,7 @@ async fn write_status(queue: &Queue, context: &Context, status: QueueStatus) -> 
     let before = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     context.events.troubles(queue, before, &status.conditions).await;
     schedules::warn(context, queue, &status.schedules).await;
-    apply::status(&context.client, queue, &status).await
+    apply::write_status(&context.client, queue, &status).await
 }
 
 /// A line when the object became ready, or ceased to be.
@@ -383,8 +390,8 @@ fn log_change(queue: &Queue, before: &QueueStatus, after: &QueueStatus) {
 }
 
 /// The Broker of a Queue, as the watch knows it.
-fn seen_broker(queue: &Queue, context: &Context) -> Option<Arc<Broker>> {
-    context.brokers.get(&broker_of(queue))
+fn seen_broker(queue: &Queue, context: &Context) -> Option<InForce<Broker>> {
+    context.brokers().get(&broker_of(queue))
 }
 
 fn api(queue: &Queue, context: &Context) -> Api<Queue> {

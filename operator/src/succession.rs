@@ -2,24 +2,22 @@
 //!
 //! Instead of withdrawing, the predecessor then hands over what it declared. The successor's next reconcile finds it as its own.
 
-use std::fmt::Debug;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::{HandoverKind, HandoverRequest};
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use jiff::Timestamp;
-use k8s_openapi::NamespaceResourceScope;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use crate::admin::CallError;
+use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{consent, finalizer, naming};
+use crate::watch::Watchable;
+use crate::{finalizer, naming};
 
 /// How long a deletion waits for the other changes of its sync. Some tools prune before they apply, and `kubectl delete -f` goes in
 /// the order of the file.
@@ -45,35 +43,28 @@ pub(crate) fn is_supported(broker: &Broker) -> bool {
 }
 
 /// The successor among undeclared objects that want what `predecessor` has: the oldest one that stays in its namespace.
-pub(crate) fn choose<K: Resource>(
+pub(crate) fn choose<K: Watchable>(
     predecessor: &K,
-    candidates: impl IntoIterator<Item = Arc<K>>,
-) -> Option<Arc<K>> {
-    let stays = |found: &Arc<K>| {
+    candidates: impl IntoIterator<Item = InForce<K>>,
+) -> Option<InForce<K>> {
+    let stays = |found: &InForce<K>| {
         found.meta().deletion_timestamp.is_none() && found.namespace() == predecessor.namespace()
     };
     candidates.into_iter().filter(stays).min_by_key(|found| (found.creation_timestamp(), found.name_any()))
 }
 
 /// Makes `successor` the owner on a Broker, and returns the note for an event.
-pub(crate) async fn hand_over<K>(
+pub(crate) async fn hand_over<K: Watchable + Serialize>(
     context: &Context,
     broker: &Key,
     kind: HandoverKind,
-    predecessor: &K,
-    successor: &K,
-) -> Result<String, Verdict>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-        + Clone
-        + Debug
-        + DeserializeOwned
-        + Serialize,
-{
+    predecessor: &InForce<K>,
+    successor: &InForce<K>,
+) -> Result<String, Verdict> {
     consent::check_successor(predecessor, successor)?;
     // A successor that has to wait would leave programs without their binding.
     if matches!(kind, HandoverKind::Queue | HandoverKind::Topic)
-        && let Some(broker) = context.brokers.get(broker)
+        && let Some(broker) = context.brokers().get(broker)
         && let Some(verdict) = naming::pending_rollout(context, &broker).await?
     {
         return Err(verdict);

@@ -6,24 +6,22 @@
 //!
 //! The other controllers do not depend on these two, so queues work in a cluster that lacks their CRDs.
 
-use std::fmt::Debug;
 use std::sync::Arc;
 
 use cmq_admin::HandoverKind;
 use cmq_admin::topics::{Declarations, ObjectName, SubscriptionDeletion, Withdrawal};
 use cmq_crds::current::{Subscription, Topic};
 use futures_util::future;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use crate::binding::Standing;
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::watch::Scope;
+use crate::watch::{Scope, Watchable};
 use controller::Tracked;
 use deliveries::Deliveries;
 pub(crate) use subscription::{delivering_to, draining_into};
@@ -88,16 +86,7 @@ pub(crate) async fn controllers(
 }
 
 /// A kind whose objects are declared on a broker.
-pub(crate) trait Declarable:
-    Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-    + Clone
-    + Debug
-    + DeserializeOwned
-    + Serialize
-    + Send
-    + Sync
-    + 'static
-{
+pub(crate) trait Declarable: Watchable + Serialize {
     /// The kind in metrics and logs.
     const LABEL: &str;
     const KIND: HandoverKind;
@@ -136,20 +125,23 @@ pub(crate) trait Declarable:
     }
 
     /// The Subscriptions whose undelivered messages would go with this object.
-    fn subscriptions(&self, context: &Context) -> Vec<Arc<Subscription>>;
+    fn subscriptions(object: &InForce<Self>, context: &Context) -> Vec<InForce<Subscription>>;
 
     /// What a withdrawal does to those messages.
     fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion;
 
-    /// Puts the spec into force. `self` is updated with any status that has to be written first.
-    fn declare(&mut self, context: &Context) -> impl Future<Output = Result<Self::Row, Verdict>> + Send;
+    /// Puts the spec into force. `object` is updated with any status that has to be written first.
+    fn declare(
+        object: &mut InForce<Self>,
+        context: &Context,
+    ) -> impl Future<Output = Result<Self::Row, Verdict>> + Send;
 
     /// The request that deletes an object of this kind from its broker.
     fn withdrawal(item: Withdrawal) -> Declarations;
 
     /// Keeps the binding Secret, if the kind has one.
     fn keep_binding(
-        &self,
+        _: &InForce<Self>,
         _: &Context,
         _: Option<&Self::Row>,
     ) -> impl Future<Output = kube::Result<Standing>> + Send {
@@ -166,7 +158,7 @@ pub(crate) trait Declarable:
 }
 
 /// The other objects of a namespace that declare the same as `object`, and were or were not declared.
-fn twins<K: Declarable>(context: &Context, object: &K, were_declared: bool) -> Vec<Arc<K>> {
+fn twins<K: Declarable>(context: &Context, object: &K, were_declared: bool) -> Vec<InForce<K>> {
     let meta = object.meta();
     let mut others = K::tracked(context).view().filter(|other| {
         other.meta().namespace == meta.namespace

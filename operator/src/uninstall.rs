@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
-use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, Topic};
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue, Subscription, Topic};
 use k8s_openapi::NamespaceResourceScope;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Api, Client, Resource, ResourceExt};
@@ -14,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::apply::is_absent;
 use crate::config::Installation;
-use crate::queue::neighbours::broker_of;
+use crate::queue_state::broker_of;
 use crate::topics::Declarable;
 use crate::watch::{Scope, api};
 use crate::{finalizer, labels, lease, rights};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cmq_admin::topics;
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 
 use crate::admin::{CallError, Problem, ProblemCode};
 use crate::condition::{self, ConditionType};

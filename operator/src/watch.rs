@@ -1,5 +1,7 @@
 //! The objects that the operator watches: of the whole cluster, or of some namespaces with a watch each.
 
+mod cache;
+mod compat;
 mod guarded;
 
 use std::fmt::Debug;
@@ -7,7 +9,8 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt, future, stream};
+use futures_util::stream::BoxStream;
+use futures_util::{Stream, StreamExt, TryStreamExt, future, stream};
 use k8s_openapi::NamespaceResourceScope;
 use kube::core::{ObjectMeta, PartialObjectMeta};
 use kube::runtime::reflector::store::Writer;
@@ -18,8 +21,11 @@ use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
+use crate::consent::InForce;
 use crate::labels;
 use crate::wakes::Key;
+pub(crate) use cache::{Cache, Objects};
+pub use compat::own_kind;
 pub(crate) use guarded::Guarded;
 
 /// Seconds after which a watch is opened anew: some load balancers drop idle connections silently after four minutes.
@@ -69,14 +75,14 @@ where
 ///
 /// # Errors
 /// As the API server says.
-pub(crate) async fn current<K>(client: &Client, watched: &K) -> kube::Result<Option<K>>
+pub(crate) async fn current<K>(client: &Client, watched: &K) -> kube::Result<Option<InForce<K>>>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
 {
     let ObjectMeta { namespace, name, uid, .. } = watched.meta();
     let objects = api::<Guarded<K>>(client, namespace.as_deref());
     let now = objects.get_opt(name.as_deref().unwrap_or_default()).await?;
-    Ok(now.and_then(Guarded::read).filter(|now| now.meta().uid == *uid))
+    Ok(now.and_then(Guarded::in_force).filter(|now| now.meta().uid == *uid))
 }
 
 /// Objects of a kind as last seen. May be behind the API server: what decides about deletion is read there.
@@ -128,41 +134,122 @@ where
     /// # Errors
     /// When a writer is gone.
     pub async fn filled(&self) -> Result<(), reflector::store::WriterDropped> {
-        for store in &self.stores {
-            // A store wakes only the last of the tasks that wait for it.
-            loop {
-                if let Ok(ready) = timeout(FILLED_LOOKS_EVERY, store.wait_until_ready()).await {
-                    break ready?;
-                }
-            }
-        }
-        Ok(())
+        filled(&self.stores).await
     }
 }
 
-/// Objects of one of our own kinds: fills the view, shows every event to `seen`, and gives those whose spec, labels,
-/// annotations or finalizers changed. An object that cannot be read is logged and left out, so that it does not stop the others.
-pub fn own_kind<K, F>(
-    client: &Client,
-    part: Option<&str>,
-    writer: Writer<K>,
-    mut seen: F,
-) -> impl Stream<Item = watcher::Result<K>> + Send + use<K, F>
+async fn filled<K>(stores: &[Store<K>]) -> Result<(), reflector::store::WriterDropped>
 where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    K: Lookup<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
-    F: FnMut(&Event<K>) + Send + 'static,
+    K: Lookup<DynamicType = ()> + Clone + 'static,
 {
+    for store in stores {
+        // A store wakes only the last of the tasks that wait for it.
+        loop {
+            if let Ok(ready) = timeout(FILLED_LOOKS_EVERY, store.wait_until_ready()).await {
+                break ready?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A kind whose objects can be watched and cached.
+pub(crate) trait Watchable:
+    Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+    + Clone
+    + Debug
+    + DeserializeOwned
+    + Send
+    + Sync
+    + 'static
+{
+}
+
+impl<K> Watchable for K where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+        + Clone
+        + Debug
+        + DeserializeOwned
+        + Send
+        + Sync
+        + 'static
+{
+}
+
+type Events<K> = BoxStream<'static, watcher::Result<Event<InForce<K>>>>;
+/// Copies each event to a store of the released type, and passes it on.
+type Mirror<K> = Box<dyn FnOnce(Events<K>) -> Events<K> + Send>;
+
+/// Fills the cache of a kind for one part of the scope.
+pub(crate) struct Feed<K: Watchable> {
+    writer: Writer<InForce<K>>,
+    mirror: Option<Mirror<K>>,
+}
+
+impl<K: Watchable> Feed<K> {
+    fn new(writer: Writer<InForce<K>>) -> Self {
+        Self { writer, mirror: None }
+    }
+
+    pub(crate) fn store(&self) -> Store<InForce<K>> {
+        self.writer.as_reader()
+    }
+
+    /// Fills the store, shows every event to `seen`, and yields the objects whose spec, labels, annotations, finalizers or review changed.
+    /// An object that cannot be read is logged and left out, so that it does not stop the others.
+    pub(crate) fn watch(
+        self,
+        client: &Client,
+        part: Option<&str>,
+        mut seen: impl FnMut(&Event<InForce<K>>) + Send + 'static,
+    ) -> BoxStream<'static, watcher::Result<InForce<K>>> {
+        let store = self.store();
+        let mut events = events(client, part, self.writer);
+        if let Some(mirror) = self.mirror {
+            events = mirror(events);
+        }
+        events
+            .inspect_ok(move |event| seen(event))
+            .flat_map(move |event| {
+                stream::iter(match event {
+                    Ok(Event::Apply(object)) => vec![Ok(object)],
+                    // The view shows a list only when it is complete, and a controller drops what the view lacks.
+                    Ok(Event::InitDone) => {
+                        let mut all = store.state();
+                        // In the order of the list, so that every start does the same.
+                        all.sort_by_cached_key(|object| {
+                            (object.meta().namespace.clone(), object.meta().name.clone())
+                        });
+                        all.into_iter().map(Arc::unwrap_or_clone).map(Ok).collect()
+                    }
+                    Ok(Event::Init | Event::InitApply(_) | Event::Delete(_)) => Vec::new(),
+                    Err(error) => vec![Err(error)],
+                })
+            })
+            .predicate_filter(
+                predicates::generation
+                    .combine(predicates::finalizers)
+                    .combine(predicates::labels)
+                    .combine(predicates::annotations)
+                    .combine(|object: &InForce<K>| Some(object.review().fingerprint())),
+                Default::default(),
+            )
+            .boxed()
+    }
+}
+
+/// The events of a watch, each after `writer` has stored it.
+fn events<K: Watchable>(client: &Client, part: Option<&str>, writer: Writer<InForce<K>>) -> Events<K> {
     let guarded = api::<Guarded<K>>(client, part);
     let (part, mut listed) = (part.map(str::to_owned), false);
-    let (store, listing) = (writer.as_reader(), writer.as_reader());
+    let store = writer.as_reader();
     let known = move |meta: &ObjectMeta| {
         let key = ObjectRef::new(meta.name.as_deref()?).within(meta.namespace.as_deref()?);
         store.get(&key).map(Arc::unwrap_or_clone)
     };
     watcher(guarded, watcher::Config::default().timeout(WATCH_SECONDS))
         .default_backoff()
-        .filter_map(move |event| future::ready(readable(event, &known)))
+        .filter_map(move |event| future::ready(readable(event, Guarded::in_force, &known)))
         .flat_map(move |event| {
             let refused = !listed && part.is_some() && event.as_ref().is_err_and(is_refusal);
             listed |= refused || matches!(event, Ok(Event::InitDone));
@@ -175,32 +262,18 @@ where
             stream::iter(empty.into_iter().flatten().chain([event]))
         })
         .reflect(writer)
-        .inspect(move |event| {
-            if let Ok(event) = event {
-                seen(event);
-            }
-        })
-        .flat_map(move |event| {
-            stream::iter(match event {
-                Ok(Event::Apply(object)) => vec![Ok(object)],
-                // The view shows a list only when it is complete, and a controller drops what the view lacks.
-                Ok(Event::InitDone) => {
-                    let mut all = listing.state();
-                    // In the order of the list, so that every start does the same.
-                    all.sort_by_cached_key(|object| (object.meta().namespace.clone(), object.meta().name.clone()));
-                    all.into_iter().map(Arc::unwrap_or_clone).map(Ok).collect()
-                }
-                Ok(Event::Init | Event::InitApply(_) | Event::Delete(_)) => Vec::new(),
-                Err(error) => vec![Err(error)],
-            })
-        })
-        .predicate_filter(
-            predicates::generation
-                .combine(predicates::finalizers)
-                .combine(predicates::labels)
-                .combine(predicates::annotations),
-            Default::default(),
-        )
+        .boxed()
+}
+
+/// The same event with another form of its object.
+pub(crate) fn map_event<'a, A, B>(event: &'a Event<A>, map: impl FnOnce(&'a A) -> B) -> Event<B> {
+    match event {
+        Event::Apply(object) => Event::Apply(map(object)),
+        Event::Delete(object) => Event::Delete(map(object)),
+        Event::InitApply(object) => Event::InitApply(map(object)),
+        Event::Init => Event::Init,
+        Event::InitDone => Event::InitDone,
+    }
 }
 
 /// Metadata of the children of a kind, whenever one changes or goes.
@@ -216,7 +289,7 @@ where
     let config =
         watcher::Config::default().labels(&labels::managed_text()).any_semantic().timeout(WATCH_SECONDS);
     watcher(api, config)
-        .filter_map(|event| future::ready(readable(event, |_| None)))
+        .filter_map(|event| future::ready(readable(event, Guarded::read, |_| None)))
         .touched_objects()
         // Not earlier: each attempt to list begins with an event, which would count as a success.
         .default_backoff()
@@ -234,18 +307,19 @@ fn is_refusal(error: &watcher::Error) -> bool {
 }
 
 /// An object that cannot be read counts as gone, as it will after the next list. `known` gives its last state that could.
-fn readable<K: Resource>(
+fn readable<K, T>(
     event: watcher::Result<Event<Guarded<K>>>,
-    known: impl Fn(&ObjectMeta) -> Option<K>,
-) -> Option<watcher::Result<Event<K>>> {
-    let or_gone = |guarded: Guarded<K>, event: fn(K) -> Event<K>| {
+    read: fn(Guarded<K>) -> Option<T>,
+    known: impl Fn(&ObjectMeta) -> Option<T>,
+) -> Option<watcher::Result<Event<T>>> {
+    let or_gone = |guarded: Guarded<K>, event: fn(T) -> Event<T>| {
         let before = if let Guarded::Unreadable(meta, _) = &guarded { known(meta) } else { None };
-        guarded.read().map(event).or(before.map(Event::Delete))
+        read(guarded).map(event).or(before.map(Event::Delete))
     };
     let event = event.map(|event| match event {
         Event::Apply(guarded) => or_gone(guarded, Event::Apply),
         Event::Delete(guarded) => or_gone(guarded, Event::Delete),
-        Event::InitApply(guarded) => guarded.read().map(Event::InitApply),
+        Event::InitApply(guarded) => read(guarded).map(Event::InitApply),
         Event::Init => Some(Event::Init),
         Event::InitDone => Some(Event::InitDone),
     });
@@ -273,10 +347,10 @@ mod tests {
         let unreadable = || Guarded::<ConfigMap>::Unreadable(Box::default(), String::new());
         for event in [Event::Apply, Event::Delete] {
             assert!(matches!(
-                readable(Ok(event(unreadable())), |_| Some(ConfigMap::default())),
+                readable(Ok(event(unreadable())), Guarded::read, |_| Some(ConfigMap::default())),
                 Some(Ok(Event::Delete(_)))
             ));
-            assert!(readable(Ok(event(unreadable())), |_| None).is_none());
+            assert!(readable(Ok(event(unreadable())), Guarded::read, |_| None).is_none());
         }
     }
 }

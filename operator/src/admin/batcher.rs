@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use cmq_admin::names::DeclareReport;
 use cmq_crds::current;
-use cmq_crds::queue::QueueSpec;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -99,17 +98,17 @@ impl Batcher {
     /// # Errors
     /// When no pod answers, or the call as a whole is refused.
     pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
-        Ok(self.declare_named(pods, queue, Into::into).await?.0)
+        let DeclaredQueue { namespace, name, adopt, spec } = queue;
+        let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec: spec.into() };
+        Ok(self.declare_named(pods, queue).await?.0)
     }
 
     /// As [`declare`](Self::declare), with the queue's name on the broker if that is not the one of its spec.
     pub(crate) async fn declare_named(
         &self,
         pods: &[PodAddress],
-        DeclaredQueue { namespace, name, adopt, spec }: DeclaredQueue,
-        complete: impl FnOnce(QueueSpec) -> current::QueueSpec,
+        queue: cmq_admin::DeclaredQueue<current::QueueSpec>,
     ) -> Result<(Declared, Option<String>), CallError> {
-        let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec: complete(spec) };
         match self.request(pods, Item::Declare(Box::new(queue))).await? {
             Answer::Declared(declared, name) => Ok((declared, name)),
             Answer::Withdrawn(_) => Err(mixed_up(pods)),

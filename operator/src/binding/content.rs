@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::AccessKey;
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 
+use crate::names;
 use crate::wakes::Key;
-use crate::{names, sharing};
 
 /// For a Broker without `spec.region`: SDKs do not start without a region.
 const DEFAULT_REGION: &str = "us-east-1";
@@ -49,7 +49,7 @@ impl Target<'_> {
         let Self { broker, at, destination } = self;
         let address = address(broker, at);
         let external = broker.spec.tls.external_host().map(str::to_owned);
-        let region = sharing::of(broker).region.unwrap_or_else(|| DEFAULT_REGION.into());
+        let region = broker.spec.sharing.region.clone().unwrap_or_else(|| DEFAULT_REGION.into());
         let mut entries = vec![
             ("AWS_REGION", region.clone()),
             ("AWS_DEFAULT_REGION", region),

@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 use cmq_admin::access::{
     ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, TOKEN_POLICY_FILE, TokenPolicy,
 };
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::json;
 
 use super::Error;
-use super::build::policy::{self, DENY_FILE, QUOTAS_FILE};
-use super::model::Model;
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::policy::{self, DENY_FILE, QUOTAS_FILE};
 use super::status::Outcome;
 use crate::binding::access_keys;
 use crate::context::Context;
 use crate::issuer::unusable_key;
+use crate::names;
 use crate::pki::identity::text;
 use crate::pki::store::{self, Wanted};
 use crate::reason::Reason;
-use crate::{names, sharing};
 
 /// The state of the issuer's public keys in the Secret.
 pub(super) enum IssuerKeys {
@@ -53,7 +53,7 @@ pub(super) async fn ensure_secret(
     let mut issuer = stored(ISSUER_FILE).and_then(|json| serde_json::from_str::<Issuer>(&json).ok());
     let mut tokens: TokenPolicy =
         stored(TOKEN_POLICY_FILE).and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
-    tokens.self_service = sharing::of(broker).self_service;
+    tokens.self_service = broker.spec.sharing.self_service;
     tokens.self_service_namespaces = Some(outcome.teams.iter().cloned().collect());
     let mut state = IssuerKeys::Current;
     if spec.service_accounts().is_some() {

@@ -1,6 +1,6 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
-use cmq_crds::broker::{Broker, BrokerSpec};
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::core::{ApiResource, DynamicObject};
@@ -8,15 +8,15 @@ use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use super::access::{self, IssuerKeys};
-use super::build::{self, Children};
-use super::model::{self, Model};
 use super::observe::Observed;
 use super::refusal::Refusal;
+use super::render::{self, Children, Model, model};
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership};
 use super::{Error, backup, certificates, console, fence, members, quorum, self_service, set, upgrade};
 use crate::apply::{self, ApplyError};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
 use crate::reason::Reason;
@@ -32,12 +32,13 @@ pub(super) use evict::{end_pod, restart_pods};
 /// Takes every step that can be taken now.
 pub(super) async fn advance(
     context: &Context,
-    broker: &Broker,
+    broker: &InForce<Broker>,
     observed: &Observed,
     served: &Served,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
+    model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.options.cap_volumes);
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {
@@ -52,7 +53,8 @@ pub(super) async fn advance(
         return Ok(());
     }
     check_credentials(context, broker, &model, outcome).await?;
-    let stopped = BrokerSpec { stopped: true, ..broker.spec.clone() };
+    let mut stopped = broker.spec.clone();
+    stopped.stopped = true;
     if decide::must_stop(&broker.spec, served, observed, outcome) {
         model.spec = &stopped;
         if let Some(refusal) = &mut outcome.refusal {
@@ -61,12 +63,12 @@ pub(super) async fn advance(
     }
     outcome.wants_no_pods = model.replicas() == 0;
     if outcome.refusal.is_none() {
-        outcome.refusal = backup::check_restore(context, broker, &model).await?;
+        outcome.refusal = backup::check_restore(context, &model).await?;
     }
     if outcome.refusal.is_none() {
         outcome.refusal = missing_signing_key(context, &model).await?;
     }
-    let all = build::children(&model);
+    let all = render::children(&model);
     // First, for it may guard the only copy. Its failure holds up neither certificates nor the network policy.
     let budget = apply::child(&context.client, broker, all.disruption_budget.clone()).await;
     outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
@@ -87,7 +89,7 @@ async fn maintain(
     observed: &Observed,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
-    let budget = apply::child(&context.client, broker, build::network::disruption_budget(model)).await;
+    let budget = apply::child(&context.client, broker, render::network::disruption_budget(model)).await;
     let secret = access::ensure_secret(context, broker, model, outcome).await;
     outcome.certificates = certificates::ensure(context, broker, model, &observed.loaded()).await?;
     self_service::ensure(context, broker, model, outcome).await;
@@ -119,7 +121,7 @@ async fn check_credentials(
 /// The next step for the members, the volumes and the roll.
 async fn pods_and_volumes(
     context: &Context,
-    broker: &Broker,
+    broker: &InForce<Broker>,
     model: &Model<'_>,
     observed: &Observed,
     outcome: &mut Outcome<'_>,
@@ -195,7 +197,7 @@ async fn claims_are_ours(
 
 /// Holds back a rollout whose pods could not mount the key that signs SNS messages.
 async fn missing_signing_key(context: &Context, model: &Model<'_>) -> kube::Result<Option<Refusal>> {
-    let Some(name) = build::push::signing_secret(model) else { return Ok(None) };
+    let Some(name) = render::push::signing_secret(model) else { return Ok(None) };
     let data = context.api::<Secret>(model.namespace).get_opt(&name).await?.and_then(|secret| secret.data);
     let is_complete = data.is_some_and(|data| data.contains_key("tls.key") && data.contains_key("tls.crt"));
     let message = format!("Secret {name} with the keys tls.key and tls.crt does not exist yet");
@@ -258,8 +260,8 @@ async fn extras(
         names::backup_tls_secret(model.name),
     ];
     for (kind, possible, wanted) in [
-        (build::monitor::resource(), vec![names::child(model.name)], Vec::from_iter(all.pod_monitor)),
-        (build::certificates::resource(), secrets, all.certificates),
+        (render::monitor::resource(), vec![names::child(model.name)], Vec::from_iter(all.pod_monitor)),
+        (render::certificates::resource(), secrets, all.certificates),
     ] {
         if let Err(error) = optional(context, broker, model, &kind, &possible, wanted, outcome).await {
             outcome.notes.push(note(error));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{Pod, PodSpec, Secret};
@@ -10,14 +10,14 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use kube::api::ListParams;
 
-use super::build::backup::cron_job_with;
-use super::model::Model;
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::backup::cron_job;
 use super::{Error, pods};
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::context::Context;
 use crate::reason::{AnyReason, Reason};
-use crate::{apply, carried, labels, names};
+use crate::{apply, labels, names};
 
 mod references;
 
@@ -39,7 +39,7 @@ pub(super) async fn ensure(
     let client = &context.client;
     let secrets = context.api::<Secret>(model.namespace);
     let certificate = names::backup_tls_secret(model.name);
-    let Some(mut backup) = carried::broker_spec(broker).backup else {
+    let Some(mut backup) = broker.spec.backup.clone() else {
         let cron_jobs = context.api::<CronJob>(model.namespace);
         apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
         return apply::remove(&secrets, broker, &certificate).await.map(Ok);
@@ -53,7 +53,7 @@ pub(super) async fn ensure(
     }
     // A Job that cannot start would hold up those of a corrected spec.
     backup.suspend |= missing.is_some();
-    let refused = match cron_job_with(model, &backup, served) {
+    let refused = match cron_job(model, &backup, served) {
         Ok(wanted) => apply::child(client, broker, wanted).await.err().map(|error| Error::from(error).sort()),
         Err(problem) => Some(Ok(Refusal::new(Reason::Invalid, problem))),
     };
@@ -105,7 +105,7 @@ async fn fresh_for(
     broker: &Broker,
     mut since: Option<Time>,
 ) -> kube::Result<Option<Duration>> {
-    let Some(seconds) = carried::broker_spec(broker).backup.and_then(|backup| backup.max_age_seconds) else {
+    let Some(seconds) = broker.spec.backup.as_ref().and_then(|backup| backup.max_age_seconds) else {
         return Ok(None);
     };
     if since.is_none() {

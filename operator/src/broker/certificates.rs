@@ -6,9 +6,9 @@ use kube::core::DynamicObject;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
-use super::build::certificates::{client_names, pod_names, resource};
-use super::model::Model;
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::certificates::{client_names, pod_names, resource};
 use crate::admin::LoadedCertificate;
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
@@ -20,7 +20,7 @@ use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use lost::InUse;
 
 mod lost;

@@ -1,28 +1,25 @@
 //! Keeps a rollback to 0.2.0 from storing plain backups, resuming pushes, or showing all metrics to teams.
 //!
 //! Every operator applies a Broker's ConfigMap before its StatefulSet and CronJob, and 0.2.0 stops at a child whose controller is not
-//! the Broker. So while a field of [`FIELDS`] is set, the Broker owns its ConfigMap with `controller: false`. The same holds while
+//! the Broker. So while a field that 0.2.0 lacks is set, the Broker owns its ConfigMap with `controller: false`. The same holds while
 //! teams have their Role: 0.2.0 would leave it, and start pods that do not guard their metrics.
 //!
 //! The CRDs of 0.2.0 also prune these fields, and the record of [`crate::consent`] with them. This operator sees the pruned spec during
 //! the rollback and after the next upgrade. So the ConfigMap lists the fields, and this operator stops too if one of them was pruned.
 
 use cmq_crds::annotation::ALLOW_REMOVAL;
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
-use crate::{carried, sharing};
 
 const KIND: &str = "ConfigMap";
 /// On the ConfigMap: the [`Fence`] as JSON.
 const ANNOTATION: &str = "cmq.dev/rollback-fence";
-/// Fields that 0.2.0 would drop from the CronJob or the StatefulSet.
-const FIELDS: [&str; 4] = ["backup.encryptTo", "backup.gcs", "backup.azure", "push.paused"];
 
 #[derive(Serialize, Deserialize)]
 struct Fence {
@@ -34,14 +31,16 @@ struct Fence {
 
 impl Fence {
     fn of(broker: &Broker) -> Self {
-        let object = carried::to_json(broker);
-        let is_set = |field: &&str| match field.split('.').fold(&object["spec"], |block, key| &block[key]) {
-            Value::Null | Value::Bool(false) => false,
-            Value::Array(items) => !items.is_empty(),
-            _ => true,
-        };
+        let (backup, push) = (broker.spec.backup.as_ref(), broker.spec.push.as_ref());
+        // The fields that 0.2.0 would drop from the CronJob or the StatefulSet.
+        let fields = [
+            ("backup.encryptTo", backup.is_some_and(|backup| !backup.encrypt_to.is_empty())),
+            ("backup.gcs", backup.is_some_and(|backup| backup.store.gcs.is_some())),
+            ("backup.azure", backup.is_some_and(|backup| backup.store.azure.is_some())),
+            ("push.paused", push.is_some_and(|push| push.paused)),
+        ];
         Self {
-            fields: FIELDS.into_iter().filter(is_set).map(String::from).collect(),
+            fields: fields.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name.into()).collect(),
             generation: broker.metadata.generation,
             consent: broker.annotations().get(ALLOW_REMOVAL).cloned(),
         }
@@ -81,7 +80,7 @@ pub(super) async fn apply_config_map(
         );
         return Err(ApplyError::NotOurs { kind: KIND.into(), name: wanted.name_any(), owner });
     }
-    if !fence.fields.is_empty() || sharing::of(broker).self_service || role_remains {
+    if !fence.fields.is_empty() || broker.spec.sharing.self_service || role_remains {
         reference.controller = Some(false);
     }
     if !fence.fields.is_empty() {

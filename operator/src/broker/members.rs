@@ -6,16 +6,16 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 
 use super::advance::restart_pods;
-use super::model::Model;
 use super::observe::{Observed, damaged};
 use super::pods::PodView;
 use super::quorum::are_fenced;
 use super::refusal::Refusal;
+use super::render::Model;
 use super::volumes::{ClaimView, REPLACING_PODS};
 use super::{Error, cluster};
 use crate::admin::{CallError, Member, MemberStatus, MembersAnswer, MembersRequest};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use futures_util::{StreamExt, future, stream};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};
@@ -11,8 +11,8 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 
 use super::backup::{self, Runs};
-use super::build::config::CLUSTER_ID;
 use super::pods::{self, PodView, Trouble};
+use super::render::config::CLUSTER_ID;
 use super::volumes::{self, ClaimView};
 use crate::admin::{BrokerInfo, CallError, LoadedCertificate, MemberStatus, MembersAnswer, PodAddress};
 use crate::apply::{ApplyError, owned, owner_reference};

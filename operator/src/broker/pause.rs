@@ -1,19 +1,19 @@
 //! Whom the pods of a paused Broker admit against its spec. Nothing is written here.
 
 use cmq_admin::access::{TOKEN_POLICY_FILE, TokenPolicy};
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PodSpec, Secret};
 use serde::de::DeserializeOwned;
 
-use super::build::policy::{self, DENY_FILE};
 use super::observe::Observed;
+use super::render::policy::{self, DENY_FILE};
 use super::served;
 use super::status::Outcome;
 use crate::context::Context;
+use crate::names;
 use crate::pki::identity::text;
 use crate::queue::dereference::consents;
 use crate::wakes::Key;
-use crate::{names, sharing};
 
 /// Notes what keeps a paused Broker from being ready although it serves.
 pub(super) async fn inspect(
@@ -51,7 +51,7 @@ async fn pending_revocation(
         return Ok(Some("spec.access"));
     }
     let tokens: TokenPolicy = file(secret.as_ref(), TOKEN_POLICY_FILE);
-    if !sharing::of(broker).self_service {
+    if !broker.spec.sharing.self_service {
         let is_on = tokens.self_service || observed.pods.iter().any(|pod| pod.is_for_teams);
         return Ok(is_on.then_some("spec.selfService"));
     }

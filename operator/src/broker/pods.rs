@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition};
 
-use super::build::pod::RESTORE;
+use super::render::pod::RESTORE;
 use crate::labels::{SELF_SERVICE, ZONE, is_on};
 use crate::names;
 use crate::reason::Reason;

@@ -4,15 +4,15 @@
 //! a new id before it responds again. So a pod that still reports the id has yet to be restarted, and the operator keeps no state.
 
 use cmq_admin::{ForceNewCluster, long_id};
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use kube::ResourceExt;
 
 use super::Error;
 use super::advance::restart_pods;
-use super::build::config::FORCED_VOLUME;
-use super::model::Model;
 use super::observe::Observed;
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::config::FORCED_VOLUME;
 use crate::admin::MembersAnswer;
 use crate::context::Context;
 use crate::labels::FORCE_NEW_CLUSTER;

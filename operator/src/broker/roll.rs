@@ -13,9 +13,9 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use kube::ResourceExt;
 
-use super::build::pod;
-use super::build::stateful_set::ON_DELETE;
 use super::pods::{PodView, Trouble};
+use super::render::pod;
+use super::render::stateful_set::ON_DELETE;
 use crate::names;
 use crate::reason::Reason;
 

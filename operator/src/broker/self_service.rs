@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use futures_util::future;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::rbac::v1::Role;
@@ -15,15 +15,15 @@ use kube::ResourceExt;
 use tokio::time::timeout;
 
 use super::Error;
-use super::build::self_service as build;
-use super::model::Model;
 use super::pods::PodView;
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::self_service as render;
 use super::status::Outcome;
 use crate::context::Context;
 use crate::queue::dereference::consents;
 use crate::reason::Reason;
-use crate::{apply, labels, sharing, succession};
+use crate::{apply, labels, succession};
 
 /// How long a reconcile waits for the first lists of the other kinds.
 const LIST_WAIT: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ pub(super) async fn prepare(
     model: &Model<'_>,
     outcome: &mut Outcome<'_>,
 ) {
-    if sharing::of(broker).self_service {
+    if broker.spec.sharing.self_service {
         outcome.teams = teams(context, broker, model, &mut outcome.notes).await;
         return;
     }
@@ -51,7 +51,7 @@ pub(super) async fn prepare(
 
 /// Keeps the Role and its binding for a spec with `selfService`, and notes what keeps that from being in force.
 pub(super) async fn ensure(context: &Context, broker: &Broker, model: &Model<'_>, outcome: &mut Outcome<'_>) {
-    if sharing::of(broker).self_service {
+    if broker.spec.sharing.self_service {
         let note = follow_pods(context, broker, model, outcome).await;
         outcome.notes.extend(note.unwrap_or_else(|error| Some(refusal(error))));
     }
@@ -68,7 +68,8 @@ async fn follow_pods(
         revoke(context, broker, model, outcome.pods).await?;
         return Ok(Some(Refusal::new(Reason::Invalid, "spec.selfService needs a broker of 0.3.0 or later")));
     }
-    let is_granted = match apply::metadata(&context.api::<Role>(model.namespace), &build::name(model)).await {
+    let is_granted = match apply::metadata(&context.api::<Role>(model.namespace), &render::name(model)).await
+    {
         // The binding could no longer follow who is let in.
         Err(kube::Error::Api(status)) if status.is_forbidden() => {
             revoke(context, broker, model, outcome.pods).await?;
@@ -110,18 +111,18 @@ async fn grant(
     teams: &[String],
 ) -> Result<Option<Refusal>, Error> {
     context.without_roles.forget(&model.key());
-    let owner = apply::child(&context.client, broker, build::owner(model)).await?;
+    let owner = apply::child(&context.client, broker, render::owner(model)).await?;
     // A new Role could outlast an owner that is being deleted.
     if owner.metadata.deletion_timestamp.is_some() {
         return Ok(Some(waits_for_removal("spec.selfService begins again", model)));
     }
     let owner = OwnerReference { block_owner_deletion: Some(true), ..apply::owner_reference(&owner) };
-    apply::child_of(&context.api(model.namespace), "Role", owner.clone(), build::role(model)).await?;
+    apply::child_of(&context.api(model.namespace), "Role", owner.clone(), render::role(model)).await?;
     apply::child_of(
         &context.api(model.namespace),
         "RoleBinding",
         owner,
-        build::binding(model, teams.to_vec()),
+        render::binding(model, teams.to_vec()),
     )
     .await?;
     Ok(None)
@@ -137,7 +138,7 @@ async fn revoke(
     if context.without_roles.since(&model.key()).is_some() {
         return Ok(true);
     }
-    let (secrets, name) = (context.api::<Secret>(model.namespace), build::name(model));
+    let (secrets, name) = (context.api::<Secret>(model.namespace), render::name(model));
     // By label, because the Role of a former Broker of this name opens the same pods.
     if let Some(owner) = apply::metadata(&secrets, &name).await?.filter(|owner| is_labelled(owner, model)) {
         if owner.metadata.deletion_timestamp.is_none()
@@ -164,7 +165,7 @@ fn is_labelled(object: &impl ResourceExt, model: &Model<'_>) -> bool {
 }
 
 fn waits_for_removal(what: &str, model: &Model<'_>) -> Refusal {
-    let name = build::name(model);
+    let name = render::name(model);
     let message = format!(
         "{what} when the Role, RoleBinding and Secret {name} are gone; if they stay, delete them in that order"
     );
@@ -183,7 +184,7 @@ async fn teams(
     notes: &mut Vec<Refusal>,
 ) -> Vec<String> {
     // Before all kinds are listed, a team would lose its access. Without their CRDs, Topics are never listed.
-    let _ = timeout(LIST_WAIT, future::join(context.queues.filled(), context.pubsub.synced())).await;
+    let _ = timeout(LIST_WAIT, future::join(context.queues().filled(), context.pubsub.synced())).await;
     let mut present = BTreeSet::from_iter(context.pubsub.namespaces_on(&model.key()));
     present.extend(
         context.neighbours.on_broker(&model.key()).iter().map(|(queue, _)| queue.namespace.to_string()),

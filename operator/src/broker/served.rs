@@ -1,14 +1,14 @@
 //! The last revision with which all pods served. It is not what the spec says while a change waits, rolls, or was taken back.
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PodSpec, SecretVolumeSource};
 use kube::ResourceExt;
 
-use super::build::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME, broker_of};
-use super::build::policy;
 use super::observe::Observed;
+use super::render::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME, broker_of};
+use super::render::policy;
 use super::roll::SetView;
 use super::set;
 use crate::condition::{self, ConditionType};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use futures_util::FutureExt;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PersistentVolumeClaim, PodTemplateSpec};
@@ -15,23 +15,24 @@ use serde_json::{Value, json};
 
 use super::advance::{end_pod, restart_pods};
 use super::backup::permitted_restore;
-use super::build::{pod, policy, region, self_service, stateful_set, volume_cap};
-use super::model::Model;
 use super::observe::Observed;
 use super::pods::{PodView, Trouble};
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::{pod, policy, region, stateful_set};
 use super::roll::{self, Attempt, Memory, Rollback, SetView, Step};
 use super::turns::Turns;
 use super::volumes::{Growth, REPLACING_PODS};
-use super::{Error, build::stateful_set::Form};
+use super::{Error, render::stateful_set::Form};
 use crate::apply::{self, ApplyError, owned, owner_reference};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::labels::{RESTART_AT, SELF_SERVICE};
 use crate::pki::certificate::sha256;
 use crate::reason::Reason;
 use crate::wakes::Key;
 use crate::watch::{Guarded, api};
-use crate::{carried, consent, labels, names};
+use crate::{labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
@@ -72,24 +73,19 @@ impl Done {
 /// Takes the next step for so many pods. Those beyond are about to go. No pod takes the wanted template unless it `may_start`.
 pub(super) async fn ensure(
     context: &Context,
-    broker: &Broker,
+    broker: &InForce<Broker>,
     model: &Model<'_>,
     observed: &Observed,
     growth: &Growth,
     pods: i32,
     may_start: bool,
 ) -> Result<Done, Error> {
-    let restore = permitted_restore(context, broker, model).await?;
-    let mut template = pod::template_with(model, restore.as_ref()).map_err(|message| {
-        // Checked before: only a change of the operator itself could bring it here.
-        kube::Error::Service(message.into())
-    })?;
-    policy::add_carried_flags(broker, &mut template);
-    region::add(broker, &mut template);
-    if context.options.cap_volumes {
-        volume_cap::add(model, observed.set.as_ref().and_then(claim), &mut template);
-    }
-    self_service::mark_pods(broker, &mut template);
+    let restore = permitted_restore(context, model).await?;
+    let mut template =
+        pod::template(&Model { restore: restore.as_ref(), ..model.clone() }).map_err(|message| {
+            // Checked before: only a change of the operator itself could bring it here.
+            kube::Error::Service(message.into())
+        })?;
     let mut wanted = digest(&template);
     let Some(set) = &observed.set else {
         if !may_start && observed.pods.is_empty() {
@@ -197,7 +193,7 @@ fn absence(context: &Context, model: &Model<'_>, staying: &[PodView], pods: i32)
 /// One look at a StatefulSet that is there and stays.
 struct Roller<'a> {
     context: &'a Context,
-    broker: &'a Broker,
+    broker: &'a InForce<Broker>,
     model: &'a Model<'a>,
     observed: &'a Observed,
     set: &'a StatefulSet,
@@ -455,8 +451,8 @@ impl Roller<'_> {
 }
 
 /// The generation of a Broker, as the StatefulSet remembers it. Consent changes the spec in force within one generation.
-fn generation(broker: &Broker) -> Option<String> {
-    let suffix = if consent::pending(broker).is_some() { "-held" } else { "" };
+fn generation(broker: &InForce<Broker>) -> Option<String> {
+    let suffix = if broker.pending_consent().is_some() { "-held" } else { "" };
     broker.metadata.generation.map(|generation| format!("{generation}{suffix}"))
 }
 
@@ -486,9 +482,9 @@ fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.
 async fn upgrade(context: &Context, model: &Model<'_>, turns: &mut Turns) -> kube::Result<Option<Refusal>> {
     let own = model.key();
-    let exists = |broker: &Key| context.brokers.get(broker).is_some();
+    let exists = |broker: &Key| context.brokers().get(broker).is_some();
     // Until all namespaces are listed, the Broker that has the turn could pass for gone.
-    if context.brokers.filled().now_or_never().is_some() {
+    if context.brokers().filled().now_or_never().is_some() {
         let holder = match turns.holder(exists) {
             Some(holder) => holder.clone(),
             None => {
@@ -523,7 +519,7 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
         // Nobody would end the turn of one that a deleted Broker left behind, or that somebody else has made.
         let broker_of = |set: &PartialObjectMeta<StatefulSet>| {
             let key = Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str());
-            let broker = context.brokers.get(&key).filter(|broker| !super::is_paused(broker))?;
+            let broker = context.brokers().get(&key).filter(|broker| !super::is_paused(broker))?;
             owned(&set.metadata, "", &owner_reference(&*broker)).ok()?;
             (set.name_any() == names::child(&key.name)).then_some(key)
         };
@@ -547,7 +543,7 @@ fn note<'a>(template: &'a PodTemplateSpec, key: &str) -> Option<&'a String> {
 
 /// Hash of what a person asks of the pods: by the spec, and by the last order to restart.
 fn asked(broker: &Broker, model: &Model<'_>, template: &PodTemplateSpec) -> String {
-    digest(&(inputs(model, template), carried::broker_spec(broker).restore, note(template, RESTART_AT)))
+    digest(&(inputs(model, template), &broker.spec.restore, note(template, RESTART_AT)))
 }
 
 fn broker_image(template: &PodTemplateSpec) -> Option<&String> {
@@ -587,7 +583,7 @@ fn was_rolling(broker: &Broker) -> bool {
 /// A StatefulSet where there is none: the first one, or one around pods that are there.
 async fn create(
     context: &Context,
-    broker: &Broker,
+    broker: &InForce<Broker>,
     model: &Model<'_>,
     observed: &Observed,
     pods: i32,

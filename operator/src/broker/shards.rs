@@ -1,6 +1,6 @@
 //! Warnings about the number of shards: too few for the pods, or about to grow.
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use kube::Resource;
 
 use crate::condition::{ConditionType, Finding, State};
@@ -40,7 +40,8 @@ pub(crate) async fn warn_before_adding(
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::broker::{BrokerSpec, BrokerStatus};
+    use cmq_crds::broker::BrokerStatus;
+    use cmq_crds::current::BrokerSpec;
 
     use super::*;
 
@@ -53,10 +54,9 @@ mod tests {
             (6, 3, 1, Some(6), false),
             (5, 5, 1, None, false),
         ] {
-            let mut broker = Broker::new(
-                "bus",
-                BrokerSpec { replicas, replication_factor, shards, ..BrokerSpec::default() },
-            );
+            let mut broker = Broker::new("bus", BrokerSpec::default());
+            (broker.spec.replicas, broker.spec.replication_factor, broker.spec.shards) =
+                (replicas, replication_factor, shards);
             broker.status = Some(BrokerStatus { shards: restored, ..BrokerStatus::default() });
             assert_eq!(finding(&broker).is_some(), warns, "{replicas} pods, {shards} shards");
         }

@@ -3,7 +3,7 @@
 
 use cmq_admin::byte_size;
 use cmq_crds::broker::status::{BrokerStatus, CertificatesStatus, Endpoint, Rollout, StorageStatus};
-use cmq_crds::broker::{Broker, BrokerSpec};
+use cmq_crds::current::{Broker, BrokerSpec};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -14,11 +14,12 @@ use super::volumes::{ClaimView, Growth, REPLACING_PODS};
 use super::{backup, cluster, members, roll, shards, topology, upgrade};
 use crate::admin::{BrokerInfo, EngineInfo};
 use crate::condition::{AnyFinding, ConditionType, Finding, State, find, merge_any};
+use crate::labels;
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
 use crate::reason::{AnyReason, Reason};
+use crate::verdict::Verdict;
 use crate::verdict::told;
-use crate::{consent, labels};
 
 /// Bytes of what a pod said that are shown.
 const WORDS_MAX: usize = 600;
@@ -26,6 +27,8 @@ const WORDS_MAX: usize = 600;
 /// What one reconcile of a Broker saw and did.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outcome<'a> {
+    /// Why the newest spec is not in force, if it waits for consent.
+    pub(super) pending_consent: Option<Verdict>,
     /// What kept it from going on.
     pub(super) refusal: Option<Refusal>,
     /// What is wrong beside; it went on.
@@ -116,7 +119,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
         observed_generation: Some(generation),
         conditions: merge_any(
             &before.conditions,
-            with_holds(broker, outcome, findings(name, broker, outcome, now)),
+            with_holds(outcome, findings(name, broker, outcome, now)),
             generation,
             now,
         ),
@@ -227,7 +230,7 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
 }
 
 /// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
-fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFinding> {
+fn with_holds(outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFinding> {
     if let Some(field) = outcome.paused_revocation.filter(|_| findings[0].state == State::True) {
         let reason = AnyReason::RevocationPaused;
         let message = told(
@@ -242,7 +245,7 @@ fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFindi
             .insert(0, AnyFinding::new(ConditionType::CertificatesReady, state, lost.reason, lost.message()));
         lost.stall(&mut findings);
     }
-    if let Some(pending) = consent::pending(broker) {
+    if let Some(pending) = &outcome.pending_consent {
         pending.stall(&mut findings);
     }
     findings

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client, ResourceExt};
 
@@ -92,7 +92,7 @@ fn count<'a>(names: impl IntoIterator<Item = &'a str>) -> BTreeMap<&'a str, usiz
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::broker::BrokerSpec;
+    use cmq_crds::current::BrokerSpec;
 
     use super::*;
 
@@ -124,7 +124,8 @@ mod tests {
     #[test]
     fn two_replicas_are_reported_wherever_they_run() {
         let reasons = [1, 2, 3].map(|replicas| {
-            let broker = Broker::new("bus", BrokerSpec { replicas, ..BrokerSpec::default() });
+            let mut broker = Broker::new("bus", BrokerSpec::default());
+            broker.spec.replicas = replicas;
             finding(&broker, &[]).map(|found| found.reason)
         });
         assert_eq!(reasons, [None, Some(Reason::TwoReplicas), None]);

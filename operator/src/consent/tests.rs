@@ -1,4 +1,5 @@
 use cmq_broker::manifests::definition::Kind;
+use cmq_crds::current::Queue;
 
 use super::*;
 
@@ -22,9 +23,7 @@ pub(super) fn applied(kind: &str, spec: &Value, old: &Value) -> Option<Value> {
 /// An object with the spec in force, the record in its status, and what waits in `held`.
 pub(super) fn recorded(mut object: Value, managed_fields: &Value) -> Value {
     let kind = object["kind"].as_str().unwrap().to_owned();
-    review(&kind, &mut object, managed_fields);
-    let text = object["metadata"]["annotations"][REVIEW].take();
-    let review: Review = serde_json::from_str(text.as_str().unwrap_or_default()).unwrap_or_default();
+    let review = review(&kind, &mut object, managed_fields);
     object["status"]["accepted"] = json!(review.accepted);
     object["held"] = json!(review.held);
     object
@@ -162,14 +161,9 @@ fn a_grant_keeps_its_namespace_while_another_is_revoked() {
 fn a_successor_cannot_use_a_used_consent() {
     let stale = json!({ "metadata": { "annotations": { ALLOW_REMOVAL: "rewindSeconds" } } });
     let plain = applied("Queue", &json!({}), &stale).unwrap();
-    let mut rewinding =
+    let rewinding =
         applied("Queue", &json!({ "rewindSeconds": 60 }), &recorded(plain.clone(), &Value::Null)).unwrap();
-    review("Queue", &mut rewinding, &Value::Null);
-    let [old, new] = [rewinding, plain].map(|mut object| {
-        object["status"].take();
-        cmq_crds::queue::Queue::deserialize(object).unwrap()
-    });
-    assert!(check_successor(&old, &new).is_err());
+    assert!(check_successor(&in_force_queue(rewinding), &in_force_queue(plain)).is_err());
 }
 
 #[test]
@@ -177,12 +171,25 @@ fn a_renamed_queue_cannot_leave_out_the_encryption_of_backups() {
     let plain = json!({ "volumeClaimName": "backups" });
     let mut encrypted = plain.clone();
     encrypted["encryptTo"] = json!(["age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"]);
-    let [encrypted, plain] = [encrypted, plain].map(|backup| {
-        let mut object = applied("Queue", &json!({ "broker": { "backup": backup } }), &Value::Null).unwrap();
-        object["status"].take();
-        carried::carry("Queue", &mut object);
-        cmq_crds::queue::Queue::deserialize(object).unwrap()
-    });
+    let [encrypted, plain] = [encrypted, plain].map(|backup| with_own_broker(json!({ "backup": backup })));
     assert!(check_successor(&encrypted, &plain).is_err_and(|held| held.detail.contains("backup.encryptTo")));
     assert!(check_successor(&encrypted, &encrypted).is_ok());
+}
+
+#[test]
+fn a_renamed_queue_resumes_pushes_only_if_it_says_so() {
+    let [paused, resumed, silent] = [json!({ "paused": true }), json!({ "paused": false }), json!({})]
+        .map(|push| with_own_broker(json!({ "push": push })));
+    assert!(check_successor(&paused, &resumed).is_ok());
+    assert!(check_successor(&paused, &silent).is_err_and(|held| held.detail.contains("push.paused")));
+}
+
+fn with_own_broker(broker: Value) -> InForce<Queue> {
+    in_force_queue(applied("Queue", &json!({ "broker": broker }), &Value::Null).unwrap())
+}
+
+fn in_force_queue(mut object: Value) -> InForce<Queue> {
+    let review = review("Queue", &mut object, &Value::Null);
+    object["status"].take();
+    InForce::new(Queue::deserialize(object).unwrap(), review)
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cmq_crds::broker::{BrokerSpec, BrokerStatus};
+use cmq_crds::broker::{Broker, BrokerSpec, BrokerStatus};
 
 use super::*;
 

@@ -1,7 +1,8 @@
 //! The objects that are not as their spec says, for alerts.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::ops::Deref;
+use std::sync::{Mutex, PoisonError};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Resource, ResourceExt};
@@ -28,7 +29,7 @@ impl Troubles {
     pub(crate) fn set<K: Resource>(
         &self,
         kind: &'static str,
-        objects: &[Arc<K>],
+        objects: &[impl Deref<Target = K>],
         conditions: impl Fn(&K) -> Option<&[Condition]>,
     ) {
         let mut series = BTreeSet::new();

@@ -3,18 +3,19 @@
 use std::time::Duration;
 
 use cmq_admin::QueueRow;
-use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::queue::{DeletionPolicy, Queue};
+use cmq_crds::current::{Broker, Queue};
+use cmq_crds::queue::DeletionPolicy;
 use futures_util::future::join_all;
 use kube::ResourceExt;
 
 use super::dereference::is_shut_out;
-use super::neighbours::broker_of;
 use super::status::was_declared;
 use super::{counts, declare, inheritance, missed_rename, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
+use crate::consent::InForce;
 use crate::context::Context;
+use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
@@ -113,7 +114,7 @@ enum Step {
 ///
 /// # Errors
 /// When the API server fails or refuses.
-pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<Cleanup> {
+pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube::Result<Cleanup> {
     let next = successor::find(context, queue);
     let mut facts = facts(context, queue, next.is_some()).await?;
     let hold = missed_rename::hold(context, queue).filter(|_| !facts.is_renamed && !facts.namespace_goes);
@@ -175,7 +176,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         Err(kube::Error::Api(status))
             if status.is_forbidden()
                 && broker_key.namespace != key.namespace
-                && context.brokers.get(&broker_key).is_none() =>
+                && context.brokers().get(&broker_key).is_none() =>
         {
             None
         }
@@ -187,7 +188,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         if !own_broker || other == key || !facts.bound {
             continue;
         }
-        match (context.queues.get(&other), &broker) {
+        match (context.queues().get(&other), &broker) {
             (Some(guest), Some(broker)) if is_shut_out(&context.client, &guest, broker).await? => {}
             _ => guests.push((other, facts)),
         }
@@ -196,12 +197,12 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     let (leaving_sources, sources): (Vec<_>, Vec<_>) =
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {
-        let source = context.queues.get(source);
+        let source = context.queues().get(source);
         source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
     };
     // Such a source waits for this queue to be made anew: a closed queue takes no new sources.
     let lacks_rule = |source: &Key| {
-        let source = context.queues.get(source);
+        let source = context.queues().get(source);
         let in_force = source.as_ref().and_then(|source| source.status.as_ref()?.attributes.as_ref());
         in_force.is_some_and(|attributes| attributes.dead_letter_queue.is_none())
     };

@@ -11,10 +11,11 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::coarse::Coarse;
 use super::status::late_consumers;
-use super::{carried, declare, orphans, schedules};
+use super::{declare, orphans, schedules};
 use crate::admin::{CallError, PodAddress};
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
+use crate::queue_state::schedule_statuses;
 use crate::succession;
 use crate::wakes::Key;
 
@@ -90,15 +91,15 @@ pub async fn keep(context: Arc<Context>) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        context.metrics.set_objects("queue", context.queues.len());
-        context.metrics.set_objects("broker", context.brokers.len());
-        context.metrics.set_brokers(&context.brokers.filter(|_| true));
-        context
-            .metrics
-            .troubles()
-            .set("queue", &context.queues.filter(|_| true), |queue| Some(&queue.status.as_ref()?.conditions));
+        let (queues, brokers) = (context.queues().all(), context.brokers().all());
+        context.metrics.set_objects("queue", queues.len());
+        context.metrics.set_objects("broker", brokers.len());
+        context.metrics.show_brokers(&brokers);
+        context.metrics.troubles().set("queue", &queues, |queue| Some(&queue.status.as_ref()?.conditions));
+        // The walks below may take long, and must not keep old versions of all Queues in memory.
+        drop(queues);
         // A Broker without Queues may still have the schedules of one that is gone.
-        let brokers = context.brokers.filter(|_| true).iter().map(|broker| Key::of(&**broker)).collect();
+        let brokers = brokers.into_iter().map(|broker| Key::of(&broker)).collect();
         let due = context.counts.due(&brokers, Instant::now());
         let in_time = |broker: Key| {
             let context = &context;
@@ -115,7 +116,7 @@ pub async fn keep(context: Arc<Context>) {
 /// Walks over the queues of one Broker, if it serves.
 async fn walk(context: &Context, broker: &Key) {
     let serves = context
-        .brokers
+        .brokers()
         .get(broker)
         .is_some_and(|broker| !declare::is_stopped(&broker) && declare::serves(&broker));
     if !serves {
@@ -142,7 +143,7 @@ async fn walk(context: &Context, broker: &Key) {
 
 /// Reads the schedules of a Broker, wakes the Queues whose status shows others, and ends those of orphans.
 async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known: &HashSet<Key>) {
-    if !context.brokers.get(broker).is_some_and(|broker| succession::is_supported(&broker)) {
+    if !context.brokers().get(broker).is_some_and(|broker| succession::is_supported(&broker)) {
         return;
     }
     let (found, candidates) = match schedules::read(context, broker, pod, known).await {
@@ -151,7 +152,7 @@ async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known
     };
     context.counts.update(broker, |walk| walk.schedules.clone_from(&found));
     for (key, statuses) in found {
-        if context.queues.get(&key).is_some_and(|queue| carried::schedule_statuses(&queue) != statuses) {
+        if context.queues().get(&key).is_some_and(|queue| schedule_statuses(&queue) != statuses) {
             context.wake_queue(key);
         }
     }
@@ -205,7 +206,7 @@ fn changed(context: &Context, broker: &Key, queues: &HashMap<Key, Coarse>) -> Ve
     let on_broker = context.neighbours.on_broker(broker).into_iter();
     let differs = |(key, _): (Key, super::neighbours::Facts)| {
         let coarse = queues.get(&key)?;
-        let queue = context.queues.get(&key)?;
+        let queue = context.queues().get(&key)?;
         let status = queue.status.as_ref()?;
         let late = condition::find(&status.conditions, ConditionType::ConsumersLate);
         let shown = (status.backlog, &status.oldest, late.map(|late| late.message.clone()));

@@ -1,21 +1,23 @@
 //! Telling the broker what a queue should be.
 
 use cmq_admin::{GrantsRequest, HandoverKind};
-use cmq_crds::broker::Broker;
-use cmq_crds::queue::{DeadLetter, Queue, QueueSpec};
+use cmq_crds::current::{Broker, Queue, QueueSpec};
+use cmq_crds::queue::DeadLetter;
 use cmq_crds::reference::{BrokerRef, QueueRef};
 use kube::ResourceExt;
 
-use super::neighbours::broker_of;
 use super::validate::DeadLetters;
-use super::{carried, status, successor};
-use crate::admin::{CallError, Change, Declared, DeclaredQueue, PodAddress, Problem, ProblemCode};
+use super::{status, successor};
+use crate::admin::{CallError, Change, Declared, PodAddress, Problem, ProblemCode};
 use crate::context::Context;
 use crate::naming::Claim;
+use crate::queue_state::{broker_of, has_schedules};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{finalizer, grants, labels};
+
+type DeclaredQueue = cmq_admin::DeclaredQueue<QueueSpec>;
 
 /// What came of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +62,8 @@ pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict
     let (name, broker, namespace) = (queue.wire_name(), &broker_of(queue), Key::of(queue).namespace);
     let is_taken = context.neighbours.of_wire_name(broker, name).iter().any(|(rival, facts)| {
         rival.namespace != namespace
-            && (facts.declared || context.queues.get(rival).is_some_and(|rival| status::was_declared(&rival)))
+            && (facts.declared
+                || context.queues().get(rival).is_some_and(|rival| status::was_declared(&rival)))
     });
     let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     Claim { name, broker, is_taken, conditions, reason: Reason::OtherQueueDeclares }.check(context, queue)
@@ -71,10 +74,10 @@ pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &m
     let (key, broker) = (Key::of(queue), broker_of(queue));
     // The successor of a renamed Queue carries its schedules on.
     let is_ending = queue.metadata.deletion_timestamp.is_some() && successor::find(context, queue).is_none();
-    let end_schedules =
-        carried::has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
+    let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
     if status::was_declared(queue)
-        && (end_schedules || context.brokers.get(&broker).is_some_and(|broker| broker.spec.access.is_some()))
+        && (end_schedules
+            || context.brokers().get(&broker).is_some_and(|broker| broker.spec.access.is_some()))
     {
         let mut request =
             GrantsRequest::new(HandoverKind::Queue, &key.namespace, &key.name, queue.spec.grants.clone());
@@ -116,13 +119,9 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
     let (key, broker) = (Key::of(queue), broker_of(queue));
     let broker_ref =
         BrokerRef { name: broker.name.to_string(), namespace: Some(broker.namespace.to_string()) };
-    let spec = QueueSpec {
-        broker: None,
-        broker_ref: Some(broker_ref),
-        binding_secret_name: None,
-        binding_credentials: None,
-        ..queue.spec.clone()
-    };
+    let mut spec = queue.spec.clone();
+    (spec.broker, spec.broker_ref) = (None, Some(broker_ref));
+    (spec.binding_secret_name, spec.binding_credentials) = (None, None);
     let adopt = may_adopt && labels::is_on(queue, labels::ADOPT);
     DeclaredQueue { namespace: key.namespace.to_string(), name: key.name.to_string(), adopt, spec }
 }
@@ -130,9 +129,10 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
 /// The declaration while the dead-letter queue of the spec is missing: with the one that is `in_force`, or with none.
 fn fallback(whole: &DeclaredQueue, in_force: Option<&str>) -> DeclaredQueue {
     let rule = whole.spec.dead_letter.clone().zip(in_force);
-    let dead_letter =
+    let mut request = whole.clone();
+    request.spec.dead_letter =
         rule.map(|(rule, name)| DeadLetter { queue_ref: QueueRef { name: name.into() }, ..rule });
-    DeclaredQueue { spec: QueueSpec { dead_letter, ..whole.spec.clone() }, ..whole.clone() }
+    request
 }
 
 /// Declares a queue. A missing dead-letter queue holds up no other change, and never removes a policy that works.
@@ -169,7 +169,7 @@ pub(super) async fn declare(
             if !matches!(declared, Declared::Refused(_)) {
                 *stored_name = name.unwrap_or_else(|| queue.wire_name().to_owned());
             }
-            if matches!(declared, Declared::Changed(_)) && carried::has_schedules(queue) {
+            if matches!(declared, Declared::Changed(_)) && has_schedules(queue) {
                 context.counts.hasten(&broker_of(queue));
             }
             let Outcome { verdict, news } = outcome(queue, may_adopt, missing, &declared);
@@ -187,25 +187,20 @@ async fn declare_supported(
     context: &Context,
     pods: &[PodAddress],
     queue: &Queue,
-    request: DeclaredQueue,
+    mut request: DeclaredQueue,
     waiting: &mut Option<Verdict>,
 ) -> Result<(Declared, Option<String>), CallError> {
-    let answer =
-        context.batcher.declare_named(pods, request.clone(), |spec| carried::complete(spec, queue)).await?;
+    let answer = context.batcher.declare_named(pods, request.clone()).await?;
     let Declared::Refused(Problem { code, message, .. }) = &answer.0 else { return Ok(answer) };
     let reason = match code {
         ProblemCode::Invalid if message.contains(": unknown field") => AnyReason::BrokerTooOld,
-        ProblemCode::EngineWaits if carried::has_schedules(queue) => AnyReason::EngineWaits,
+        ProblemCode::EngineWaits if has_schedules(queue) => AnyReason::EngineWaits,
         _ => return Ok(answer),
     };
     *waiting = Some(Verdict { reachable: Some(true), ..Verdict::waiting(reason, message) });
-    let supported = |spec| {
-        let mut spec = carried::complete(spec, queue);
-        spec.schedules.clear();
-        spec.trace &= reason == AnyReason::EngineWaits;
-        spec
-    };
-    context.batcher.declare_named(pods, request, supported).await
+    request.spec.schedules.clear();
+    request.spec.trace &= reason == AnyReason::EngineWaits;
+    context.batcher.declare_named(pods, request).await
 }
 
 /// Whether the broker has taken the spec, at most without the fields that wait for its upgrade.

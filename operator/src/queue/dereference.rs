@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use cmq_crds::broker::Broker;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue};
 use kube::core::{Selector, SelectorExt};
 use kube::{Client, ResourceExt};
 
-use super::neighbours::{Facts, broker_of};
+use super::neighbours::Facts;
 use super::status::was_declared;
+use crate::consent::InForce;
 use crate::context::Context;
+use crate::queue_state::broker_of;
 use crate::wakes::Key;
 use crate::{namespaces, naming};
 
@@ -40,7 +41,7 @@ pub(super) struct World {
 /// When the API server fails, or refuses to show the labels of the namespace where the Broker's consent hangs on them.
 pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Result<World> {
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
-    let broker = context.brokers.get(&broker_key);
+    let broker = context.brokers().get(&broker_key).map(InForce::into_object);
     let consent = match &broker {
         Some(broker) => consents(&context.client, broker, &key.namespace).await?,
         None => true,
@@ -79,8 +80,8 @@ pub(crate) async fn is_shut_out(client: &Client, queue: &Queue, broker: &Broker)
 ///
 /// # Errors
 /// As [`dereference`].
-pub(super) async fn consenting(context: &Context, queue: &Queue) -> kube::Result<Option<Arc<Broker>>> {
-    let Some(broker) = context.brokers.get(&broker_of(queue)) else { return Ok(None) };
+pub(super) async fn consenting(context: &Context, queue: &Queue) -> kube::Result<Option<InForce<Broker>>> {
+    let Some(broker) = context.brokers().get(&broker_of(queue)) else { return Ok(None) };
     Ok(consents(&context.client, &broker, &queue.namespace().unwrap_or_default()).await?.then_some(broker))
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use cmq_crds::broker::Broker;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue};
 use kube::ResourceExt;
 use serde_json::json;
 
+use crate::compat::released_spec;
 use crate::events::Events;
 use crate::labels::FIELD_MANAGER;
 use crate::reason::Reason;
@@ -28,9 +28,10 @@ pub(super) async fn report(events: &Events, queue: &Queue, before: &Broker, afte
     events.warning(queue, Reason::ChangeReverted, "Reconcile", note).await;
 }
 
-/// The changed fields of the spec that another field manager had set. The other changes come from the Queue.
+/// The changed fields of the spec that another field manager had set. The other changes come from the Queue. Only the
+/// fields of the released type are compared.
 fn reverted_fields(before: &Broker, after: &Broker) -> Vec<String> {
-    let (old, new) = (json!(before.spec), json!(after.spec));
+    let (old, new) = (json!(released_spec(&before.spec)), json!(released_spec(&after.spec)));
     let foreign: BTreeSet<&str> = before
         .managed_fields()
         .iter()

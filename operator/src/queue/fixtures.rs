@@ -1,7 +1,6 @@
 //! Objects for the tests of this folder.
 
-use cmq_crds::broker::Broker;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue};
 use serde_json::{Value, json};
 
 /// A Queue of namespace `shop` on the Broker `main`, made at this second; `spec` is laid over its spec.

@@ -1,17 +1,15 @@
 //! A renamed Queue inherits the own Broker of its predecessor. That Broker keeps its name, and so its pods, volumes and address.
 
-use std::sync::Arc;
-
 use cmq_crds::annotation::BROKER_NAME;
-use cmq_crds::broker::Broker;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue};
 use kube::ResourceExt;
 use serde_json::json;
 
-use super::neighbours::broker_of;
 use super::own_broker::is_own;
 use super::successor;
+use crate::consent::InForce;
 use crate::context::Context;
+use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -20,7 +18,7 @@ use crate::{apply, finalizer, succession};
 /// Whether a Queue's own Broker can pass to another. Without the chart's admission policies, a foreground deletion reaches the Broker.
 /// That still serves for the handover, and then leaves its volumes to the heir, which creates it again.
 pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
-    context.brokers.get(&broker_of(queue)).is_some_and(|broker| {
+    context.brokers().get(&broker_of(queue)).is_some_and(|broker| {
         is_own(queue, &broker)
             && (broker.metadata.deletion_timestamp.is_none() || finalizer::is_set(&*broker))
             && succession::is_supported(&broker)
@@ -28,7 +26,7 @@ pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
 }
 
 /// The Queues that want the same queue on a Broker of their own, and have no other Broker.
-pub(super) fn heirs(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
+pub(super) fn heirs(context: &Context, queue: &Queue) -> Vec<InForce<Queue>> {
     let mut heirs = namesakes(context, queue);
     heirs.retain(|heir| broker_of(heir) == broker_of(queue) || is_unassigned(context, heir));
     heirs
@@ -75,12 +73,13 @@ pub(super) async fn transfer(context: &Context, queue: &Queue, heir: &Queue) -> 
 /// Points the annotation at the Broker that a Queue owns, because losing or changing it would abandon the messages there. Returns whether
 /// that was needed.
 pub(super) async fn restore_name(context: &Context, queue: &Queue) -> kube::Result<bool> {
-    if !queue.has_own_broker() || context.brokers.get(&broker_of(queue)).is_some_and(|it| is_own(queue, &it))
+    if !queue.has_own_broker()
+        || context.brokers().get(&broker_of(queue)).is_some_and(|it| is_own(queue, &it))
     {
         return Ok(false);
     }
     let is_other = |broker: &Broker| is_own(queue, broker) && broker.name_any() != queue.own_broker_name();
-    let Some(owned) = context.brokers.filter(is_other).pop() else { return Ok(false) };
+    let Some(owned) = context.brokers().filter(is_other).pop() else { return Ok(false) };
     assign(context, queue, &owned.name_any()).await.map(|()| true)
 }
 
@@ -90,11 +89,11 @@ async fn assign(context: &Context, queue: &Queue, broker: &str) -> kube::Result<
 }
 
 pub(super) fn is_unassigned(context: &Context, queue: &Queue) -> bool {
-    !queue.annotations().contains_key(BROKER_NAME) && context.brokers.get(&broker_of(queue)).is_none()
+    !queue.annotations().contains_key(BROKER_NAME) && context.brokers().get(&broker_of(queue)).is_none()
 }
 
-pub(super) fn namesakes(context: &Context, queue: &Queue) -> Vec<Arc<Queue>> {
-    context.queues.filter(|other| {
+pub(super) fn namesakes(context: &Context, queue: &Queue) -> Vec<InForce<Queue>> {
+    context.queues().filter(|other| {
         other.has_own_broker()
             && other.wire_name() == queue.wire_name()
             && other.metadata.namespace == queue.metadata.namespace

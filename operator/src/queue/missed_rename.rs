@@ -1,18 +1,20 @@
 //! A renamed Queue that got a new Broker instead of inheriting one. The old messages are kept, and its status says where they are.
 
 use cmq_crds::annotation::BROKER_NAME;
-use cmq_crds::queue::{DeletionPolicy, Queue};
+use cmq_crds::current::Queue;
+use cmq_crds::queue::DeletionPolicy;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use super::inheritance::{is_unassigned, namesakes};
-use super::neighbours::{Concerned, broker_of};
+use super::neighbours::Concerned;
 use super::status::was_declared;
 use crate::apply;
 use crate::context::Context;
 use crate::labels::{self, ADOPT, ADOPTED, FORCE_DELETE, INSTANCE, VOLUME};
+use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;

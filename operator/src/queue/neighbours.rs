@@ -3,22 +3,24 @@
 //! Fed by every event of the watches, so that a reconcile finds its neighbours without walking all Queues, and so that a
 //! change wakes exactly those whom it concerns.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
-use cmq_crds::broker::Broker;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::runtime::watcher::Event;
 
+pub use super::compat::broker_of;
 use crate::broker::served;
 use crate::condition::{self, ConditionType};
 use crate::queue::{declare, status};
 use crate::reason::AnyReason;
 use crate::wakes::Key;
-use crate::{finalizer, labels, naming, sharing};
+use crate::watch::map_event;
+use crate::{finalizer, labels, naming, queue_state};
 
 /// What neighbours need to know of a Queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +58,7 @@ impl Facts {
             uid: queue.uid().unwrap_or_default(),
             created: queue.creation_timestamp().map(|time| time.0),
             deleting: queue.metadata.deletion_timestamp.is_some(),
-            broker: broker_of(queue),
+            broker: queue_state::broker_of(queue),
             own_broker: queue.has_own_broker(),
             wire_name: queue.wire_name().to_owned(),
             fifo: queue.spec.fifo.is_some(),
@@ -74,15 +76,6 @@ impl Facts {
             bound: finalizer::is_set(queue),
             has_binding: queue.spec.binding_secret_name.is_some(),
         }
-    }
-}
-
-/// The Broker that a Queue is on: the one that it refers to, or its own.
-pub fn broker_of(queue: &Queue) -> Key {
-    let namespace = queue.namespace().unwrap_or_default();
-    match &queue.spec.broker_ref {
-        Some(broker) => Key::new(broker.namespace.clone().unwrap_or(namespace), broker.name.clone()),
-        None => Key::new(namespace, queue.own_broker_name()),
     }
 }
 
@@ -119,7 +112,7 @@ impl BrokerFacts {
             status.address,
             broker.spec.access,
             broker.spec.account_id,
-            sharing::of(broker).region,
+            broker.spec.sharing.region,
             // Binding Secrets have the authorities, which change with a rotation.
             certificates.map(|certificates| &certificates.reason),
             serves,
@@ -193,10 +186,10 @@ impl Neighbours {
     }
 
     /// Takes an event of the watch of Queues, and says whom it concerns beside the object itself.
-    pub fn queue_event(&self, part: &mut Part, event: &Event<Queue>) -> Concerned {
+    pub(crate) fn note_queue(&self, part: &mut Part, event: &Event<impl Borrow<Queue>>) -> Concerned {
         let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let mut concerned = Concerned::default();
-        match event {
+        match map_event(event, |object| object.borrow()) {
             Event::Apply(queue) => index.put(Key::of(queue), Facts::of(queue), &mut concerned),
             Event::InitApply(queue) => {
                 part.listed.insert(Key::of(queue));
@@ -214,10 +207,10 @@ impl Neighbours {
     }
 
     /// Takes an event of the watch of Brokers, and says whom it concerns beside the object itself.
-    pub fn broker_event(&self, part: &mut Part, event: &Event<Broker>) -> Concerned {
+    pub(crate) fn note_broker(&self, part: &mut Part, event: &Event<impl Borrow<Broker>>) -> Concerned {
         let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let (mut changed, mut makers, mut bindings) = (Vec::new(), Vec::new(), None);
-        match event {
+        match map_event(event, |object| object.borrow()) {
             Event::Apply(broker) | Event::InitApply(broker) => {
                 let (key, facts) = (Key::of(broker), BrokerFacts::of(broker));
                 if matches!(event, Event::InitApply(_)) {

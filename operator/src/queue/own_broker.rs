@@ -3,9 +3,7 @@
 use std::sync::Arc;
 
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::broker::{Broker, BrokerSpec};
-use cmq_crds::current;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, OwnBrokerSpec, Queue};
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use serde_json::json;
@@ -19,9 +17,9 @@ use crate::labels::{
     ADOPT, FIELD_MANAGER, FINISH_UPGRADE, FORCE_NEW_CLUSTER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT,
     REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES, is_on, is_paused,
 };
+use crate::namespaces;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
-use crate::{carried, namespaces};
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
 const PASSED_ON: [&str; 8] = [
@@ -36,12 +34,13 @@ const PASSED_ON: [&str; 8] = [
 ];
 
 /// The Broker as the Queue wants it, given the one that is there. Pure.
-fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> current::Broker {
+fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Broker {
     // Pods beyond the replication factor add room only by shards of their own, and shards never shrink.
     let for_room = if wanted.replicas > wanted.effective_replication_factor() { wanted.replicas } else { 0 };
     let shards = wanted.shards.max(for_room).max(present.map_or(0, |broker| broker.spec.shards));
-    let spec = carried::own_broker_spec(BrokerSpec { shards, ..wanted.clone() }, queue);
-    let mut broker = current::Broker::new(&queue.own_broker_name(), spec.into());
+    let mut spec = wanted.clone();
+    spec.shards = shards;
+    let mut broker = Broker::new(&queue.own_broker_name(), spec.into());
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&broker.name_any()));
     // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
@@ -66,8 +65,7 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
         shards::warn_before_adding(&context.events, queue, desired.spec.shards).await;
     }
     match apply::child(&context.client, queue, desired).await {
-        Ok(applied) => {
-            let broker: Broker = serde_json::from_value(json!(applied)).map_err(kube::Error::SerdeError)?;
+        Ok(broker) => {
             if let Some(before) = &present {
                 drift::report(&context.events, queue, before, &broker).await;
             }
@@ -116,7 +114,7 @@ pub(super) async fn pass_on_pause(
 /// # Errors
 /// As the API server says, unless the volumes go with the namespace anyway.
 pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Result<()> {
-    let retains = |spec: &BrokerSpec| spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
+    let retains = |spec: &OwnBrokerSpec| spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
     if !queue.own_broker_spec().as_ref().is_some_and(retains) {
         return Ok(());
     }
@@ -184,8 +182,11 @@ mod tests {
             ("scaled down", json!({ "replicas": 3 }), Some(5), 5),
         ] {
             let queue = fixtures::queue("orders", 0, json!({ "broker": wanted }));
-            let present =
-                present.map(|shards| Broker::new("orders", BrokerSpec { shards, ..BrokerSpec::default() }));
+            let present = present.map(|shards| {
+                let mut broker = fixtures::broker("orders");
+                broker.spec.shards = shards;
+                broker
+            });
             let broker = build(&queue, queue.spec.broker.as_ref().unwrap(), present.as_ref());
             assert_eq!(broker.spec.shards, expected, "{what}");
         }

@@ -5,15 +5,16 @@ use std::collections::{HashMap, HashSet};
 use cmq_admin::Realm;
 use cmq_admin::schedules::{self, SCHEDULES_MAX};
 use cmq_crds::bounds::STRING_LENGTH_MAX;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::Queue;
 use cmq_crds::queue::schedule::ScheduleStatus;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::counts::PAGES_MAX;
-use super::{carried, orphans};
+use super::orphans;
 use crate::admin::{CallError, PodAddress};
 use crate::context::Context;
+use crate::queue_state::{has_schedules, schedule_statuses};
 use crate::reason::AnyReason;
 use crate::verdict::told;
 use crate::wakes::Key;
@@ -28,9 +29,8 @@ pub(super) async fn read(
     pod: &PodAddress,
     known: &HashSet<Key>,
 ) -> Result<(Statuses, Vec<Key>), CallError> {
-    let scheduled = known
-        .iter()
-        .filter(|key| context.queues.get(key).is_some_and(|queue| carried::has_schedules(&queue)));
+    let scheduled =
+        known.iter().filter(|key| context.queues().get(key).is_some_and(|queue| has_schedules(&queue)));
     let mut statuses = Statuses::from_iter(scheduled.map(|key| (key.clone(), Vec::new())));
     let (mut candidates, mut cursor) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
@@ -72,7 +72,7 @@ fn status(found: &schedules::ScheduleStatus) -> ScheduleStatus {
 
 /// Warns of what the status does not show yet. A schedule that is new to it may bring old misses, as after a rename.
 pub(super) async fn warn(context: &Context, queue: &Queue, found: &[ScheduleStatus]) {
-    let shown = carried::schedule_statuses(queue);
+    let shown = schedule_statuses(queue);
     let (mut missed, mut refused) = (Vec::new(), Vec::new());
     for new in found {
         let old = shown.iter().find(|old| old.name == new.name);

@@ -2,19 +2,17 @@
 
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::{Broker, Queue, QueueStatus};
 use cmq_crds::queue::status::{Binding, EffectiveAttributes};
-use cmq_crds::queue::{Queue, QueueStatus};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::coarse::Coarse;
-use super::neighbours::broker_of;
 use super::{declare, inheritance};
 use crate::binding::{Standing, address};
 use crate::broker::backup_trouble;
 use crate::condition::{self, AnyFinding, ConditionType, State};
-use crate::consent;
+use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 
@@ -39,11 +37,13 @@ pub(super) struct Found<'a> {
     pub stored_name: &'a str,
     /// What is in the queue, where that is known.
     pub coarse: Option<Coarse>,
+    /// Why the newest spec is not in force, if it waits for consent.
+    pub pending_consent: Option<Verdict>,
 }
 
 /// The status to write.
 pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueStatus {
-    let before = queue.status.clone().unwrap_or_default();
+    let before = queue.status.as_deref().cloned().unwrap_or_default();
     let generation = queue.metadata.generation.unwrap_or_default();
     let broker = found.broker.filter(|_| found.verdict.reason != AnyReason::NamespaceNotAllowed);
     let own = broker.filter(|_| queue.has_own_broker()).and_then(|broker| broker.status.as_ref());
@@ -68,10 +68,10 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     if let Some(invalid) = inheritance::invalid_name(queue).filter(|_| !found.deleting) {
         invalid.stall(&mut findings);
     }
-    if let Some(pending) = consent::pending(queue) {
+    if let Some(pending) = &found.pending_consent {
         pending.stall(&mut findings);
     }
-    QueueStatus {
+    QueueStatus::from(cmq_crds::queue::QueueStatus {
         observed_generation: Some(generation),
         conditions: condition::merge_any(&before.conditions, findings, generation, now),
         broker: broker.map(|_| broker_of(queue).to_string()),
@@ -84,7 +84,7 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
         replicas: own.and_then(|status| status.replicas),
         ready_replicas: own.and_then(|status| status.ready_replicas),
         selector: own.and_then(|status| status.selector.clone()),
-    }
+    })
 }
 
 /// What to say of consumers that need longer than the visibility timeout; nothing where they do not.
@@ -114,11 +114,11 @@ fn attributes(queue: &Queue, verdict: &Verdict) -> Option<EffectiveAttributes> {
 
 /// The status of a Queue that is paused: as before, with the word that nothing is written.
 pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> QueueStatus {
-    let before = queue.status.clone().unwrap_or_default();
+    let mut status = queue.status.clone().unwrap_or_default();
     let generation = queue.metadata.generation.unwrap_or_default();
     let may_revoke = broker.is_some_and(|broker| may_hold_revocation(queue, broker));
     let situation = Situation {
-        was_ready: serves(&before.conditions) && !may_revoke,
+        was_ready: serves(&status.conditions) && !may_revoke,
         serves_earlier_spec: broker.is_some_and(|broker| declare::serves(broker) && !is_open(broker)),
         failing_for: Duration::ZERO,
         deleting: false,
@@ -126,8 +126,9 @@ pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> 
     let reason = if may_revoke { AnyReason::RevocationPaused } else { AnyReason::Paused };
     let verdict = Verdict { reason, ..Verdict::paused() };
     let findings = verdict.findings(situation, &verdict.message());
-    let conditions = condition::merge_any(&before.conditions, findings, generation, now);
-    QueueStatus { observed_generation: Some(generation), conditions, ..before }
+    status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
+    status.observed_generation = Some(generation);
+    status
 }
 
 /// Whether the pause of a Queue may keep a revocation from its Broker. The status has no grants, so any change of the spec counts.

@@ -1,11 +1,12 @@
 //! What can be wrong with a Queue that its schema cannot say: its relations to other objects. Pure.
 
 use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
-use cmq_crds::queue::Queue;
+use cmq_crds::current::Queue;
 
 use super::dereference::World;
-use super::neighbours::{Facts, broker_of};
+use super::neighbours::Facts;
 use crate::finalizer;
+use crate::queue_state::broker_of;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;

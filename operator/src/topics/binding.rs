@@ -7,18 +7,23 @@ use cmq_crds::queue::status::Binding;
 
 use super::references::{broker_key, name_in};
 use crate::binding::{self, Bindable, Destination, Standing, Target};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue::dereference::consents;
 use crate::wakes::Key;
 use crate::{apply, finalizer, labels};
 
 /// Keeps the Secret of a Topic that its broker has, also while its deletion waits. `row` is what the broker has just said of it.
-pub(super) async fn keep(context: &Context, topic: &Topic, row: Option<&TopicRow>) -> kube::Result<Standing> {
+pub(super) async fn keep(
+    context: &Context,
+    topic: &InForce<Topic>,
+    row: Option<&TopicRow>,
+) -> kube::Result<Standing> {
     if labels::is_paused(topic) || finalizer::orphans(topic) {
         return Ok(Standing::noted(topic));
     }
     let at = broker_key(topic);
-    let broker = context.brokers.get(&at).filter(|_| topic.secret_name().is_some());
+    let broker = context.brokers().get(&at).filter(|_| topic.secret_name().is_some());
     let arn = row.map(|row| row.arn.as_str()).or_else(|| topic.status.as_ref()?.arn.as_deref());
     let target = match (broker.as_deref(), arn) {
         (Some(broker), Some(arn)) if consents(&context.client, broker, &Key::of(topic).namespace).await? => {
@@ -29,7 +34,7 @@ pub(super) async fn keep(context: &Context, topic: &Topic, row: Option<&TopicRow
     binding::keep(context, topic, target).await
 }
 
-impl Bindable for Topic {
+impl Bindable for InForce<Topic> {
     fn secret_name(&self) -> Option<&String> {
         self.spec.binding_secret_name.as_ref()
     }
@@ -45,6 +50,6 @@ impl Bindable for Topic {
     async fn record(&self, context: &Context, binding: Binding) -> kube::Result<()> {
         let mut status = self.status.clone().unwrap_or_default();
         status.binding = Some(binding);
-        apply::status(&context.client, self, &status).await
+        apply::write_status(&context.client, self, &status).await
     }
 }

@@ -6,6 +6,7 @@ use cmq_admin::topics::{
 
 use super::{Declarable, deliveries, object_name};
 use crate::admin::CallError;
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue::coarse::two_digits;
 use crate::reason::AnyReason;
@@ -44,7 +45,7 @@ pub(super) async fn declare<T>(
 pub(super) async fn withdraw<K: Declarable>(
     context: &Context,
     broker: &Key,
-    object: &K,
+    object: &InForce<K>,
     policy: SubscriptionDeletion,
 ) -> Result<u64, Verdict> {
     let request = |policy| K::withdrawal(Withdrawal::new(object_name(&Key::of(object)), policy));
@@ -53,8 +54,10 @@ pub(super) async fn withdraw<K: Declarable>(
         Err(verdict) if verdict.reason == AnyReason::EngineWaits => Ok(0),
         // A broker of 0.2.0 always drops the backlog, so the operator applies the policy.
         Err(verdict) if verdict.reason == AnyReason::BrokerTooOld => {
-            let known =
-                object.subscriptions(context).into_iter().map(|found| (Key::of(&*found), found)).collect();
+            let known = K::subscriptions(object, context)
+                .into_iter()
+                .map(|found| (Key::of(&*found), found))
+                .collect();
             let rows = deliveries::poll(context, broker, &known).await?;
             if policy != SubscriptionDeletion::Delete
                 && let Some(status) = rows.values().find(|status| status.row.backlog > 0)

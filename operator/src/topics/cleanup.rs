@@ -6,12 +6,12 @@
 //! Undelivered messages are treated like those of a Queue: a deletion waits for them, but a namespace never does. It leaves them on
 //! the broker.
 
-use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::current::SubscriptionDeletion;
+use cmq_crds::current::{Broker, SubscriptionDeletion};
 use jiff::SignedDuration;
 
 use super::{Declarable, calls, is_deleting, references, twins};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue::declare::is_stopped;
 use crate::reason::AnyReason;
@@ -27,7 +27,7 @@ const NAMED_MAX: usize = 5;
 /// On success the object no longer needs its finalizer, and the result is the event that says why.
 pub(super) async fn withdraw<K: Declarable>(
     context: &Context,
-    object: &K,
+    object: &InForce<K>,
 ) -> Result<(AnyReason, String), Verdict> {
     let Some(key) = object.bound_broker() else {
         return Ok((AnyReason::Withdrawn, "it was never declared".into()));
@@ -47,7 +47,8 @@ pub(super) async fn withdraw<K: Declarable>(
     let mut dependents = object.dependents(context);
     dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
     let may_be_renamed = is_deleting(object) && object.was_declared() && !namespace_ends;
-    let successor = succession::choose(object, twins(context, object, false)).filter(|_| may_be_renamed);
+    let successor =
+        succession::choose::<K>(object, twins::<K>(context, object, false)).filter(|_| may_be_renamed);
     check_unused(dependents, successor.as_deref().map(Key::of))?;
     if let Some(successor) = successor {
         references::check_serving(&broker)?;
@@ -58,7 +59,7 @@ pub(super) async fn withdraw<K: Declarable>(
     }
     let policy = object.deletion_policy(namespace_ends);
     let withdrawn = match references::check_serving(&broker) {
-        Ok(()) => calls::withdraw(context, &key, object, policy).await,
+        Ok(()) => calls::withdraw::<K>(context, &key, object, policy).await,
         Err(unavailable) => Err(unavailable),
     };
     let volumes_stay = broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
@@ -94,9 +95,9 @@ pub(super) async fn withdraw<K: Declarable>(
 }
 
 /// Tells the Subscriptions of other namespaces that their messages go with this object. Their owners do not see its events.
-async fn warn_other_teams<K: Declarable>(context: &Context, object: &K) {
+async fn warn_other_teams<K: Declarable>(context: &Context, object: &InForce<K>) {
     let key = Key::of(object);
-    for subscription in object.subscriptions(context) {
+    for subscription in K::subscriptions(object, context) {
         let Some(status) = subscription.status.as_ref().filter(|_| subscription.was_declared()) else {
             continue;
         };
@@ -114,7 +115,7 @@ async fn warn_other_teams<K: Declarable>(context: &Context, object: &K) {
 async fn current_broker(context: &Context, key: &Key) -> kube::Result<Option<Broker>> {
     match context.api::<Broker>(&key.namespace).get_opt(&key.name).await {
         // The Broker's namespace was deleted, and the operator's Role in it too.
-        Err(kube::Error::Api(status)) if status.is_forbidden() && context.brokers.get(key).is_none() => {
+        Err(kube::Error::Api(status)) if status.is_forbidden() && context.brokers().get(key).is_none() => {
             Ok(None)
         }
         result => result,

@@ -1,21 +1,21 @@
 //! The watches and work queues of one kind.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, future};
 use kube::runtime::controller::{Config, Controller};
-use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::Event;
 
 use super::reconcile::reconcile;
 use super::{Declarable, twins};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::finalizer;
 use crate::retry::Failures;
 use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
-use crate::watch::{self, Scope, View};
+use crate::watch::{Cache, Objects, Scope};
 
 /// Concurrent reconciles in one part of the scope.
 const CONCURRENCY: u16 = 32;
@@ -24,9 +24,7 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 
 /// What the operator keeps in memory about the objects of a kind.
 pub(crate) struct Tracked<K: Declarable> {
-    view: View<K>,
-    /// Fill the view, once [`run`] has taken them.
-    writers: Mutex<Vec<Writer<K>>>,
+    cache: Cache<K>,
     /// A work queue for each part of the scope.
     wakes: Vec<Arc<Wakes>>,
     failures: Failures,
@@ -34,13 +32,12 @@ pub(crate) struct Tracked<K: Declarable> {
 
 impl<K: Declarable> Tracked<K> {
     pub(super) fn new(scope: &Scope) -> Self {
-        let (view, writers) = View::new(scope);
-        let wakes = writers.iter().map(|_| Arc::default()).collect();
-        Self { view, writers: Mutex::new(writers), wakes, failures: Failures::default() }
+        let wakes = scope.parts().iter().map(|_| Arc::default()).collect();
+        Self { cache: Cache::new(scope), wakes, failures: Failures::default() }
     }
 
-    pub(super) fn view(&self) -> &View<K> {
-        &self.view
+    pub(super) fn view(&self) -> Objects<'_, K, InForce<K>> {
+        self.cache.objects()
     }
 
     pub(super) fn failures(&self) -> &Failures {
@@ -54,12 +51,12 @@ impl<K: Declarable> Tracked<K> {
     }
 
     pub(super) fn namespaces_on(&self, broker: &Key) -> Vec<String> {
-        let objects = self.view.filter(|object| object.bound_broker().as_ref() == Some(broker));
+        let objects = self.view().filter(|object| object.bound_broker().as_ref() == Some(broker));
         objects.iter().filter_map(|object| object.meta().namespace.clone()).collect()
     }
 
     pub(super) fn has_finalizers_in(&self, namespace: &str) -> bool {
-        self.view
+        self.view()
             .any(|object| object.meta().namespace.as_deref() == Some(namespace) && finalizer::is_set(object))
     }
 }
@@ -75,16 +72,15 @@ pub(super) async fn run<K: Declarable>(
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
     let tracked = K::tracked(&context);
-    let writers = std::mem::take(&mut *tracked.writers.lock().unwrap_or_else(PoisonError::into_inner));
-    let parts = context.settings.scope.parts().into_iter().zip(writers).zip(&tracked.wakes);
-    let controllers = parts.map(|((part, writer), wakes)| {
-        let (store, watching) = (writer.as_reader(), context.clone());
-        let objects = watch::own_kind(&context.client, part, writer, move |event| {
+    let parts = context.settings.scope.parts().into_iter().zip(tracked.cache.feeds()).zip(&tracked.wakes);
+    let controllers = parts.map(|((part, feed), wakes)| {
+        let (store, watching) = (feed.store(), context.clone());
+        let objects = feed.watch(&context.client, part, move |event| {
             if let Event::Delete(object) = event {
                 K::tracked(&watching).failures.forget(&Key::of(object));
                 // Their deletion may have waited for this object.
                 object.queues().into_iter().for_each(|queue| watching.wake_queue(queue));
-                for successor in twins(&watching, object, false) {
+                for successor in twins::<K>(&watching, object, false) {
                     requeue::<K>(&watching, Key::of(&*successor));
                 }
             }

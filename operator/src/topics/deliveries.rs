@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::status::{self, Report};
 use super::{Declarable, calls, controller, references};
 use crate::admin::{CallError, PodAddress};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
@@ -25,7 +26,7 @@ const POLLS_PER_REFRESH: u32 = 5;
 const POLL_TIME_MAX: Duration = Duration::from_secs(30);
 const CONCURRENT_BROKERS: usize = 16;
 
-type Subscriptions = HashMap<Key, Arc<Subscription>>;
+type Subscriptions = HashMap<Key, InForce<Subscription>>;
 type Rows = HashMap<Key, Arc<SubscriptionStatus>>;
 
 /// The result of the last poll of each Broker. Bounded by the number of Subscription objects.
@@ -51,7 +52,7 @@ pub(super) async fn run(context: &Context) {
     for round in (0..POLLS_PER_REFRESH).cycle() {
         sleep(POLL_INTERVAL).await;
         let mut brokers: HashMap<Key, Subscriptions> = HashMap::new();
-        for subscription in context.pubsub.subscriptions.view().filter(|_| true) {
+        for subscription in context.pubsub.subscriptions.view().all() {
             if let Some(broker) = subscription.bound_broker() {
                 brokers.entry(broker).or_default().insert(Key::of(&*subscription), subscription);
             }
@@ -80,7 +81,7 @@ async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, re
 /// The delivery state is replicated, so the first pod that responds will do.
 pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Verdict> {
     let mut verdict = Verdict::waiting(AnyReason::BrokerNotFound, format!("Broker {broker} does not exist"));
-    let Some(found) = context.brokers.get(broker) else { return Err(verdict) };
+    let Some(found) = context.brokers().get(broker) else { return Err(verdict) };
     references::check_serving(&found)?;
     for pod in context.pods(broker).await? {
         match list(context, &pod, known).await {

@@ -9,11 +9,12 @@ use kube::runtime::controller::Action;
 use tokio::time::timeout;
 
 use super::{Declarable, cleanup, is_deleting};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::Key;
-use crate::{apply, consent, finalizer, labels, namespaces, retry, succession, watch};
+use crate::{apply, finalizer, labels, namespaces, retry, succession, watch};
 
 /// Time limit of a reconcile: enough to try every pod of a Broker.
 const TIME_MAX: Duration = Duration::from_secs(120);
@@ -22,11 +23,11 @@ const POLL: Duration = Duration::from_secs(30);
 
 /// Never fails: errors go to the status, the log and the metrics, and cause a retry.
 pub(super) async fn reconcile<K: Declarable>(
-    object: Arc<K>,
+    object: Arc<InForce<K>>,
     context: Arc<Context>,
 ) -> Result<Action, Infallible> {
     let timer = context.metrics.reconcile(K::LABEL);
-    let (cause, error) = match timeout(TIME_MAX, try_reconcile(&*object, &context)).await {
+    let (cause, error) = match timeout(TIME_MAX, try_reconcile::<K>(&object, &context)).await {
         Ok(Ok(action)) => {
             timer.done();
             return Ok(action);
@@ -42,7 +43,8 @@ pub(super) async fn reconcile<K: Declarable>(
 
 async fn try_reconcile<K: Declarable>(cached: &K, context: &Context) -> kube::Result<Action> {
     // Before all kinds are listed, a reference would be reported as missing.
-    let _ = future::join3(context.brokers.filled(), context.queues.filled(), context.pubsub.synced()).await;
+    let _ =
+        future::join3(context.brokers().filled(), context.queues().filled(), context.pubsub.synced()).await;
     // The status records where to withdraw the object, so a stale copy must not overwrite it.
     let Some(mut object) = watch::current(&context.client, cached).await? else {
         return Ok(Action::await_change());
@@ -61,15 +63,15 @@ async fn try_reconcile<K: Declarable>(cached: &K, context: &Context) -> kube::Re
     } else if labels::is_paused(&object) {
         Err(Verdict::paused())
     } else {
-        object.declare(context).await.and_then(|row| consent::pending(&object).map_or(Ok(row), Err))
+        K::declare(&mut object, context).await.and_then(|row| object.pending_consent().map_or(Ok(row), Err))
     };
-    let binding = object.keep_binding(context, outcome.as_ref().ok()).await?;
+    let binding = K::keep_binding(&object, context, outcome.as_ref().ok()).await?;
     write_status(&object, context, &object.next_status(context, &outcome, &binding)).await?;
-    Ok(Action::requeue(next_delay(&object, context, outcome.err().or(binding.trouble))))
+    Ok(Action::requeue(next_delay(&*object, context, outcome.err().or(binding.trouble))))
 }
 
 /// Withdraws an object that is being deleted, and removes its finalizer.
-async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<(), Verdict> {
+async fn finalize<K: Declarable>(object: &mut InForce<K>, context: &Context) -> Result<(), Verdict> {
     if !finalizer::is_set(object) {
         return Ok(());
     }
@@ -79,7 +81,7 @@ async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<()
             // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
             if cleanup::is_in_use(&verdict)
                 && !labels::is_paused(object)
-                && let Err(refused) = object.declare(context).await
+                && let Err(refused) = K::declare(object, context).await
                 && verdict.reason == AnyReason::Draining
                 && refused.kind != Kind::Failing
             {
@@ -95,15 +97,19 @@ async fn finalize<K: Declarable>(object: &mut K, context: &Context) -> Result<()
     context.events.report(object, reason, "Delete", note).await;
     finalizer::take(&context.api::<K>(&key.namespace), object).await?;
     // The Broker's own deletion may have waited for this object.
-    let broker = object.bound_broker().and_then(|broker| context.brokers.get(&broker));
+    let broker = object.bound_broker().and_then(|broker| context.brokers().get(&broker));
     if let Some(broker) = broker.as_deref().filter(|broker| is_deleting(*broker)) {
         context.wake_broker(Key::of(broker));
     }
     Ok(())
 }
 
-async fn write_status<K: Declarable>(object: &K, context: &Context, status: &K::Status) -> kube::Result<()> {
-    if object.status() == Some(status) && consent::is_recorded(object) {
+async fn write_status<K: Declarable>(
+    object: &InForce<K>,
+    context: &Context,
+    status: &K::Status,
+) -> kube::Result<()> {
+    if object.status() == Some(status) && object.is_recorded() {
         return Ok(());
     }
     let (before, after) = (object.status().map(K::conditions).unwrap_or_default(), K::conditions(status));
@@ -114,7 +120,7 @@ async fn write_status<K: Declarable>(object: &K, context: &Context, status: &K::
         tracing::info!(kind = K::LABEL, object = %Key::of(object), reason, detail, "the status changed");
     }
     context.events.troubles(object, before, after).await;
-    apply::status(&context.client, object, status).await
+    apply::write_status(&context.client, object, status).await
 }
 
 fn next_delay<K: Declarable>(object: &K, context: &Context, verdict: Option<Verdict>) -> Duration {

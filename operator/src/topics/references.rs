@@ -1,20 +1,17 @@
 //! Resolves what Topics and Subscriptions refer to, and checks that they may use it.
 
-use std::sync::Arc;
-
-use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, Topic};
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Queue, Subscription, Topic};
 use cmq_crds::reference::{QueueRef, SecretKeyRef};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
 use super::{Declarable, is_deleting};
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::finalizer;
 use crate::queue::declare::{is_stopped, serves};
 use crate::queue::dereference::consents;
-use crate::queue::neighbours::broker_of;
+use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -47,8 +44,8 @@ pub(super) async fn broker(
     context: &Context,
     key: &Key,
     object: &impl Declarable,
-) -> Result<Arc<Broker>, Verdict> {
-    let broker = context.brokers.get(key);
+) -> Result<InForce<Broker>, Verdict> {
+    let broker = context.brokers().get(key);
     let broker = broker
         .ok_or_else(|| Verdict::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
     let namespace = Key::of(object).namespace;
@@ -81,7 +78,7 @@ pub(super) fn address(broker: &Broker) -> Option<String> {
 }
 
 /// The Topic of a Subscription, if that can subscribe to it now.
-pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<Arc<Topic>, Verdict> {
+pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<InForce<Topic>, Verdict> {
     let (key, namespace) = (topic_key(subscription), Key::of(subscription).namespace);
     let missing = |detail| Err(Verdict::waiting(AnyReason::TopicMissing, detail));
     match context.pubsub.topics.view().get(&key) {
@@ -107,7 +104,7 @@ pub(super) fn queue_name(
 ) -> Result<String, Verdict> {
     let key = Key::new(namespace, &*reference.name);
     let missing = |detail| Err(Verdict::waiting(AnyReason::QueueMissing, detail));
-    match context.queues.get(&key) {
+    match context.queues().get(&key) {
         None => missing(not_found(context, "Queue", &key)),
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));

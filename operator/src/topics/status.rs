@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::topics::{self as admin, FailureCause, SubscriptionRow, TopicRow};
-use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, SubscriptionStatus, Topic, TopicStatus};
+use cmq_crds::current::{Broker, Subscription, SubscriptionStatus, Topic, TopicStatus};
 use cmq_crds::queue::status::Binding;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;

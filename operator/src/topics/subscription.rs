@@ -1,14 +1,11 @@
 //! How a Subscription is declared.
 
-use std::sync::Arc;
-
 use cmq_admin::HandoverKind;
 use cmq_admin::topics::{
     self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
     SubscriptionDeclaration, SubscriptionDeletion, Target, Withdrawal,
 };
-use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, SubscriptionSpec, SubscriptionStatus, Topic};
+use cmq_crds::current::{Broker, Subscription, SubscriptionSpec, SubscriptionStatus, Topic};
 use cmq_crds::subscription::{FilterPolicyScope, Format, Http, Retry};
 use futures_util::FutureExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -20,6 +17,7 @@ use super::controller::Tracked;
 use super::references::{self, broker_key, secret, stored_name, topic_key};
 use super::{Declarable, calls, cleanup, is_deleting, object_name, status, twins};
 use crate::binding::Standing;
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
@@ -68,7 +66,7 @@ impl Declarable for Subscription {
         };
         let queue = |of: &Self| {
             let key = Key::new(Key::of(of).namespace, &*of.spec.queue_ref.as_ref()?.name);
-            Some(context.queues.get(&key).map(|queue| queue.wire_name().to_owned()).ok_or(key))
+            Some(context.queues().get(&key).map(|queue| queue.wire_name().to_owned()).ok_or(key))
         };
         let endpoint = |of: &Self| {
             of.spec
@@ -88,26 +86,29 @@ impl Declarable for Subscription {
         references.map(|reference| Key::new(namespace.clone(), &*reference.name)).collect()
     }
 
-    fn subscriptions(&self, _: &Context) -> Vec<Arc<Self>> {
-        vec![self.clone().into()]
+    fn subscriptions(object: &InForce<Self>, _: &Context) -> Vec<InForce<Self>> {
+        vec![object.clone()]
     }
 
     fn deletion_policy(&self, _: bool) -> SubscriptionDeletion {
         self.spec.deletion_policy
     }
 
-    async fn declare(&mut self, context: &Context) -> Result<admin::SubscriptionStatus, Verdict> {
-        let topic = references::topic(context, self)?;
-        check_same_topic(context, self, &topic)?;
+    async fn declare(
+        object: &mut InForce<Self>,
+        context: &Context,
+    ) -> Result<admin::SubscriptionStatus, Verdict> {
+        let topic = references::topic(context, object)?;
+        check_same_topic(context, object, &topic)?;
         let key = broker_key(&topic);
-        let broker = references::broker(context, &key, self).await?;
+        let broker = references::broker(context, &key, &**object).await?;
         // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
-        let mut wanted = SubscriptionDeclaration::from(declaration(context, self, &broker).await?);
-        wanted.draining = is_deleting(self);
-        bind(context, self, &key).await?;
-        if !self.was_declared()
+        let mut wanted = SubscriptionDeclaration::from(declaration(context, object, &broker).await?);
+        wanted.draining = is_deleting(object);
+        bind(context, object, &key).await?;
+        if !object.was_declared()
             && succession::is_supported(&broker)
-            && let Some(twin) = twins(context, self, true).iter().map(|twin| Key::of(&**twin)).min()
+            && let Some(twin) = twins::<Self>(context, object, true).iter().map(|twin| Key::of(&**twin)).min()
         {
             let detail = format!("Subscription {twin} delivers the same messages to this target");
             return Err(Verdict::user_error(AnyReason::OtherSubscriptionDeclares, detail));
@@ -199,11 +200,11 @@ pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Resul
     let drains = |found: &Subscription| is_deleting(found) && needs(found);
     let view = context.pubsub.subscriptions.view();
     let rest =
-        context.queues.get(queue).and_then(|queue| succession::rest_of_sync(&*queue, context.clock.now()));
+        context.queues().get(queue).and_then(|queue| succession::rest_of_sync(&*queue, context.clock.now()));
     if let Some(rest) = rest.filter(|_| view.any(|found| needs(found) && !is_deleting(found))) {
         sleep(rest).await;
     }
-    if view.filled().now_or_never().is_some() {
+    if context.pubsub.subscriptions.view().filled().now_or_never().is_some() {
         return Ok(view.filter(drains).iter().map(|found| Key::of(&**found)).min());
     }
     match context.api::<Subscription>(&queue.namespace).list(&ListParams::default()).await {
@@ -214,7 +215,11 @@ pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Resul
 }
 
 /// Adds the finalizer and records the Broker, so that the subscription can be withdrawn even after its Topic is gone.
-async fn bind(context: &Context, subscription: &mut Subscription, broker: &Key) -> Result<(), Verdict> {
+async fn bind(
+    context: &Context,
+    subscription: &mut InForce<Subscription>,
+    broker: &Key,
+) -> Result<(), Verdict> {
     finalizer::put(&context.api::<Subscription>(&Key::of(subscription).namespace), subscription).await?;
     if subscription.bound_broker().as_ref() != Some(broker) {
         // The Topic may have been on another Broker before it was recreated.
@@ -224,7 +229,7 @@ async fn bind(context: &Context, subscription: &mut Subscription, broker: &Key) 
         }
         let mut status = subscription.status.clone().unwrap_or_default();
         status.broker = Some(broker.to_string());
-        apply::status(&context.client, subscription, &status).await?;
+        apply::write_status(&context.client, subscription, &status).await?;
         subscription.status = Some(status);
     }
     Ok(())

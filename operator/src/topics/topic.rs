@@ -17,6 +17,7 @@ use super::references::{self, broker_key, topic_key};
 use super::subscription::is_subscribed;
 use super::{Declarable, binding, calls, object_name, status};
 use crate::binding::Standing;
+use crate::consent::InForce;
 use crate::context::Context;
 use crate::naming::{self, Claim};
 use crate::queue::declare::lacks_shards;
@@ -65,22 +66,12 @@ impl Declarable for Topic {
     }
 
     fn dependents(&self, context: &Context) -> Vec<Key> {
-        let keys = self.subscriptions(context).into_iter().map(|found| Key::of(&*found));
+        let keys = subscriptions_of(context, self).into_iter().map(|found| Key::of(&*found));
         keys.filter(|key| self.admits_subscriber(&key.namespace)).collect()
     }
 
-    fn subscriptions(&self, context: &Context) -> Vec<Arc<Subscription>> {
-        let key = Key::of(self);
-        let follows_rename = |found: &Subscription| {
-            let named = context.pubsub.topics.view().get(&topic_key(found));
-            named.is_some_and(|named| self.is_twin(&named, context))
-        };
-        let view = context.pubsub.subscriptions.view();
-        let mut all = view.filter(|found| {
-            (topic_key(found) == key && found.bound_broker().is_some()) || is_subscribed(found, self)
-        });
-        all.retain(|found| topic_key(found) == key || !follows_rename(found));
-        all
+    fn subscriptions(topic: &InForce<Self>, context: &Context) -> Vec<InForce<Subscription>> {
+        subscriptions_of(context, topic)
     }
 
     /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. In a
@@ -89,12 +80,12 @@ impl Declarable for Topic {
         if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
     }
 
-    async fn declare(&mut self, context: &Context) -> Result<TopicRow, Verdict> {
-        let mut outcome = declare_whole(context, self).await;
+    async fn declare(topic: &mut InForce<Self>, context: &Context) -> Result<TopicRow, Verdict> {
+        let mut outcome = declare_whole(context, topic).await;
         if let Err(verdict) = &mut outcome
-            && self.was_declared()
+            && topic.was_declared()
         {
-            grants::enforce(context, &broker_key(self), &grants_request(self), verdict).await;
+            grants::enforce(context, &broker_key(topic), &grants_request(topic), verdict).await;
         }
         outcome
     }
@@ -105,8 +96,12 @@ impl Declarable for Topic {
         request
     }
 
-    async fn keep_binding(&self, context: &Context, row: Option<&TopicRow>) -> kube::Result<Standing> {
-        binding::keep(context, self, row).await
+    async fn keep_binding(
+        topic: &InForce<Self>,
+        context: &Context,
+        row: Option<&TopicRow>,
+    ) -> kube::Result<Standing> {
+        binding::keep(context, topic, row).await
     }
 
     fn next_status(
@@ -115,10 +110,24 @@ impl Declarable for Topic {
         outcome: &Result<TopicRow, Verdict>,
         binding: &Standing,
     ) -> TopicStatus {
-        let broker = context.brokers.get(&broker_key(self));
+        let broker = context.brokers().get(&broker_key(self));
         let failing_for = Self::tracked(context).failing_for(self, outcome);
         status::of_topic(self, outcome, broker.as_deref(), binding, failing_for, context.clock.now())
     }
+}
+
+fn subscriptions_of(context: &Context, topic: &Topic) -> Vec<InForce<Subscription>> {
+    let key = Key::of(topic);
+    let follows_rename = |found: &Subscription| {
+        let named = context.pubsub.topics.view().get(&topic_key(found));
+        named.is_some_and(|named| topic.is_twin(&named, context))
+    };
+    let view = context.pubsub.subscriptions.view();
+    let mut all = view.filter(|found| {
+        (topic_key(found) == key && found.bound_broker().is_some()) || is_subscribed(found, topic)
+    });
+    all.retain(|found| topic_key(found) == key || !follows_rename(found));
+    all
 }
 
 async fn declare_whole(context: &Context, topic: &Topic) -> Result<TopicRow, Verdict> {
@@ -154,7 +163,8 @@ async fn claim_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
             && rival.namespace() != topic.namespace()
             && broker_key(rival) == *broker
     };
-    let is_taken = match context.brokers.get(broker).filter(|_| context.pubsub.topics.view().any(has_name)) {
+    let is_taken = match context.brokers().get(broker).filter(|_| context.pubsub.topics.view().any(has_name))
+    {
         // A namespace that the Broker does not serve learns nothing about its names.
         Some(broker) => consents(&context.client, &broker, &Key::of(topic).namespace).await?,
         None => false,
@@ -202,7 +212,9 @@ pub(crate) async fn topics_on(context: &Context, broker: &Key) -> kube::Result<V
             // The CRD is not installed, or the operator has no Role there.
             Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {
                 let is_in_part = |topic: &Topic| part.is_none() || topic.namespace().as_deref() == part;
-                topics.extend(context.pubsub.topics.view().filter(is_in_part));
+                topics.extend(
+                    context.pubsub.topics.view().filter(is_in_part).into_iter().map(InForce::into_object),
+                );
             }
             list => topics.extend(list?.items.into_iter().map(Arc::new)),
         }

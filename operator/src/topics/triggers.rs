@@ -48,7 +48,7 @@ fn requeue_changed<K: Declarable>(
     hash: impl Fn(&K, &mut DefaultHasher),
 ) -> Fingerprints {
     let mut fingerprints = Fingerprints::new();
-    let objects = K::tracked(context).view().filter(|_| true);
+    let objects = K::tracked(context).view().all();
     context.metrics.troubles().set(K::LABEL, &objects, |object| object.status().map(K::conditions));
     for object in objects {
         let (key, mut hasher) = (Key::of(&*object), DefaultHasher::new());
@@ -65,7 +65,7 @@ fn requeue_changed<K: Declarable>(
 /// For each Topic, how many Subscriptions refer to it, and how many of those were declared.
 fn subscriber_counts(context: &Context) -> HashMap<Key, (usize, usize)> {
     let mut counts = HashMap::new();
-    for subscription in context.pubsub.subscriptions.view().filter(|_| true) {
+    for subscription in context.pubsub.subscriptions.view().all() {
         let (all, declared) = counts.entry(topic_key(&subscription)).or_insert((0, 0));
         *all += 1;
         *declared += usize::from(subscription.was_declared());
@@ -74,7 +74,7 @@ fn subscriber_counts(context: &Context) -> HashMap<Key, (usize, usize)> {
 }
 
 fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
-    let Some(broker) = context.brokers.get(key) else { return };
+    let Some(broker) = context.brokers().get(key) else { return };
     hash_metadata(&*broker, hasher);
     references::check_serving(&broker).is_ok().hash(hasher);
     is_open(&broker).hash(hasher);
@@ -83,7 +83,7 @@ fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 
 /// The ARN of a topic has the account and region of the pods, which lag behind the spec until a rollout ends.
 fn hash_rollout(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
-    if let Some(broker) = context.brokers.get(key)
+    if let Some(broker) = context.brokers().get(key)
         && let Some(status) = &broker.status
     {
         let replicas = condition::find(&status.conditions, ConditionType::AllReplicasReady);
@@ -94,7 +94,7 @@ fn hash_rollout(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 /// A binding Secret follows the keys and the CAs that the pods have.
 fn hash_binding(context: &Context, topic: &Topic, hasher: &mut DefaultHasher) {
     if topic.spec.binding_secret_name.is_some()
-        && let Some(broker) = context.brokers.get(&broker_key(topic))
+        && let Some(broker) = context.brokers().get(&broker_key(topic))
         && let Some(status) = &broker.status
     {
         let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
@@ -113,7 +113,7 @@ fn hash_topic(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 
 fn hash_queues(context: &Context, subscription: &Subscription, hasher: &mut DefaultHasher) {
     for key in subscription.queues() {
-        if let Some(queue) = context.queues.get(&key) {
+        if let Some(queue) = context.queues().get(&key) {
             hash_metadata(&*queue, hasher);
             references::queue_was_declared(&queue).hash(hasher);
         }

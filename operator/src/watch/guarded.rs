@@ -10,11 +10,11 @@ use std::fmt;
 
 use kube::Resource;
 use kube::core::ObjectMeta;
-use serde::de::{DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::de::{self, DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
-use crate::{carried, consent, sharing};
+use crate::consent::{self, InForce, Review};
 
 /// Levels of the spec, the status, or a field of the metadata, at most.
 const DEPTH_MAX: usize = 32;
@@ -24,7 +24,7 @@ const VALUES_MAX: usize = 5_000;
 /// An object with the spec that is [in force](consent), and without its managed fields.
 #[derive(Clone, Debug)]
 pub(crate) enum Guarded<K> {
-    Read(K),
+    Read(K, Review),
     /// Name, namespace and version of one that cannot be read, and why not.
     Unreadable(Box<ObjectMeta>, String),
 }
@@ -32,8 +32,17 @@ pub(crate) enum Guarded<K> {
 impl<K> Guarded<K> {
     /// The object, if it can be read. Otherwise the log names it.
     pub(crate) fn read(self) -> Option<K> {
+        self.reviewed().map(|(object, _)| object)
+    }
+
+    /// [`Self::read`], with the review of its spec.
+    pub(crate) fn in_force(self) -> Option<InForce<K>> {
+        self.reviewed().map(|(object, review)| InForce::new(object, review))
+    }
+
+    fn reviewed(self) -> Option<(K, Review)> {
         match self {
-            Self::Read(object) => Some(object),
+            Self::Read(object, review) => Some((object, review)),
             Self::Unreadable(meta, error) => {
                 tracing::warn!(
                     namespace = meta.namespace,
@@ -63,13 +72,10 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Guarded<K> {
         let parts = [("metadata", Some(Bounded::map(metadata))), ("spec", spec), ("status", status)];
         let mut whole =
             Bounded::map(parts.into_iter().filter_map(|(key, part)| Some((key.to_owned(), part?))));
-        if let (Some(kind), Some(object)) = (kind, &mut whole.0) {
-            consent::review(&kind, object, &managed_fields);
-            sharing::carry(object);
-            carried::carry(&kind, object);
-        }
+        let review =
+            kind.zip(whole.0.as_mut()).map(|(kind, object)| consent::review(&kind, object, &managed_fields));
         let why = match whole.0.map(K::deserialize) {
-            Some(Ok(object)) => return Ok(Self::Read(object)),
+            Some(Ok(object)) => return Ok(Self::Read(object, review.unwrap_or_default())),
             Some(Err(error)) => error.to_string(),
             None => {
                 format!("a part of it has more than {DEPTH_MAX} levels, or more than {VALUES_MAX} values")
@@ -79,6 +85,16 @@ impl<'de, K: DeserializeOwned> Deserialize<'de> for Guarded<K> {
             Box::new(ObjectMeta { name, namespace, resource_version, ..ObjectMeta::default() }),
             why,
         ))
+    }
+}
+
+/// kube's controller needs this. It goes through the review like every other read.
+impl<'de, K: DeserializeOwned> Deserialize<'de> for InForce<K> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        match Guarded::deserialize(from)? {
+            Guarded::Read(object, review) => Ok(Self::new(object, review)),
+            Guarded::Unreadable(_, why) => Err(de::Error::custom(why)),
+        }
     }
 }
 
@@ -108,14 +124,14 @@ impl<K: Resource> Resource for Guarded<K> {
 
     fn meta(&self) -> &ObjectMeta {
         match self {
-            Self::Read(object) => object.meta(),
+            Self::Read(object, _) => object.meta(),
             Self::Unreadable(meta, _) => meta,
         }
     }
 
     fn meta_mut(&mut self) -> &mut ObjectMeta {
         match self {
-            Self::Read(object) => object.meta_mut(),
+            Self::Read(object, _) => object.meta_mut(),
             Self::Unreadable(meta, _) => meta,
         }
     }
@@ -208,7 +224,7 @@ impl<'de> Visitor<'de> for Budget<'_> {
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::broker::Broker;
+    use cmq_crds::current::Broker;
 
     use super::*;
 
@@ -234,8 +250,8 @@ mod tests {
         ];
         let mut list: Vec<Guarded<Broker>> = serde_json::from_str(&format!("[{}]", list.join(","))).unwrap();
 
-        let Some(Guarded::Read(good)) = list.pop() else { panic!("it is readable") };
-        assert_eq!(serde_json::to_string(&good.spec.pod_template.unwrap().spec).unwrap(), pod);
+        let Some(Guarded::Read(good, _)) = list.pop() else { panic!("it is readable") };
+        assert_eq!(serde_json::to_string(&good.spec.pod_template.as_ref().unwrap().spec).unwrap(), pod);
         assert_eq!((good.spec.replicas, good.metadata.managed_fields), (3, None));
         for (bad, name) in list.iter().zip(["deep", "wide", "wrong", "text"]) {
             let Guarded::Unreadable(meta, _) = bad else { panic!("{name}") };

@@ -1,15 +1,16 @@
 //! The decisions between the API calls of a reconcile. Pure.
 
-use cmq_crds::broker::{Broker, BrokerSpec};
+use cmq_admin::byte_size;
+use cmq_crds::current::{Broker, BrokerSpec};
 use kube::ResourceExt;
 
-use crate::broker::build::policy;
 use crate::broker::cluster::{self, Known};
-use crate::broker::model::Model;
 use crate::broker::observe::{Observed, damaged};
+use crate::broker::render::Model;
+use crate::broker::render::policy;
 use crate::broker::served::Served;
 use crate::broker::status::Outcome;
-use crate::broker::volumes::ClaimView;
+use crate::broker::volumes::{ClaimView, Template};
 use crate::broker::{quorum, set};
 use crate::context::Settings;
 use crate::labels::REPLACE_VOLUME;
@@ -37,6 +38,12 @@ pub(super) fn model<'a>(
         ..base
     };
     (model, restart)
+}
+
+/// Bytes of a volume. An existing claim template wins over the spec, whose size may have been refused.
+pub(super) fn volume_cap(spec: &BrokerSpec, observed: &Observed) -> Option<u64> {
+    let accepted = observed.set.as_ref().and_then(set::claim).map(|claim| Template::asked(claim).bytes);
+    accepted.filter(|bytes| *bytes > 0).or_else(|| byte_size(&spec.storage.size))
 }
 
 /// Whether a volume has the data of an earlier Broker, which a backup must not replace.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::api::policy::v1::Eviction;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, ObjectMeta, Preconditions};
@@ -11,9 +11,9 @@ use kube::core::Status;
 use tokio::time::{sleep, timeout};
 
 use crate::broker::Error;
-use crate::broker::model::Model;
 use crate::broker::observe::Observed;
 use crate::broker::pods::PodView;
+use crate::broker::render::Model;
 use crate::broker::volumes::ClaimView;
 use crate::context::Context;
 use crate::reason::Reason;

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::Storage;
+use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::Api;
 use serde_json::json;
 
 use crate::apply;
-use crate::broker::model::Model;
 use crate::broker::observe::Observed;
 use crate::broker::refusal::Refusal;
+use crate::broker::render::Model;
 use crate::broker::volumes::{self, ClaimView, Growth, Template, Wanted};
 use crate::broker::{Error, set};
 use crate::context::Context;

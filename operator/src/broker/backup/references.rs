@@ -1,47 +1,33 @@
 //! The claim, Secrets and ServiceAccount that a backup or a restore names: whether they exist, and may be used.
 
 use cmq_crds::annotation::BACKUPS_OF;
-use cmq_crds::broker::Broker;
 use cmq_crds::broker::backup::Place;
 use cmq_crds::current::backup::{Restore, Store};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, ServiceAccount};
 use kube::ResourceExt;
 
-use crate::broker::build::backup::CREDENTIALS;
-use crate::broker::build::overrides;
-use crate::broker::build::store::{AZURE_KEYS, GCS_KEY};
-use crate::broker::model::Model;
 use crate::broker::refusal::Refusal;
-use crate::carried;
+use crate::broker::render::Model;
+use crate::broker::render::backup::CREDENTIALS;
+use crate::broker::render::overrides;
+use crate::broker::render::store::{AZURE_KEYS, GCS_KEY};
 use crate::context::Context;
 use crate::reason::Reason;
 
 /// What the restore of a Broker waits for.
-pub(crate) async fn check_restore(
-    context: &Context,
-    broker: &Broker,
-    model: &Model<'_>,
-) -> kube::Result<Option<Refusal>> {
-    let Some(restore) = pending_restore(broker, model) else { return Ok(None) };
+pub(crate) async fn check_restore(context: &Context, model: &Model<'_>) -> kube::Result<Option<Refusal>> {
+    let Some(restore) = model.restore else { return Ok(None) };
     let key = restore.decryption_key_secret_ref.as_ref();
     let missing = missing(context, model.namespace, &restore.place, &restore.store, key).await?;
     Ok(check_role(context, model, &restore.store).await?.or(missing))
 }
 
 /// The restore that pods begin with, without a role that is refused.
-pub(crate) async fn permitted_restore(
-    context: &Context,
-    broker: &Broker,
-    model: &Model<'_>,
-) -> kube::Result<Option<Restore>> {
-    let Some(mut restore) = pending_restore(broker, model) else { return Ok(None) };
+pub(crate) async fn permitted_restore(context: &Context, model: &Model<'_>) -> kube::Result<Option<Restore>> {
+    let Some(mut restore) = model.restore.cloned() else { return Ok(None) };
     drop_refused_role(context, model, &mut restore.store).await?;
     Ok(Some(restore))
-}
-
-fn pending_restore(broker: &Broker, model: &Model<'_>) -> Option<Restore> {
-    model.restore.and_then(|_| carried::broker_spec(broker).restore)
 }
 
 /// Keeps a refused role out of every pod template, so that no pod gets it, whatever starts one.

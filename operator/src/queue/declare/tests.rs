@@ -56,7 +56,7 @@ fn pods_and_programs_are_not_told_to_the_broker() {
     own.metadata.annotations = Some([(labels::ADOPT.to_owned(), "true".to_owned())].into());
     assert!(!request(&own, false).adopt);
     let request = request(&own, true);
-    assert_eq!((request.spec.broker, request.spec.binding_secret_name), (None, None));
+    assert_eq!((&request.spec.broker, &request.spec.binding_secret_name), (&None, &None));
     assert_eq!(request.spec.broker_ref.as_ref().map(|broker| broker.name.as_str()), Some("orders"));
     assert!(request.adopt);
 }

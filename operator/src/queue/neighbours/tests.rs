@@ -18,11 +18,11 @@ fn woken(concerned: &Concerned) -> Vec<&str> {
 /// What is known after these objects, and the part that they came by.
 fn known(queues: &[Queue]) -> (Neighbours, Part) {
     let (neighbours, mut part) = (Neighbours::default(), Part::new(None));
-    neighbours.queue_event(&mut part, &Event::Init);
+    neighbours.note_queue(&mut part, &Event::<Queue>::Init);
     for queue in queues {
-        neighbours.queue_event(&mut part, &Event::InitApply(queue.clone()));
+        neighbours.note_queue(&mut part, &Event::InitApply(queue.clone()));
     }
-    neighbours.queue_event(&mut part, &Event::InitDone);
+    neighbours.note_queue(&mut part, &Event::<Queue>::InitDone);
     (neighbours, part)
 }
 
@@ -51,14 +51,14 @@ fn a_change_wakes_those_whom_it_concerns() {
         queue("bystander", 2, json!({})),
     ]);
     let dead = queue("dead", 3, json!({}));
-    let concerned = neighbours.queue_event(&mut part, &Event::Apply(dead.clone()));
+    let concerned = neighbours.note_queue(&mut part, &Event::Apply(dead.clone()));
     assert_eq!(woken(&concerned), ["main", "orders"], "its source, and the Queue whose Broker it is on");
     assert_eq!(concerned.brokers, BTreeSet::from([key("main")]));
-    let again = neighbours.queue_event(&mut part, &Event::Apply(dead.clone()));
+    let again = neighbours.note_queue(&mut part, &Event::Apply(dead.clone()));
     assert_eq!(again, Concerned::default(), "nothing changed");
-    let concerned = neighbours.queue_event(&mut part, &Event::Apply(queue("orders", 1, json!({}))));
+    let concerned = neighbours.note_queue(&mut part, &Event::Apply(queue("orders", 1, json!({}))));
     assert_eq!(woken(&concerned), ["dead", "main"], "the dead-letter queue that is one no more");
-    let concerned = neighbours.queue_event(&mut part, &Event::Delete(dead));
+    let concerned = neighbours.note_queue(&mut part, &Event::Delete(dead));
     assert_eq!(woken(&concerned), ["main"]);
     assert_eq!(neighbours.get(&key("dead")), None);
     assert!(neighbours.sources(&key("dead")).is_empty());
@@ -68,13 +68,13 @@ fn a_change_wakes_those_whom_it_concerns() {
 fn a_new_list_drops_what_is_not_in_it_and_only_in_its_part() {
     let (neighbours, mut all) = known(&[queue("orders", 0, json!({})), queue("bills", 0, json!({}))]);
     let mut elsewhere = Part::new(Some("elsewhere"));
-    for event in [Event::Init, Event::InitDone] {
-        neighbours.queue_event(&mut elsewhere, &event);
+    for event in [Event::<Queue>::Init, Event::InitDone] {
+        neighbours.note_queue(&mut elsewhere, &event);
     }
     assert_eq!(neighbours.read().queues.len(), 2, "a list of another namespace says nothing about this one");
-    neighbours.queue_event(&mut all, &Event::Init);
-    neighbours.queue_event(&mut all, &Event::InitApply(queue("bills", 0, json!({}))));
-    neighbours.queue_event(&mut all, &Event::InitDone);
+    neighbours.note_queue(&mut all, &Event::<Queue>::Init);
+    neighbours.note_queue(&mut all, &Event::InitApply(queue("bills", 0, json!({}))));
+    neighbours.note_queue(&mut all, &Event::<Queue>::InitDone);
     assert_eq!(names(&neighbours.on_broker(&key("main"))), ["bills"]);
 }
 
@@ -84,7 +84,7 @@ fn a_broker_wakes_its_queues_when_it_matters_to_them() {
         known(&[queue("orders", 0, json!({})), queue("x", 0, json!({ "brokerRef": { "name": "y" } }))]);
     let mut part = Part::new(None);
     let mut main = broker("main");
-    let mut tell = |event: Event<Broker>| woken(&neighbours.broker_event(&mut part, &event)).join(",");
+    let mut tell = |event: Event<Broker>| woken(&neighbours.note_broker(&mut part, &event)).join(",");
     assert_eq!(tell(Event::Apply(main.clone())), "orders", "it is there");
     main.metadata.labels = Some([("a".to_owned(), "b".to_owned())].into());
     assert_eq!(tell(Event::Apply(main.clone())), "", "labels are nothing to them");
@@ -106,10 +106,10 @@ fn a_broker_wakes_the_queue_that_made_it_by_whatever_it_says() {
     let (neighbours, mut part) =
         known(&[queue("orders", 0, json!({ "broker": {} })), queue("guest", 0, guest)]);
     let mut orders = broker("orders");
-    let first = neighbours.broker_event(&mut part, &Event::Apply(orders.clone()));
+    let first = neighbours.note_broker(&mut part, &Event::Apply(orders.clone()));
     assert_eq!(woken(&first), ["guest", "orders"]);
     orders.status.as_mut().unwrap().conditions[0].reason = "RolloutStuck".into();
-    assert_eq!(woken(&neighbours.broker_event(&mut part, &Event::Apply(orders))), ["orders"]);
+    assert_eq!(woken(&neighbours.note_broker(&mut part, &Event::Apply(orders))), ["orders"]);
 }
 
 #[test]
@@ -117,10 +117,10 @@ fn pods_that_catch_up_with_their_spec_wake_the_queues_with_a_binding() {
     let bound = queue("bound", 0, json!({ "bindingSecretName": "secret" }));
     let (neighbours, mut part) = known(&[queue("orders", 0, json!({})), bound]);
     let mut main = broker("main");
-    neighbours.broker_event(&mut part, &Event::Apply(main.clone()));
+    neighbours.note_broker(&mut part, &Event::Apply(main.clone()));
     let status = main.status.as_mut().unwrap();
     let all_serve = Condition { type_: "AllReplicasReady".into(), ..status.conditions[0].clone() };
     status.conditions.push(all_serve);
     status.observed_generation = main.metadata.generation;
-    assert_eq!(woken(&neighbours.broker_event(&mut part, &Event::Apply(main))), ["bound"]);
+    assert_eq!(woken(&neighbours.note_broker(&mut part, &Event::Apply(main))), ["bound"]);
 }

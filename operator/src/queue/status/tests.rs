@@ -20,6 +20,7 @@ fn found<'a>(verdict: &'a Verdict, broker: &'a Broker) -> Found<'a> {
         broker: Some(broker),
         binding,
         coarse: None,
+        pending_consent: None,
     }
 }
 
@@ -211,7 +212,7 @@ fn pods_that_are_not_as_the_spec_says_show_on_the_queue_that_has_them() {
     let (own, shared) = (queue("orders", 0, json!({ "broker": {} })), queue("bills", 0, json!({})));
     let settled = Verdict::settled();
     let shown = |queue: &Queue, broker: &Broker| {
-        let conditions = status(queue, &found(&settled, broker), at(10)).conditions;
+        let conditions = status(queue, &found(&settled, broker), at(10)).conditions.clone();
         let message = conditions[0].message.clone();
         let of = |c: &Condition| format!("{}={}/{}", c.type_, c.status, c.reason);
         (conditions.iter().take(2).map(of).collect::<Vec<_>>().join(" "), message)

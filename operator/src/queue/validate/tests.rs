@@ -16,7 +16,7 @@ fn check(queues: &[Queue]) -> Result<DeadLetters, Verdict> {
 fn world(queues: &[Queue]) -> World {
     let (neighbours, mut part) = (Neighbours::default(), Part::new(None));
     for queue in queues {
-        neighbours.queue_event(&mut part, &Event::Apply(queue.clone()));
+        neighbours.note_queue(&mut part, &Event::Apply(queue.clone()));
     }
     let (first, key) = (&queues[0], Key::of(&queues[0]));
     let target = first.spec.dead_letter.as_ref().map(|rule| Key::new("shop", rule.queue_ref.name.clone()));

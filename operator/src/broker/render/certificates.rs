@@ -4,8 +4,8 @@ use cmq_crds::reference::IssuerRef;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::json;
 
+use super::Model;
 use super::meta;
-use crate::broker::model::Model;
 use crate::names;
 use crate::pki::certificate::Usage;
 
@@ -18,7 +18,7 @@ pub fn resource() -> ApiResource {
 }
 
 /// Every Certificate that the spec asks for, named as the Secret that it fills.
-pub fn certificates(model: &Model<'_>) -> Vec<DynamicObject> {
+pub(crate) fn certificates(model: &Model<'_>) -> Vec<DynamicObject> {
     let tls = &model.spec.tls;
     let mut all = Vec::new();
     if let Some(issuer) = &tls.internal_issuer_ref {
@@ -75,7 +75,7 @@ pub fn pod_names(broker: &str, namespace: &str) -> Vec<String> {
 
 /// DNS names of the client port's certificate, sorted and each once: the client Service in every form that resolves by default, unless
 /// the spec omits these, and those that the spec adds.
-pub fn client_names(model: &Model<'_>) -> Vec<String> {
+pub(crate) fn client_names(model: &Model<'_>) -> Vec<String> {
     let (host, namespace) = (names::child(model.name), model.namespace);
     let mut all = vec![
         host.clone(),

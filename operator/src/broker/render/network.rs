@@ -10,8 +10,8 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
+use super::Model;
 use super::common_meta;
-use crate::broker::model::Model;
 use crate::labels;
 use crate::names::{ADMIN_PORT_NAME, CLIENT_PORT_NAME, PEER_PORT_NAME};
 
@@ -20,7 +20,7 @@ const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
 /// One pod at a time at every size: with three it protects the quorum, and with one it lets a drain through. A pod that does not
 /// serve blocks a drain only while messages may go with it.
-pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
+pub(crate) fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
     let most = if model.blocks_evictions() || model.lacks_copies { 0 } else { 1 };
     let unhealthy = if model.is_at_risk { "IfHealthyBudget" } else { "AlwaysAllow" };
     let mut metadata = common_meta(model);
@@ -41,7 +41,7 @@ pub fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
 
 /// Closes the pods' ports to all except clients, each other, the operator, backups and monitoring. Probes come from the node, which no policy
 /// keeps out.
-pub fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
+pub(crate) fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     let wanted = model.spec.network_policy.as_ref()?;
     let pods_here = |labels: Option<BTreeMap<String, String>>| NetworkPolicyPeer {
         pod_selector: Some(LabelSelector { match_labels: labels, ..LabelSelector::default() }),

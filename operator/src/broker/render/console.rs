@@ -3,8 +3,8 @@
 use cmq_crds::console::{KEY, PORT, SECRET};
 use k8s_openapi::api::core::v1::{Volume, VolumeMount};
 
+use super::Model;
 use super::pod::{CONFIG_DIR, secret_volume};
-use crate::broker::model::Model;
 use crate::names;
 
 /// The listener is on loopback, where a port forward ends and other pods cannot connect.

@@ -3,8 +3,8 @@
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::json;
 
+use super::Model;
 use super::common_meta;
-use crate::broker::model::Model;
 use crate::names::ADMIN_PORT_NAME;
 use crate::{labels, names};
 
@@ -14,7 +14,7 @@ pub fn resource() -> ApiResource {
 }
 
 /// How Prometheus reads the pods' metrics: from the admin port, which shows a certificate of the Broker's authority.
-pub fn pod_monitor(model: &Model<'_>) -> Option<DynamicObject> {
+pub(crate) fn pod_monitor(model: &Model<'_>) -> Option<DynamicObject> {
     let wanted = model.spec.pod_monitor.as_ref()?;
     let mut object = DynamicObject::new(&names::child(model.name), &resource()).data(json!({
         "spec": {

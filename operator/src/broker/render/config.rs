@@ -6,8 +6,8 @@ use cmq_admin::byte_size;
 use cmq_crds::broker::ApiQueues;
 use k8s_openapi::api::core::v1::ConfigMap;
 
+use super::Model;
 use super::{common_meta, console, push};
-use crate::broker::model::Model;
 use crate::labels::REPLACE_VOLUME;
 
 /// The setting that says which cluster a volume must be of. It is in a ConfigMap, so that learning it restarts nothing.
@@ -16,7 +16,7 @@ pub const CLUSTER_ID: &str = "CMQ_CLUSTER_ID";
 pub const FORCED_VOLUME: &str = "CMQ_FORCE_NEW_CLUSTER";
 
 /// The ConfigMap with what volumes keep: pods that go back to an older revision must not ask for less.
-pub fn config_map(model: &Model<'_>) -> ConfigMap {
+pub(crate) fn config_map(model: &Model<'_>) -> ConfigMap {
     let mut metadata = common_meta(model);
     let followed = model.replaced_volume.clone();
     metadata.annotations = followed.map(|order| [(REPLACE_VOLUME.to_owned(), order)].into());
@@ -29,7 +29,7 @@ pub fn config_map(model: &Model<'_>) -> ConfigMap {
 }
 
 /// Everything else that the spec sets: a part of the pod template, so that pods that go back to a revision have its settings.
-pub fn settings(model: &Model<'_>) -> [(&'static str, Option<String>); 2] {
+pub(crate) fn settings(model: &Model<'_>) -> [(&'static str, Option<String>); 2] {
     let spec = model.spec;
     let api_queues = match spec.api_queues {
         ApiQueues::Allow => "allow",
@@ -41,7 +41,9 @@ pub fn settings(model: &Model<'_>) -> [(&'static str, Option<String>); 2] {
 
 /// Variables that exist only if the spec sets them. The others must not change the hash of the pod inputs, or an upgrade of the
 /// operator would count as a change by the user, and restart all Brokers at once.
-pub fn optional_settings(model: &Model<'_>) -> impl Iterator<Item = (&'static str, Option<String>)> {
+pub(crate) fn optional_settings(
+    model: &Model<'_>,
+) -> impl Iterator<Item = (&'static str, Option<String>)> + use<> {
     let spec = model.spec;
     let wait =
         |seconds: Option<i32>| seconds.filter(|seconds| *seconds > 0).map(|seconds| seconds.to_string());

@@ -3,9 +3,9 @@
 use cmq_crds::current::backup::Restore;
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ObjectFieldSelector, Volume, VolumeMount};
 
+use super::Model;
 use super::pod::{self, CONFIG_DIR, DATA_DIR, RESTORE};
 use super::store::{Reach, reach};
-use crate::broker::model::Model;
 use crate::names::{self, DATA_VOLUME};
 
 /// The volume of the private keys, which no other container mounts.

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{
     Affinity, PodAffinityTerm, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 
-use crate::broker::model::Model;
+use super::Model;
 use crate::labels::{self, ZONE};
 
 const HOSTNAME: &str = "kubernetes.io/hostname";

@@ -12,8 +12,8 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
+use super::Model;
 use super::common_meta;
-use crate::broker::model::Model;
 use crate::{labels, names};
 
 /// Seconds that a pod must be ready before it counts.
@@ -39,7 +39,7 @@ pub struct Form {
 }
 
 /// The StatefulSet.
-pub fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
+pub(crate) fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
     let strategy = strategy(&form);
     let mut metadata = common_meta(model);
     metadata.annotations = Some(form.annotations);
@@ -77,7 +77,7 @@ fn strategy(form: &Form) -> StatefulSetUpdateStrategy {
 }
 
 /// The claim template of a new StatefulSet.
-pub fn claim(model: &Model<'_>) -> PersistentVolumeClaim {
+pub(crate) fn claim(model: &Model<'_>) -> PersistentVolumeClaim {
     let storage = &model.spec.storage;
     let (size, class) = (storage.size.clone(), storage.storage_class_name.clone());
     let mut labels = labels::of_children(model.name);

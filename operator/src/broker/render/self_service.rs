@@ -2,34 +2,32 @@
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
 use cmq_crds::bounds::REPLICAS;
-use cmq_crds::broker::Broker;
-use k8s_openapi::api::core::v1::{EnvVar, PodTemplateSpec, Secret};
+use cmq_crds::current::BrokerSpec;
+use k8s_openapi::api::core::v1::{Container, EnvVar, Secret};
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role, RoleBinding, RoleRef, Subject};
+use kube::core::ObjectMeta;
 
+use super::Model;
 use super::meta;
-use crate::broker::model::Model;
 use crate::labels::SELF_SERVICE;
-use crate::{names, sharing};
+use crate::names;
 
 /// The broker's `--guard-local-metrics`. It is part of the pod, because the operator of 0.2.0 deletes the token policy from the Secret.
 const GUARD_VARIABLE: &str = "CMQ_GUARD_LOCAL_METRICS";
 
 /// Marks the pods of a spec with `selfService`, so that switching it off replaces them, and ends their port forwards.
-/// Until then they guard their metrics.
-pub(crate) fn mark_pods(broker: &Broker, template: &mut PodTemplateSpec) {
-    if sharing::of(broker).self_service {
-        let annotations = template.metadata.get_or_insert_default().annotations.get_or_insert_default();
-        annotations.insert(SELF_SERVICE.into(), "true".into());
-        let mut containers = template.spec.iter_mut().flat_map(|pod| &mut pod.containers);
-        if let Some(container) = containers.find(|container| container.name == names::CONTAINER) {
-            let variables = container.env.get_or_insert_default();
-            variables.retain(|variable| variable.name != GUARD_VARIABLE);
-            variables.push(EnvVar {
-                name: GUARD_VARIABLE.into(),
-                value: Some("true".into()),
-                value_from: None,
-            });
-        }
+pub(super) fn mark_pod(spec: &BrokerSpec, pod: &mut ObjectMeta) {
+    if spec.sharing.self_service {
+        pod.annotations.get_or_insert_default().insert(SELF_SERVICE.into(), "true".into());
+    }
+}
+
+/// Has the broker of such a pod guard its metrics, whatever `spec.podTemplate` says.
+pub(super) fn guard_metrics(spec: &BrokerSpec, broker: &mut Container) {
+    if spec.sharing.self_service {
+        let variables = broker.env.get_or_insert_default();
+        variables.retain(|variable| variable.name != GUARD_VARIABLE);
+        variables.push(EnvVar { name: GUARD_VARIABLE.into(), value: Some("true".into()), value_from: None });
     }
 }
 

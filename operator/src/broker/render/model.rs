@@ -1,14 +1,15 @@
-//! A Broker as `build` sees it: checked, with what the cluster adds.
+//! A Broker as `render` sees it: checked, with what the cluster adds.
 
 use cmq_admin::byte_size;
-use cmq_crds::broker::backup::Restore;
+use cmq_crds::broker::DisruptionBudget;
 use cmq_crds::broker::pods::Quantity;
-use cmq_crds::broker::{Broker, BrokerSpec, DisruptionBudget};
+use cmq_crds::current::backup::Restore;
+use cmq_crds::current::{Broker, BrokerSpec};
 use kube::ResourceExt;
 
-use super::build::overrides;
-use super::cluster::Told;
-use super::refusal::Refusal;
+use super::{overrides, pod};
+use crate::broker::cluster::Told;
+use crate::broker::refusal::Refusal;
 use crate::context::Settings;
 use crate::labels::RESTART_AT;
 use crate::reason::Reason;
@@ -17,8 +18,9 @@ use crate::wakes::Key;
 /// Bytes of memory that the broker process needs at least.
 const MEMORY_BYTES_MIN: u64 = 64 << 20;
 
-/// A checked Broker.
-pub struct Model<'a> {
+/// All that the children of a Broker are made of.
+#[derive(Clone)]
+pub(crate) struct Model<'a> {
     /// Its name.
     pub name: &'a str,
     /// Its namespace.
@@ -43,11 +45,13 @@ pub struct Model<'a> {
     pub is_at_risk: bool,
     /// Whether messages are on too few pods until they are copied. Drains wait then.
     pub lacks_copies: bool,
+    /// Bytes of its volume that a pod may use, if the operator has `--cap-volumes`.
+    pub volume_cap: Option<u64>,
 }
 
 impl<'a> Model<'a> {
     /// A Broker that is not checked yet: no pods may be built from it before [`check`].
-    pub(super) fn unchecked(broker: &'a Broker, settings: &'a Settings, told: Told) -> Self {
+    pub(crate) fn unchecked(broker: &'a Broker, settings: &'a Settings, told: Told) -> Self {
         let spec = &broker.spec;
         let has_data =
             told.id.is_some() || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some());
@@ -64,46 +68,39 @@ impl<'a> Model<'a> {
             restart_at: broker.annotations().get(RESTART_AT).map(String::as_str),
             is_at_risk: false,
             lacks_copies: false,
+            volume_cap: None,
         }
     }
 
     /// Its namespace and name.
-    pub(super) fn key(&self) -> Key {
+    pub(crate) fn key(&self) -> Key {
         Key::new(self.namespace, self.name)
     }
 
     /// Whether the disruption budget lets no pod go.
-    pub fn blocks_evictions(&self) -> bool {
+    pub(crate) fn blocks_evictions(&self) -> bool {
         self.is_at_risk || self.spec.disruption_budget == DisruptionBudget::Block
     }
 
     /// Pods that should run.
-    pub fn replicas(&self) -> i32 {
+    pub(crate) fn replicas(&self) -> i32 {
         if self.spec.stopped && !self.is_at_risk { 0 } else { self.spec.replicas }
     }
 
     /// The broker's image.
-    pub fn image(&self) -> &str {
+    pub(crate) fn image(&self) -> &str {
         self.spec.image.as_deref().unwrap_or(&self.settings.broker_image)
     }
 }
 
-/// The model of a Broker whose spec is right.
-///
-/// # Errors
-/// With the field that is wrong, and what is allowed.
-pub fn validate<'a>(broker: &'a Broker, settings: &'a Settings, told: Told) -> Result<Model<'a>, Refusal> {
-    check(&broker.spec).map(|()| Model::unchecked(broker, settings, told))
-}
-
 /// Checks what the schema cannot.
-pub(super) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
+pub(crate) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
     let invalid = |message: String| Refusal::new(Reason::Invalid, message);
     let size = &spec.storage.size;
     byte_size(size)
         .ok_or_else(|| invalid(format!("spec.storage.size is {size:?}; allowed is a size such as 10Gi")))?;
     let limit = spec.resources.limits.get("memory").or_else(|| spec.resources.requests.get("memory"));
-    let limit = limit.map_or(Some(super::build::pod::MEMORY_DEFAULT), whole_bytes);
+    let limit = limit.map_or(Some(pod::MEMORY_DEFAULT), whole_bytes);
     if let Some(limit) = limit.filter(|limit| *limit < MEMORY_BYTES_MIN) {
         return Err(invalid(format!("spec.resources has {limit} bytes of memory; allowed is 64Mi or more")));
     }
@@ -138,7 +135,6 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::broker::build::pod;
     use crate::watch::Scope;
 
     fn settings() -> Settings {
@@ -153,6 +149,10 @@ mod tests {
             ipv6: false,
             openshift: false,
         }
+    }
+
+    fn validate<'a>(broker: &'a Broker, settings: &'a Settings, told: Told) -> Result<Model<'a>, Refusal> {
+        check(&broker.spec).map(|()| Model::unchecked(broker, settings, told))
     }
 
     fn broker(spec: Value) -> Broker {

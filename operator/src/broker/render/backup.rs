@@ -1,6 +1,5 @@
 //! The CronJob that makes backups.
 
-use cmq_crds::broker::backup as released;
 use cmq_crds::current::backup::Backup;
 use k8s_openapi::api::batch::v1::{
     CronJob, CronJobSpec, JobSpec, JobTemplateSpec, PodFailurePolicy, PodFailurePolicyOnExitCodesRequirement,
@@ -10,10 +9,10 @@ use k8s_openapi::api::core::v1::{Container, PodSpec, PodTemplateSpec, ResourceRe
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
+use super::Model;
 use super::common_meta;
 use super::pod::{self, CONFIG_DIR, TLS_VOLUME};
 use super::store::{Reach, assume_role, reach};
-use crate::broker::model::Model;
 use crate::labels;
 use crate::names::{self, ADMIN_PORT};
 
@@ -33,16 +32,7 @@ const PLACEHOLDER_SCHEDULE: &str = "0 0 1 1 *";
 ///
 /// # Errors
 /// With what is wrong in the overrides of the pods.
-pub fn cron_job(
-    model: &Model<'_>,
-    backup: &released::Backup,
-    served: Option<&PodSpec>,
-) -> Result<CronJob, String> {
-    cron_job_with(model, &backup.clone().into(), served)
-}
-
-/// [`cron_job`] with all fields of `backup`.
-pub(crate) fn cron_job_with(
+pub(crate) fn cron_job(
     model: &Model<'_>,
     backup: &Backup,
     served: Option<&PodSpec>,
@@ -85,12 +75,11 @@ pub(crate) fn cron_job_with(
 
 /// Its pod has what lets those of the brokers run in this cluster, and none of their Secrets.
 fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Result<PodTemplateSpec, String> {
-    let PodTemplateSpec { metadata, spec } = pod::template(model)?;
+    let (mut metadata, spec) = (pod::metadata(model), pod::overridden(model)?);
     // A pod that restores may run as `restore.serviceAccountName`, whose cloud role is not for backups.
-    let regular = served.filter(|served| !pod::has_restore(served)).or(spec.as_ref());
-    let service_account_name = regular.and_then(|regular| regular.service_account_name.clone());
-    let (mut metadata, brokers) =
-        (metadata.unwrap_or_default(), served.cloned().or(spec).unwrap_or_default());
+    let regular = served.filter(|served| !pod::has_restore(served)).unwrap_or(&spec);
+    let service_account_name = regular.service_account_name.clone();
+    let brokers = served.cloned().unwrap_or(spec);
     metadata.labels.get_or_insert_default().extend(labels::of_backups(model.name));
     let Reach { folder, flag, variables, volume, mount } = reach(&backup.place, &backup.store, BACKUP);
     let tls_dir = format!("{CONFIG_DIR}/{TLS_VOLUME}");

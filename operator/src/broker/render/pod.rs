@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use cmq_crds::broker::ImagePullPolicy;
 use cmq_crds::broker::pods::{self, Resources};
-use cmq_crds::current::backup::Restore;
 use k8s_openapi::api::core::v1::{
     Capabilities, ConfigMapEnvSource, Container, ContainerPort, EnvFromSource, EnvVar, HTTPGetAction,
     KeyToPath, Lifecycle, LifecycleHandler, LocalObjectReference, PodSecurityContext, PodSpec,
@@ -16,8 +15,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::{Map, Value, json};
 
-use super::{config, console, overrides, policy, push, restore, scheduling, store};
-use crate::broker::model::Model;
+use super::Model;
+use super::{
+    config, console, overrides, policy, push, region, restore, scheduling, self_service, store, volume_cap,
+};
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
     self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CONTAINER, DATA_VOLUME, PEER_PORT, PORTS,
@@ -68,17 +69,28 @@ const GRACE_SECONDS: i64 = 60;
 /// Probes of two seconds until a start counts as failed: fifteen minutes for a long log to be replayed.
 const STARTUP_PROBES: i32 = 450;
 
-/// The pod template with its overrides.
-///
-/// # Errors
-/// With what is wrong in the overrides.
-pub fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
-    template_with(model, model.restore.cloned().map(Restore::from).as_ref())
+/// The whole pod template. Fails with what is wrong in `spec.podTemplate`.
+pub(crate) fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
+    let (mut metadata, mut spec) = (metadata(model), overridden(model)?);
+    self_service::mark_pod(model.spec, &mut metadata);
+    // After the overrides, because a patch replaces the arguments as a whole.
+    if let Some(broker) = spec.containers.iter_mut().find(|container| container.name == CONTAINER) {
+        for flag in policy::all_flags(model.spec).chain(region::flag(model.spec)) {
+            broker.args.get_or_insert_default().push(flag);
+        }
+        volume_cap::add(model, broker);
+        self_service::guard_metrics(model.spec, broker);
+    }
+    let mut template = PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) };
+    if let Some(restore) = model.restore {
+        store::assume_role(&restore.store, &mut template);
+    }
+    Ok(template)
 }
 
-/// [`template`] with all fields of `restore`.
-pub(crate) fn template_with(model: &Model<'_>, restore: Option<&Restore>) -> Result<PodTemplateSpec, String> {
-    let base = object(&spec(model, restore));
+/// The pod with `spec.podTemplate` merged in. Backup Jobs start from it too, so it has no cloud role yet.
+pub(super) fn overridden(model: &Model<'_>) -> Result<PodSpec, String> {
+    let base = object(&spec(model));
     let spec = match &model.spec.pod_template {
         None => Value::Object(base),
         Some(overrides) => {
@@ -88,23 +100,12 @@ pub(crate) fn template_with(model: &Model<'_>, restore: Option<&Restore>) -> Res
             overrides::apply(&merged, &needs(&base, &merged))?
         }
     };
-    let mut spec: PodSpec =
-        serde_json::from_value(spec).map_err(|error| format!("spec.podTemplate.spec: {error}"))?;
-    // After the overrides, because a patch replaces the arguments as a whole.
-    if let Some(broker) = spec.containers.iter_mut().find(|container| container.name == CONTAINER) {
-        for flag in policy::flags(model.spec) {
-            broker.args.get_or_insert_default().push(flag);
-        }
-    }
-    let mut template = PodTemplateSpec { metadata: Some(metadata(model)), spec: Some(spec) };
-    if let Some(restore) = restore {
-        store::assume_role(&restore.store, &mut template);
-    }
-    Ok(template)
+    serde_json::from_value(spec).map_err(|error| format!("spec.podTemplate.spec: {error}"))
 }
 
-/// All that [`template`] takes from the spec, except for a restore. A change of anything else asks for no new pods.
-pub fn inputs(model: &Model<'_>) -> Value {
+/// What [`template`] takes from the spec, except for a restore and the four fields that `set::inputs` adds. A change of anything else asks
+/// for no new pods.
+pub(crate) fn inputs(model: &Model<'_>) -> Value {
     let spec = model.spec;
     let image = (&spec.image, spec.image_pull_policy, &spec.image_pull_secrets);
     let settings = Vec::from_iter(
@@ -149,7 +150,7 @@ fn needs(base: &Map<String, Value>, merged: &Map<String, Value>) -> Map<String, 
     part.as_object().cloned().unwrap_or_default()
 }
 
-fn metadata(model: &Model<'_>) -> ObjectMeta {
+pub(super) fn metadata(model: &Model<'_>) -> ObjectMeta {
     let overrides = model.spec.pod_template.as_ref().and_then(|template| template.metadata.clone());
     let overrides = overrides.unwrap_or_default();
     let (mut labels, mut annotations) = (overrides.labels, overrides.annotations);
@@ -162,7 +163,7 @@ fn metadata(model: &Model<'_>) -> ObjectMeta {
     }
 }
 
-fn spec(model: &Model<'_>, restore: Option<&Restore>) -> PodSpec {
+fn spec(model: &Model<'_>) -> PodSpec {
     let spec = model.spec;
     let placement = &spec.placement;
     let pull_secrets: Vec<_> = spec
@@ -177,7 +178,7 @@ fn spec(model: &Model<'_>, restore: Option<&Restore>) -> PodSpec {
         containers: vec![container(model)],
         // A variable for each Service of the namespace would change with the neighbours, and may look like a setting.
         enable_service_links: Some(false),
-        init_containers: restore.map(|restore| vec![restore::container(model, restore)]),
+        init_containers: model.restore.map(|restore| vec![restore::container(model, restore)]),
         image_pull_secrets: Some(pull_secrets).filter(|secrets| !secrets.is_empty()),
         node_selector: Some(placement.node_selector.clone()).filter(|labels| !labels.is_empty()),
         priority_class_name: placement.priority_class_name.clone(),
@@ -194,7 +195,7 @@ fn spec(model: &Model<'_>, restore: Option<&Restore>) -> PodSpec {
         termination_grace_period_seconds: Some(GRACE_SECONDS),
         tolerations: Some(placement.tolerations.clone()).filter(|tolerations| !tolerations.is_empty()),
         topology_spread_constraints: Some(scheduling::spread_constraints(model)),
-        volumes: Some(volumes(model, restore)),
+        volumes: Some(volumes(model)),
         ..PodSpec::default()
     }
 }
@@ -330,12 +331,12 @@ fn secrets(model: &Model<'_>) -> Vec<(&'static str, String, Option<String>)> {
         .collect()
 }
 
-fn volumes(model: &Model<'_>, restore: Option<&Restore>) -> Vec<Volume> {
+fn volumes(model: &Model<'_>) -> Vec<Volume> {
     secrets(model)
         .into_iter()
         .map(|(name, secret, key)| secret_volume(name, secret, key))
         .chain([console::volume()])
-        .chain(restore.into_iter().flat_map(restore::volumes))
+        .chain(model.restore.into_iter().flat_map(restore::volumes))
         .collect()
 }
 

@@ -5,13 +5,13 @@ use k8s_openapi::api::core::v1::{Service, ServiceAccount, ServicePort, ServiceSp
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
+use super::Model;
 use super::{common_meta, meta};
-use crate::broker::model::Model;
 use crate::labels;
 use crate::names::{self, CLIENT_PORT, CLIENT_PORT_NAME, PORTS};
 
 /// Whom the pods run as. A broker never speaks with the API server, so there is no token.
-pub fn service_account(model: &Model<'_>) -> ServiceAccount {
+pub(crate) fn service_account(model: &Model<'_>) -> ServiceAccount {
     ServiceAccount {
         metadata: common_meta(model),
         automount_service_account_token: Some(false),
@@ -20,7 +20,7 @@ pub fn service_account(model: &Model<'_>) -> ServiceAccount {
 }
 
 /// The headless Service. Pods have their names before they are ready: peers must find each other to become so.
-pub fn pods(model: &Model<'_>) -> Service {
+pub(crate) fn pods(model: &Model<'_>) -> Service {
     Service {
         metadata: meta(model, names::pods_service(model.name)),
         spec: Some(ServiceSpec {
@@ -35,7 +35,7 @@ pub fn pods(model: &Model<'_>) -> Service {
 }
 
 /// Where clients connect: any pod that serves.
-pub fn client(model: &Model<'_>) -> Service {
+pub(crate) fn client(model: &Model<'_>) -> Service {
     let wanted = model.spec.service.clone().unwrap_or_default();
     let kind = match wanted.kind {
         ServiceType::ClusterIp => "ClusterIP",

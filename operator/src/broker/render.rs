@@ -6,28 +6,29 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::core::DynamicObject;
 
-use crate::broker::model::Model;
 use crate::{labels, names};
+pub(super) use model::Model;
 
-pub mod backup;
-pub mod certificates;
-pub mod config;
+pub(super) mod backup;
+pub(super) mod certificates;
+pub(super) mod config;
 mod console;
 pub mod merge;
-pub mod monitor;
-pub mod network;
+pub(super) mod model;
+pub(super) mod monitor;
+pub(super) mod network;
 pub mod overrides;
-pub mod pod;
+pub(super) mod pod;
 pub(crate) mod policy;
 pub(super) mod push;
 pub(super) mod region;
 mod restore;
 mod scheduling;
 pub(super) mod self_service;
-pub mod services;
-pub mod stateful_set;
+pub(super) mod services;
+pub(super) mod stateful_set;
 pub(super) mod store;
-pub(super) mod volume_cap;
+mod volume_cap;
 
 /// The children that are applied as they are; the StatefulSet, the CronJob and the Secrets have rules of their own.
 pub struct Children {
@@ -50,7 +51,7 @@ pub struct Children {
 }
 
 /// Every child but the StatefulSet, the CronJob and the Secrets.
-pub fn children(model: &Model<'_>) -> Children {
+pub(crate) fn children(model: &Model<'_>) -> Children {
     Children {
         service_account: services::service_account(model),
         config_map: config::config_map(model),

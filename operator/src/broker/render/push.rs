@@ -1,7 +1,7 @@
 //! `spec.push` as environment variables. Unlike unknown flags, they do not stop an image that predates topics.
 
+use super::Model;
 use super::pod::CONFIG_DIR;
-use crate::broker::model::Model;
 
 /// Namespaces whose Services SDK calls may subscribe. The ConfigMap holds the default, so a Broker without `spec.push` has
 /// the same pod template under every operator version.
@@ -11,7 +11,7 @@ pub(super) const SIGNING_VOLUME: &str = "sns-signing";
 
 /// The variables that the spec sets. In the pod template, they take precedence over the ConfigMap.
 pub(super) fn variables(model: &Model<'_>) -> impl Iterator<Item = (&'static str, Option<String>)> {
-    let push = model.spec.push.clone().unwrap_or_default();
+    let push = model.spec.push.as_deref().cloned().unwrap_or_default();
     let list = |items: &[String]| (!items.is_empty()).then(|| items.join(","));
     let namespaces = if push.allowed_namespaces.iter().any(|name| name == "*") {
         Some("*".to_owned())

@@ -3,11 +3,11 @@
 //! An older image would ignore environment variables, and serve everybody. With a flag that it does not know, it exits.
 
 use cmq_crds::broker::security::Audit;
-use cmq_crds::broker::{Broker, BrokerSpec};
-use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
+use cmq_crds::broker::sharing::Naming;
+use cmq_crds::current::{Broker, BrokerSpec};
+use k8s_openapi::api::core::v1::PodSpec;
 
 use super::pod::{CONFIG_DIR, broker_of};
-use crate::{carried, names, naming};
 
 /// The volume of [`crate::names::access_secret`].
 pub(super) const VOLUME: &str = "cmq-policy";
@@ -30,21 +30,13 @@ pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
     flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect()
 }
 
-/// The flags of `spec.naming` and `spec.push.paused`, which a [`BrokerSpec`] does not hold.
-fn carried_flags(broker: &Broker) -> Vec<String> {
-    let is_paused = carried::broker_spec(broker).push.is_some_and(|push| push.paused);
-    let flags =
-        [naming::is_per_namespace(broker).then_some(NAMING_FLAG), is_paused.then_some(PUSH_PAUSED_FLAG)];
-    flags.into_iter().flatten().map(String::from).collect()
-}
-
-pub(crate) fn add_carried_flags(broker: &Broker, template: &mut PodTemplateSpec) {
-    let mut containers = template.spec.iter_mut().flat_map(|pod| &mut pod.containers);
-    if let Some(container) = containers.find(|container| container.name == names::CONTAINER) {
-        for flag in carried_flags(broker) {
-            container.args.get_or_insert_default().push(flag);
-        }
-    }
+/// [`flags`], then those of `spec.naming` and `spec.push.paused`. These two are apart because they enter the stored hash of the pod's
+/// inputs in another form.
+pub(super) fn all_flags(spec: &BrokerSpec) -> impl Iterator<Item = String> {
+    let is_paused = spec.push.as_ref().is_some_and(|push| push.paused);
+    let is_per_namespace = spec.sharing.naming == Some(Naming::PerNamespace);
+    let more = [is_per_namespace.then_some(NAMING_FLAG), is_paused.then_some(PUSH_PAUSED_FLAG)];
+    flags(spec).into_iter().chain(more.into_iter().flatten().map(String::from))
 }
 
 /// Whether a pod holds back the messages of all HTTP subscriptions.
@@ -64,7 +56,7 @@ pub(crate) fn needs_secret(spec: &BrokerSpec) -> bool {
 
 /// Whether a pod has all flags that the spec asks for.
 pub(crate) fn is_enforced_by(broker: &Broker, pod: &PodSpec) -> bool {
-    flags(&broker.spec).iter().chain(&carried_flags(broker)).all(|flag| has_flag(pod, flag))
+    all_flags(&broker.spec).all(|flag| has_flag(pod, &flag))
 }
 
 /// Whether a pod exchanges ServiceAccount tokens.

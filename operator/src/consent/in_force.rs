@@ -1,0 +1,102 @@
+//! An object together with the review of its spec.
+
+use std::borrow::{Borrow, Cow};
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use cmq_crds::accepted::Accepted;
+use kube::Resource;
+use kube::core::ObjectMeta;
+
+use super::Review;
+use crate::reason::AnyReason;
+use crate::verdict::Verdict;
+
+/// An object with the spec that is in force, which is not the stored one while that waits for consent. Cheap to clone.
+///
+/// Whatever writes a status takes this type. An object that was read as a plain `K` was not reviewed, and cannot get there.
+#[derive(Clone, Debug)]
+pub(crate) struct InForce<K> {
+    object: Arc<K>,
+    review: Arc<Review>,
+}
+
+impl<K> InForce<K> {
+    pub(crate) fn new(object: K, review: Review) -> Self {
+        Self { object: Arc::new(object), review: Arc::new(review) }
+    }
+
+    pub(crate) fn into_object(self) -> Arc<K> {
+        self.object
+    }
+
+    pub(crate) fn review(&self) -> &Review {
+        &self.review
+    }
+
+    /// Why the newest spec is not in force, if it waits for consent.
+    pub(crate) fn pending_consent(&self) -> Option<Verdict> {
+        let detail =
+            format!("the previous spec stays in force, because this one {}", self.review.held.as_ref()?);
+        Some(Verdict::user_error(AnyReason::ConsentRequired, detail))
+    }
+
+    /// The `status.accepted` that every write of the status must include.
+    pub(crate) fn accepted(&self) -> Option<&Accepted> {
+        self.review.accepted.as_ref()
+    }
+
+    /// Whether the stored status has [`Self::accepted`] already.
+    pub(crate) fn is_recorded(&self) -> bool {
+        !self.review.is_unrecorded
+    }
+}
+
+impl<K> Deref for InForce<K> {
+    type Target = K;
+
+    fn deref(&self) -> &K {
+        &self.object
+    }
+}
+
+impl<K> Borrow<K> for InForce<K> {
+    fn borrow(&self) -> &K {
+        self
+    }
+}
+
+impl<K: Clone> DerefMut for InForce<K> {
+    fn deref_mut(&mut self) -> &mut K {
+        Arc::make_mut(&mut self.object)
+    }
+}
+
+impl<K: Resource + Clone> Resource for InForce<K> {
+    type DynamicType = K::DynamicType;
+    type Scope = K::Scope;
+
+    fn kind(of: &Self::DynamicType) -> Cow<'_, str> {
+        K::kind(of)
+    }
+
+    fn group(of: &Self::DynamicType) -> Cow<'_, str> {
+        K::group(of)
+    }
+
+    fn version(of: &Self::DynamicType) -> Cow<'_, str> {
+        K::version(of)
+    }
+
+    fn plural(of: &Self::DynamicType) -> Cow<'_, str> {
+        K::plural(of)
+    }
+
+    fn meta(&self) -> &ObjectMeta {
+        self.object.meta()
+    }
+
+    fn meta_mut(&mut self) -> &mut ObjectMeta {
+        K::meta_mut(self)
+    }
+}
