@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::consent::InForce;
 use crate::labels::{FIELD_MANAGER, STATUS_MANAGER};
+use crate::remembered::Remembered;
 use crate::watch::Watchable;
 pub use compat::status;
 
@@ -23,7 +24,7 @@ mod compat;
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
     /// An object of that name belongs to somebody else.
-    #[error("{kind} {name} exists and {owner}")]
+    #[error("{} {owner}", Remembered::StoppedAt { kind, name })]
     NotOurs {
         /// Kind of the child.
         kind: String,
@@ -288,7 +289,7 @@ where
 pub fn owned(meta: &ObjectMeta, kind: &str, reference: &OwnerReference) -> Result<String, ApplyError> {
     let marked =
         |flag: bool| meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(flag));
-    // `broker::fence` hides a ConfigMap from the operator of 0.2.0 with `controller: false`.
+    // `broker::rollback_guard` hides a ConfigMap from the operator of 0.2.0 with `controller: false`.
     let controller = marked(true).or_else(|| marked(false).filter(|_| kind == "ConfigMap"));
     let (kind, name) = (kind.to_owned(), meta.name.clone().unwrap_or_default());
     match controller {

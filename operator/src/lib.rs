@@ -12,6 +12,7 @@
 //! | `binding`, `grants`, `naming` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
 //! | `compat` | conversions between the released Broker and Queue types and the current ones |
+//! | `reconcile`, `remembered` | the loop of Queues, Topics and Subscriptions; what is read back from a status message |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
 //! | [`pki`] | authorities, certificates and their rotation |
@@ -61,6 +62,8 @@ pub mod process;
 pub mod queue;
 mod queue_state;
 pub mod reason;
+mod reconcile;
+mod remembered;
 pub mod retry;
 pub mod rights;
 mod succession;

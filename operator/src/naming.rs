@@ -10,6 +10,7 @@ use crate::broker::served;
 use crate::context::Context;
 use crate::labels::{self, ADOPT};
 use crate::reason::Reason;
+use crate::remembered::Remembered;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -38,10 +39,9 @@ impl Claim<'_> {
     /// be about to come back. This goes before the checks of the Broker's health, whose verdicts would replace the remembered one.
     pub(crate) fn check(&self, context: &Context, object: &impl Resource) -> Result<(), Verdict> {
         let Self { name, broker, is_taken, conditions, reason } = *self;
-        let refusal = format!("another namespace had the name {name} on Broker {broker} first");
-        let was_refused = conditions.iter().any(|condition| condition.message.starts_with(&refusal));
+        let refusal = Remembered::NameRefused { name, broker };
         let has_own_names = context.brokers().get(broker).is_some_and(|broker| is_per_namespace(&broker));
-        if has_own_names || labels::is_on(object, ADOPT) || !(is_taken || was_refused) {
+        if has_own_names || labels::is_on(object, ADOPT) || !(is_taken || refusal.is_among(conditions)) {
             return Ok(());
         }
         let ways = format!(

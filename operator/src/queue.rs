@@ -1,29 +1,29 @@
-//! The controller of `Queue`.
+//! The controller of `Queue`: its steps in the shared reconcile loop.
 //!
-//! One look at a Queue: read what it refers to, validate, put the finalizer, make its own Broker if it has one, declare it at
-//! the batcher of calls, keep its binding Secret, write the status. What is looked at again, and when, hangs on the `verdict`.
+//! A reconcile reads what the Queue refers to, validates it, adds the finalizer, applies its own Broker if it has one, declares it through
+//! the batcher, keeps its binding Secret, and writes the status. The verdict decides when the next one is due.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_crds::current::{Broker, Queue, QueueStatus};
-use futures_util::{StreamExt, future};
-use kube::runtime::controller::{Action, Config, Controller};
+use futures_util::future;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::watcher::Event;
 use kube::{Api, ResourceExt};
-use tokio::time::timeout;
 
 use crate::binding::Standing;
-use crate::condition::State;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue_state::{broker_of, schedule_statuses};
 use crate::reason::Reason;
+use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
+use crate::reconcile::{self, Declarable, Line, is_deleting};
+use crate::retry::{self, Failures};
 use crate::verdict::{GRACE, Kind, Verdict};
-use crate::wakes::Key;
-use crate::watch::{self, Feed};
-use crate::{apply, finalizer, labels, naming, retry, succession};
-use cleanup::Cleanup;
+use crate::wakes::{Key, Wakes};
+use crate::watch::Feed;
+use crate::{finalizer, labels, naming};
 use error::Error;
 use neighbours::Part;
 use status::Found;
@@ -40,6 +40,7 @@ pub(crate) mod error;
 #[cfg(test)]
 mod fixtures;
 mod inheritance;
+mod log;
 mod missed_rename;
 pub mod neighbours;
 mod orphans;
@@ -56,10 +57,6 @@ pub(crate) use status::is_open;
 const CONCURRENCY: u16 = 256;
 /// Queues looked at at once in one part of the scope, however many parts there are.
 const CONCURRENCY_MIN: u16 = 4;
-/// Changes of an object that come so close to each other are looked at as one.
-const DEBOUNCE: Duration = Duration::from_millis(200);
-/// Time that one look may take.
-const TIME_MAX: Duration = Duration::from_secs(60);
 /// Wait at most before a broker that does not answer is asked about a queue again.
 const BROKER_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Wait before a queue that is not empty is withdrawn again.
@@ -74,126 +71,154 @@ pub(crate) async fn run(
     let parts = context.settings.scope.parts();
     let concurrency =
         (CONCURRENCY / u16::try_from(parts.len()).unwrap_or(u16::MAX).max(1)).max(CONCURRENCY_MIN);
-    let config = Config::default().concurrency(concurrency).debounce(DEBOUNCE);
-    let controllers = parts.into_iter().zip(feeds).zip(&context.queue_wakes).map(|((part, feed), wakes)| {
-        let (store, seen) = (feed.store(), context.clone());
-        let mut listed = Part::new(part);
-        let queues = feed.watch(&context.client, part, move |event| {
-            // Without a finalizer, a Queue goes without a last look.
+    let observer = |part: Option<&str>| {
+        let (context, mut listed) = (context.clone(), Part::new(part));
+        move |event: &Event<InForce<Queue>>| {
             if let Event::Delete(queue) = event {
-                seen.queue_failures.forget(&Key::of(queue));
-                seen.silences.forget(&Key::of(queue));
+                context.silences.forget(&Key::of(queue));
             }
-            seen.tell(seen.neighbours.note_queue(&mut listed, event));
-        });
-        Controller::for_stream(queues, store)
-            .reconcile_on(wakes.clone().stream())
-            .with_config(config.clone())
-            .graceful_shutdown_on(stop.clone())
-            .run(reconcile, |_, error, _| match *error {}, context.clone())
-            .for_each(|result| async {
-                if let Err(error) = result {
-                    tracing::debug!(%error, "a queue was not looked at");
-                }
-            })
-    });
-    future::select(Box::pin(future::join_all(controllers)), Box::pin(counts::keep(context.clone()))).await;
-}
-
-/// Never fails: what goes wrong is in the status of the object, in the log and in the metrics, and decides about the next look.
-async fn reconcile(
-    queue: Arc<InForce<Queue>>,
-    context: Arc<Context>,
-) -> Result<Action, std::convert::Infallible> {
-    let reconcile = context.metrics.reconcile("queue");
-    let key = Key::of(&*queue);
-    let (namespace, name) = (&*key.namespace, &*key.name);
-    // Neighbours in other namespaces, and Brokers, count only when all of them are known.
-    let ready = future::try_join(context.brokers().filled(), context.queues().filled());
-    let look = async {
-        if ready.await.is_err() {
-            return Ok(Action::requeue(retry::WAITING));
-        }
-        look(&queue, &context).await
-    };
-    let error = match timeout(TIME_MAX, look).await {
-        Ok(Ok(action)) => {
-            reconcile.done();
-            return Ok(action);
-        }
-        Ok(Err(error)) => error,
-        Err(_) => {
-            reconcile.failed("timeout");
-            tracing::warn!(namespace, name, "reconciling a queue took too long and was stopped");
-            return Ok(Action::requeue(context.queue_failures.note(&key).backoff()));
+            context.tell(context.neighbours.note_queue(&mut listed, event));
         }
     };
-    let failing = context.queue_failures.note(&key);
-    if let kube::Error::Api(status) = &error
-        && status.is_forbidden()
-        && let Some(verdict) = Verdict::of_refusal(&error)
-    {
-        reconcile.failed("forbidden");
-        tracing::warn!(namespace, name, error = status.message, "the API server refuses a call");
-        // What it says of its Broker stays.
-        let known = queue.status.as_ref().filter(|status| status.broker.is_some());
-        let broker = known.and_then(|_| seen_broker(&queue, &context));
-        // Without the right to write the status nothing is left but the log.
-        let _ = report(
-            &queue,
-            &context,
-            &verdict,
-            broker.as_deref(),
-            Standing::noted(&*queue),
-            status::stored_name(&queue),
-        )
-        .await;
-        return Ok(Action::requeue(retry::FORBIDDEN));
-    }
-    let wait = failing.backoff();
-    reconcile.failed("api");
-    tracing::warn!(namespace, name, %error, attempts = failing.attempts, "reconciling a queue failed; trying again");
-    Ok(Action::requeue(wait))
+    let controllers = reconcile::run(&context, feeds, concurrency, observer, stop);
+    future::select(Box::pin(controllers), Box::pin(counts::keep(context.clone()))).await;
 }
 
-async fn look(queue: &InForce<Queue>, context: &Context) -> kube::Result<Action> {
-    if inheritance::restore_name(context, queue).await? {
-        return Ok(Action::requeue(retry::WAITING));
+impl Declarable for Queue {
+    const LABEL: &str = "queue";
+    const TIME_MAX: Duration = Duration::from_secs(60);
+    const ALWAYS_READS: bool = false;
+    const REPORTS_FORBIDDEN: bool = true;
+    const DELETION: Rules = Rules {
+        patience_starts: PatienceStarts::AtFirstFailedCall,
+        trusts_403_in_own_namespace: false,
+        announces_first: false,
+        shows_failed_release: false,
+    };
+    type Status = QueueStatus;
+
+    fn wakes(context: &Context) -> &[Arc<Wakes>] {
+        &context.queue_wakes
     }
-    if queue.metadata.deletion_timestamp.is_some() {
-        return match watch::current::<Queue>(&context.client, queue).await? {
-            Some(queue) => delete(&queue, context).await,
-            None => Ok(Action::await_change()),
-        };
+
+    fn failures(context: &Context) -> &Failures {
+        &context.queue_failures
     }
-    // A former object of this name may have lost its finalizer by hand.
-    context.silences.forget(&Key::of(queue));
-    let broker = seen_broker(queue, context);
-    own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
-    if labels::is_paused(queue) {
-        let status = status::paused(queue, broker.as_deref(), context.clock.now());
-        return match write_status(queue, context, status).await {
+
+    fn stored_status(&self) -> Option<&QueueStatus> {
+        self.status.as_ref()
+    }
+
+    fn conditions(status: &QueueStatus) -> &[Condition] {
+        &status.conditions
+    }
+
+    fn log(line: Line<'_>) {
+        log::write(line);
+    }
+
+    async fn prepare(queue: &InForce<Self>, context: &Context) -> kube::Result<Option<Duration>> {
+        // Neighbours in other namespaces, and Brokers, count only when all of them are known.
+        let listed = future::try_join(context.brokers().filled(), context.queues().filled()).await;
+        if listed.is_err() || inheritance::restore_name(context, queue).await? {
+            return Ok(Some(retry::WAITING));
+        }
+        if !is_deleting(queue) {
+            // A former object of this name may have lost its finalizer by hand.
+            context.silences.forget(&Key::of(queue));
+            own_broker::pass_on_pause(context, queue, seen_broker(queue, context).as_deref()).await?;
+        }
+        Ok(None)
+    }
+
+    async fn declare(queue: &mut InForce<Self>, context: &Context) -> kube::Result<Duration> {
+        let mut name = status::stored_name(queue).to_owned();
+        let (mut verdict, broker) = advance(queue, context, &mut name).await?;
+        let is_applied = declare::is_applied(&verdict);
+        if !is_applied {
+            declare::enforce_grants(context, queue, &mut verdict).await;
+        } else if let Some(missed) = missed_rename::find(context, queue).await? {
+            verdict = missed;
+        }
+        let is_on_broker = is_applied || status::was_declared(queue);
+        let known =
+            broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
+        let target = known.map(|broker| binding::target(queue, broker, &name));
+        let binding = crate::binding::keep(context, queue, target).await?;
+        report(queue, context, &verdict, broker.as_deref(), binding, &name).await
+    }
+
+    /// Leaves the count of failures as it is.
+    async fn pause(queue: &InForce<Self>, context: &Context) -> kube::Result<Duration> {
+        let status = status::paused(queue, seen_broker(queue, context).as_deref(), context.clock.now());
+        match reconcile::write_status(queue, context, &with_schedules(queue, context, status)).await {
             // A report of this refusal would replace the conditions, which alone record that the paused spec is in force.
             Err(kube::Error::Api(refusal)) if refusal.is_forbidden() => {
                 tracing::warn!(queue = %Key::of(queue), error = refusal.message, "the API server refuses a call");
-                Ok(Action::requeue(retry::FORBIDDEN))
+                Ok(retry::FORBIDDEN)
             }
-            written => written.map(|()| Action::requeue(retry::jittered(retry::SETTLED))),
-        };
+            written => written.map(|()| retry::jittered(retry::SETTLED)),
+        }
     }
-    let mut name = status::stored_name(queue).to_owned();
-    let (mut verdict, broker) = advance(queue, context, &mut name).await?;
-    let is_applied = declare::is_applied(&verdict);
-    if !is_applied {
+
+    async fn may_be_renamed(&self, context: &Context) -> kube::Result<bool> {
+        Ok(successor::is_possible(context, self))
+    }
+
+    async fn withdraw(queue: &InForce<Self>, context: &Context) -> kube::Result<Cleanup> {
+        // Once the Queue is gone, only its Broker says what becomes of the volumes.
+        own_broker::pass_on_retain(context, queue).await?;
+        cleanup::clean_up(context, queue).await
+    }
+
+    async fn hold(
+        queue: &mut InForce<Self>,
+        context: &Context,
+        mut verdict: Verdict,
+    ) -> kube::Result<Duration> {
+        let queue = &*queue;
+        missed_rename::wake_successors(context, queue);
+        let (broker, name) = (seen_broker(queue, context), status::stored_name(queue));
+        // A change of its pods may be what lets it go.
+        own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
+        // A write to a child could put back the owner that the garbage collector has just taken away.
+        if labels::is_paused(queue) || finalizer::orphans(queue) {
+            return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue), name).await;
+        }
+        finalizer::take_from_foreground(&api(queue, context), queue).await?;
+        match own_broker::apply(context, queue).await {
+            Ok(_) => {}
+            Err(Error::Verdict(refused)) => verdict = refused,
+            Err(Error::Api(error)) => return Err(error),
+        }
         declare::enforce_grants(context, queue, &mut verdict).await;
-    } else if let Some(missed) = missed_rename::find(context, queue).await? {
-        verdict = missed;
+        // Its consumers have yet to empty it.
+        let known = dereference::consenting(context, queue).await?.filter(|_| status::was_declared(queue));
+        let target = known.as_deref().map(|broker| binding::target(queue, broker, name));
+        let binding = crate::binding::keep(context, queue, target).await?;
+        report(queue, context, &verdict, broker.as_deref(), binding, name).await
     }
-    let is_on_broker = is_applied || status::was_declared(queue);
-    let known = broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
-    let target = known.map(|broker| binding::target(queue, broker, &name));
-    let binding = crate::binding::keep(context, queue, target).await?;
-    report(queue, context, &verdict, broker.as_deref(), binding, &name).await
+
+    fn released(&self, context: &Context) {
+        missed_rename::wake_successors(context, self);
+    }
+
+    async fn report_forbidden(
+        queue: &InForce<Self>,
+        context: &Context,
+        verdict: &Verdict,
+    ) -> kube::Result<()> {
+        // What the status says of its Broker stays.
+        let known = queue.status.as_ref().filter(|status| status.broker.is_some());
+        let broker = known.and_then(|_| seen_broker(queue, context));
+        report(queue, context, verdict, broker.as_deref(), Standing::noted(queue), status::stored_name(queue))
+            .await
+            .map(drop)
+    }
+
+    async fn announce(&self, context: &Context, status: &QueueStatus) {
+        schedules::warn(context, self, &status.schedules).await;
+    }
 }
 
 /// Does what can be done now, and says how far the queue is.
@@ -253,56 +278,7 @@ async fn advance(
     Ok((outcome.verdict, Some(broker)))
 }
 
-/// Cleans up after an object that is being deleted, and lets it go when that is done.
-async fn delete(queue: &InForce<Queue>, context: &Context) -> kube::Result<Action> {
-    let key = Key::of(queue);
-    if !finalizer::is_set(queue) {
-        context.queue_failures.forget(&key);
-        return Ok(Action::await_change());
-    }
-    if let Some(rest) = succession::rest_of_sync(queue, context.clock.now())
-        && successor::is_possible(context, queue)
-    {
-        return Ok(Action::requeue(rest));
-    }
-    // Once the Queue is gone, only its Broker says what becomes of the volumes.
-    own_broker::pass_on_retain(context, queue).await?;
-    match cleanup::clean_up(context, queue).await? {
-        Cleanup::Done(reason, note) => {
-            finalizer::take(&api(queue, context), queue).await?;
-            missed_rename::wake_successors(context, queue);
-            context.queue_failures.forget(&key);
-            tracing::info!(queue = %key, %reason, "the queue object goes: {note}");
-            context.events.report(queue, reason, "Delete", note).await;
-            Ok(Action::await_change())
-        }
-        Cleanup::Blocked(mut verdict) => {
-            missed_rename::wake_successors(context, queue);
-            let (broker, name) = (seen_broker(queue, context), status::stored_name(queue));
-            // A change of its pods may be what lets it go.
-            own_broker::pass_on_pause(context, queue, broker.as_deref()).await?;
-            // A write to a child could put back the owner that the garbage collector has just taken away.
-            if labels::is_paused(queue) || finalizer::orphans(queue) {
-                return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue), name)
-                    .await;
-            }
-            finalizer::take_from_foreground(&api(queue, context), queue).await?;
-            match own_broker::apply(context, queue).await {
-                Ok(_) => {}
-                Err(Error::Verdict(refused)) => verdict = refused,
-                Err(Error::Api(error)) => return Err(error),
-            }
-            declare::enforce_grants(context, queue, &mut verdict).await;
-            // Its consumers have yet to empty it.
-            let known =
-                dereference::consenting(context, queue).await?.filter(|_| status::was_declared(queue));
-            let target = known.as_deref().map(|broker| binding::target(queue, broker, name));
-            let binding = crate::binding::keep(context, queue, target).await?;
-            report(queue, context, &verdict, broker.as_deref(), binding, name).await
-        }
-    }
-}
-
+/// Writes the status, and returns when the next reconcile is due.
 async fn report(
     queue: &InForce<Queue>,
     context: &Context,
@@ -310,8 +286,8 @@ async fn report(
     broker: Option<&Broker>,
     binding: Standing,
     stored_name: &str,
-) -> kube::Result<Action> {
-    let deleting = queue.metadata.deletion_timestamp.is_some();
+) -> kube::Result<Duration> {
+    let deleting = is_deleting(queue);
     let key = Key::of(queue);
     let failures = &context.queue_failures;
     let found = Found {
@@ -325,9 +301,9 @@ async fn report(
         pending_consent: queue.pending_consent(),
     };
     let status = status::status(queue, &found, context.clock.now());
-    write_status(queue, context, status).await?;
+    reconcile::write_status(queue, context, &with_schedules(queue, context, status)).await?;
     // Only now: a status that cannot be written is one more failure in a row.
-    Ok(Action::requeue(wait(&found, verdict.count(failures, &key))))
+    Ok(wait(&found, verdict.count(failures, &key)))
 }
 
 /// When a Queue is looked at again if nothing changes.
@@ -355,38 +331,11 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
     }
 }
 
-/// Writes the status by server-side apply, unless it is there already.
-async fn write_status(
-    queue: &InForce<Queue>,
-    context: &Context,
-    mut status: QueueStatus,
-) -> kube::Result<()> {
-    let counted = context.counts.schedules(&broker_of(queue), &Key::of(queue));
-    status.schedules = counted.unwrap_or_else(|| schedule_statuses(queue).to_vec());
-    if queue.status.as_ref() == Some(&status) && queue.is_recorded() {
-        return Ok(());
-    }
-    if let Some(before) = &queue.status {
-        log_change(queue, before, &status);
-    }
-    let before = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
-    context.events.troubles(queue, before, &status.conditions).await;
-    schedules::warn(context, queue, &status.schedules).await;
-    apply::write_status(&context.client, queue, &status).await
-}
-
-/// A line when the object became ready, or ceased to be.
-fn log_change(queue: &Queue, before: &QueueStatus, after: &QueueStatus) {
-    let ready = |status: &QueueStatus| {
-        status.conditions.first().map(|ready| (ready.status.clone(), ready.reason.clone()))
-    };
-    if ready(before) != ready(after)
-        && let Some((state, reason)) = ready(after)
-    {
-        let detail = after.conditions.first().map(|ready| ready.message.as_str()).unwrap_or_default();
-        let is_ready = state == State::True.as_str();
-        tracing::info!(queue = %Key::of(queue), ready = is_ready, reason, detail, "the state of a queue changed");
-    }
+/// A status with the schedules that the broker last reported, or else with those that the Queue shows.
+fn with_schedules(queue: &Queue, context: &Context, mut status: QueueStatus) -> QueueStatus {
+    let reported = context.counts.schedules(&broker_of(queue), &Key::of(queue));
+    status.schedules = reported.unwrap_or_else(|| schedule_statuses(queue).to_vec());
+    status
 }
 
 /// The Broker of a Queue, as the watch knows it.

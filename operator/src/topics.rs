@@ -1,7 +1,7 @@
 //! The controllers of `Topic` and `Subscription`.
 //!
-//! Both kinds go through the same `reconcile`: resolve references, add the finalizer, declare, write the status. `topic` and
-//! `subscription` supply what differs. `triggers` requeues an object when something that it refers to changes, and `deliveries`
+//! Both kinds have the same steps in the shared reconcile loop: resolve references, add the finalizer, declare, write the status.
+//! `topic` and `subscription` supply what differs. `triggers` requeues an object when something that it refers to changes, and `deliveries`
 //! when its broker reports a new delivery state.
 //!
 //! The other controllers do not depend on these two, so queues work in a cluster that lacks their CRDs.
@@ -13,12 +13,12 @@ use cmq_admin::topics::{Declarations, ObjectName, SubscriptionDeletion, Withdraw
 use cmq_crds::current::{Subscription, Topic};
 use futures_util::future;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use kube::Resource;
 use serde::Serialize;
 
 use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
+use crate::reconcile::is_deleting;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::{Scope, Watchable};
@@ -85,8 +85,8 @@ pub(crate) async fn controllers(
     future::select(Box::pin(controllers), Box::pin(background)).await;
 }
 
-/// A kind whose objects are declared on a broker.
-pub(crate) trait Declarable: Watchable + Serialize {
+/// What differs between Topics and Subscriptions.
+pub(crate) trait PubSubKind: Watchable + Serialize {
     /// The kind in metrics and logs.
     const LABEL: &str;
     const KIND: HandoverKind;
@@ -131,7 +131,7 @@ pub(crate) trait Declarable: Watchable + Serialize {
     fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion;
 
     /// Puts the spec into force. `object` is updated with any status that has to be written first.
-    fn declare(
+    fn put_in_force(
         object: &mut InForce<Self>,
         context: &Context,
     ) -> impl Future<Output = Result<Self::Row, Verdict>> + Send;
@@ -158,7 +158,7 @@ pub(crate) trait Declarable: Watchable + Serialize {
 }
 
 /// The other objects of a namespace that declare the same as `object`, and were or were not declared.
-fn twins<K: Declarable>(context: &Context, object: &K, were_declared: bool) -> Vec<InForce<K>> {
+fn twins<K: PubSubKind>(context: &Context, object: &K, were_declared: bool) -> Vec<InForce<K>> {
     let meta = object.meta();
     let mut others = K::tracked(context).view().filter(|other| {
         other.meta().namespace == meta.namespace
@@ -171,8 +171,4 @@ fn twins<K: Declarable>(context: &Context, object: &K, were_declared: bool) -> V
 
 fn object_name(key: &Key) -> ObjectName {
     ObjectName { namespace: key.namespace.to_string(), name: key.name.to_string() }
-}
-
-fn is_deleting(object: &impl Resource) -> bool {
-    object.meta().deletion_timestamp.is_some()
 }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::apply::is_absent;
 use crate::config::Installation;
 use crate::queue_state::broker_of;
-use crate::topics::Declarable;
+use crate::topics::PubSubKind;
 use crate::watch::{Scope, api};
 use crate::{finalizer, labels, lease, rights};
 
@@ -219,7 +219,7 @@ impl Objects<'_> {
     }
 
     /// Topics or Subscriptions that were declared on a Broker outside this installation's namespaces.
-    async fn out_of_scope<K: Kind + Declarable>(&self) -> Result<Vec<String>, UninstallError> {
+    async fn out_of_scope<K: Kind + PubSubKind>(&self) -> Result<Vec<String>, UninstallError> {
         let mut objects = self.list::<K>().await?;
         objects.retain(|object| {
             object.bound_broker().is_some_and(|broker| !self.scope.covers(&broker.namespace))

@@ -14,7 +14,9 @@ use super::render::{self, Children, Model, model};
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{self, ClaimView, Growth, Ownership};
-use super::{Error, backup, certificates, console, fence, members, quorum, self_service, set, upgrade};
+use super::{
+    Error, backup, certificates, console, members, quorum, rollback_guard, self_service, set, upgrade,
+};
 use crate::apply::{self, ApplyError};
 use crate::consent::InForce;
 use crate::context::Context;
@@ -216,7 +218,7 @@ async fn children(
     let client = &context.client;
     apply::child(client, broker, all.service_account.clone()).await?;
     let (present, wanted) = (observed.config_map.as_ref(), all.config_map.clone());
-    fence::apply_config_map(context, broker, present, wanted, outcome.role_remains).await?;
+    rollback_guard::apply_config_map(context, broker, present, wanted, outcome.role_remains).await?;
     // Before what a spec can make wrong: nobody is let in because something else is refused.
     match all.network_policy.clone() {
         Some(policy) => _ = apply::child(client, broker, policy).await?,

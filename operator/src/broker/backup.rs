@@ -17,6 +17,7 @@ use super::{Error, pods};
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::context::Context;
 use crate::reason::{AnyReason, Reason};
+use crate::remembered::Remembered;
 use crate::{apply, labels, names};
 
 mod references;
@@ -93,7 +94,8 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     let Runs { success, failure, .. } = runs(known.clone(), &jobs, &pods, context.clock.now());
     // To delete a Job that has failed makes no backup.
     let earlier = trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
-    let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| why.starts_with(&about(job, ""))));
+    let is_about = |job: &Job, why| Remembered::BackupFailed { job: &job.name_any() }.is_in(why);
+    let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| is_about(job, why)));
     let failure = failure.or(of_deleted.map(|(_, why)| why.to_owned()));
     let fresh_for = fresh_for(context, broker, success.clone()).await?;
     Ok(Runs { success, failure, fresh_for })
@@ -122,7 +124,7 @@ fn time_left(max_age_seconds: i32, since: Timestamp, now: Timestamp) -> Duration
 }
 
 fn about(job: &Job, what: &str) -> String {
-    format!("Job {}: {what}", job.name_any())
+    format!("{}{what}", Remembered::BackupFailed { job: &job.name_any() })
 }
 
 fn runs(known: Option<Time>, jobs: &[Job], pods: &[Pod], now: Timestamp) -> Runs {

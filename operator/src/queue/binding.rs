@@ -10,6 +10,7 @@ use crate::binding::{Bindable, Destination, Target};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue_state::broker_of;
+use crate::reconcile;
 
 pub(super) fn target<'a>(queue: &Queue, broker: &'a Broker, name: &'a str) -> Target<'a> {
     Target { broker, at: broker_of(queue), destination: Destination::Queue { name } }
@@ -31,6 +32,6 @@ impl Bindable for InForce<Queue> {
     async fn record(&self, context: &Context, binding: Binding) -> kube::Result<()> {
         let mut status = self.status.clone().unwrap_or_default();
         status.binding = Some(binding);
-        super::write_status(self, context, status).await
+        reconcile::write_status(self, context, &super::with_schedules(self, context, status)).await
     }
 }

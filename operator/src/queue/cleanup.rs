@@ -17,23 +17,13 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
+use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{binding, finalizer, labels, namespaces, topics};
 
-/// How long a broker that does not answer is waited for, where nothing is lost by not waiting.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Names in a message at most.
 const NAMES_MAX: usize = 5;
-
-/// How a deletion stands.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Cleanup {
-    /// The finalizer can go; what to tell the user.
-    Done(AnyReason, String),
-    /// It cannot yet.
-    Blocked(Verdict),
-}
 
 /// What decides about a deletion before the broker is asked.
 #[derive(Clone, Debug)]
@@ -169,19 +159,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let forced = labels::is_on(queue, labels::FORCE_DELETE);
     let own_broker = queue.has_own_broker();
-    let brokers = context.api::<Broker>(&broker_key.namespace);
-    let broker = match brokers.get_opt(&broker_key.name).await {
-        _ if forced => None,
-        // Its namespace is not looked after, or was deleted and took our rights along. A Broker that the watch knows is waited for.
-        Err(kube::Error::Api(status))
-            if status.is_forbidden()
-                && broker_key.namespace != key.namespace
-                && context.brokers().get(&broker_key).is_none() =>
-        {
-            None
-        }
-        broker => broker?,
-    };
+    let broker = if forced { None } else { deletion::current_broker(queue, context, &broker_key).await? };
     let namespace_goes = !forced && namespaces::ends(&context.client, &key.namespace).await?;
     let mut guests = Vec::new();
     for (other, facts) in context.neighbours.on_broker(&broker_key) {
@@ -239,7 +217,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
         volumes_adopted,
-        waited: context.silences.since(&key).map(|since| since.elapsed()).unwrap_or_default(),
+        waited: deletion::waited(queue, context),
         key,
         broker: broker_key,
     })

@@ -4,7 +4,7 @@ use cmq_admin::topics::{
     Declarations, Outcome, Outcomes, SubscriptionDeletion, SubscriptionStatus, Withdrawal,
 };
 
-use super::{Declarable, deliveries, object_name};
+use super::{PubSubKind, deliveries, object_name};
 use crate::admin::CallError;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -42,7 +42,7 @@ pub(super) async fn declare<T>(
 }
 
 /// Withdraws one object, and returns how many messages that dropped.
-pub(super) async fn withdraw<K: Declarable>(
+pub(super) async fn withdraw<K: PubSubKind>(
     context: &Context,
     broker: &Key,
     object: &InForce<K>,

@@ -7,25 +7,23 @@
 //! the broker.
 
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::current::{Broker, SubscriptionDeletion};
-use jiff::SignedDuration;
+use cmq_crds::current::SubscriptionDeletion;
 
-use super::{Declarable, calls, is_deleting, references, twins};
+use super::{PubSubKind, calls, is_deleting, references, twins};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue::declare::is_stopped;
 use crate::reason::AnyReason;
+use crate::reconcile::deletion::{self, PATIENCE};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{labels, namespaces, succession};
 
-/// How long an unavailable broker may delay the deletion of a namespace, or of its own Broker.
-const PATIENCE: SignedDuration = SignedDuration::from_secs(60);
 /// Dependents that a message names.
 const NAMED_MAX: usize = 5;
 
 /// On success the object no longer needs its finalizer, and the result is the event that says why.
-pub(super) async fn withdraw<K: Declarable>(
+pub(super) async fn withdraw<K: PubSubKind>(
     context: &Context,
     object: &InForce<K>,
 ) -> Result<(AnyReason, String), Verdict> {
@@ -35,7 +33,7 @@ pub(super) async fn withdraw<K: Declarable>(
     if is_deleting(object) && labels::is_on(object, labels::FORCE_DELETE) {
         return Ok((AnyReason::ForceDeleted, format!("the {} may remain on Broker {key}", K::LABEL)));
     }
-    let Some(broker) = current_broker(context, &key).await? else {
+    let Some(broker) = deletion::current_broker::<K>(object, context, &key).await? else {
         return Ok((AnyReason::BrokerGone, format!("Broker {key} does not exist")));
     };
     let namespace = Key::of(object).namespace;
@@ -68,8 +66,7 @@ pub(super) async fn withdraw<K: Declarable>(
         || (is_stopped(&broker) && volumes_stay);
     // An object that is not being deleted moves to another Broker, and would miss the publishes there.
     let cannot_wait = namespace_ends || !is_deleting(object);
-    let deleted_at = object.meta().deletion_timestamp.as_ref();
-    let is_overdue = deleted_at.is_some_and(|time| context.clock.now().duration_since(time.0) >= PATIENCE);
+    let is_overdue = deletion::waited::<K>(object, context) >= PATIENCE;
     match withdrawn {
         Ok(0) => Ok((AnyReason::Withdrawn, format!("the {} was deleted from Broker {key}", K::LABEL))),
         Ok(dropped) => {
@@ -95,7 +92,7 @@ pub(super) async fn withdraw<K: Declarable>(
 }
 
 /// Tells the Subscriptions of other namespaces that their messages go with this object. Their owners do not see its events.
-async fn warn_other_teams<K: Declarable>(context: &Context, object: &InForce<K>) {
+async fn warn_other_teams<K: PubSubKind>(context: &Context, object: &InForce<K>) {
     let key = Key::of(object);
     for subscription in K::subscriptions(object, context) {
         let Some(status) = subscription.status.as_ref().filter(|_| subscription.was_declared()) else {
@@ -108,17 +105,6 @@ async fn warn_other_teams<K: Declarable>(context: &Context, object: &InForce<K>)
             let note = format!("{} {key} was deleted; undelivered messages dropped: {count}", K::LABEL);
             context.events.report(&*subscription, AnyReason::MessagesDropped, "Delete", note).await;
         }
-    }
-}
-
-/// Reads a Broker from the API server, because a stale cache must not decide that it is gone.
-async fn current_broker(context: &Context, key: &Key) -> kube::Result<Option<Broker>> {
-    match context.api::<Broker>(&key.namespace).get_opt(&key.name).await {
-        // The Broker's namespace was deleted, and the operator's Role in it too.
-        Err(kube::Error::Api(status)) if status.is_forbidden() && context.brokers().get(key).is_none() => {
-            Ok(None)
-        }
-        result => result,
     }
 }
 

@@ -11,7 +11,7 @@ use futures_util::{StreamExt, stream};
 use tokio::time::{sleep, timeout};
 
 use super::status::{self, Report};
-use super::{Declarable, calls, controller, references};
+use super::{PubSubKind, calls, controller, references};
 use crate::admin::{CallError, PodAddress};
 use crate::consent::InForce;
 use crate::context::Context;

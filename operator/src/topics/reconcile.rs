@@ -1,129 +1,128 @@
-//! One reconcile of a Topic or a Subscription, and when the next one is due.
+//! The steps of a Topic or a Subscription in the shared reconcile loop.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future;
-use kube::runtime::controller::Action;
-use tokio::time::timeout;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::{Declarable, cleanup, is_deleting};
+use super::{PubSubKind, cleanup};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
+use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
+use crate::reconcile::{Declarable, Line, is_deleting, write_status};
+use crate::retry::{self, Failures};
 use crate::verdict::{GRACE, Kind, Verdict};
-use crate::wakes::Key;
-use crate::{apply, finalizer, labels, namespaces, retry, succession, watch};
+use crate::wakes::{Key, Wakes};
+use crate::{labels, namespaces};
 
-/// Time limit of a reconcile: enough to try every pod of a Broker.
-const TIME_MAX: Duration = Duration::from_secs(120);
 /// Interval, before jitter, for what no watch reports: Secrets, labels of namespaces, the state of a broker.
 const POLL: Duration = Duration::from_secs(30);
 
-/// Never fails: errors go to the status, the log and the metrics, and cause a retry.
-pub(super) async fn reconcile<K: Declarable>(
-    object: Arc<InForce<K>>,
-    context: Arc<Context>,
-) -> Result<Action, Infallible> {
-    let timer = context.metrics.reconcile(K::LABEL);
-    let (cause, error) = match timeout(TIME_MAX, try_reconcile::<K>(&object, &context)).await {
-        Ok(Ok(action)) => {
-            timer.done();
-            return Ok(action);
-        }
-        Ok(Err(error)) => ("api", error.to_string()),
-        Err(elapsed) => ("timeout", elapsed.to_string()),
+impl<K: PubSubKind> Declarable for K {
+    const LABEL: &str = <K as PubSubKind>::LABEL;
+    /// Enough to try every pod of a Broker.
+    const TIME_MAX: Duration = Duration::from_secs(120);
+    /// The status records where to withdraw the object, so a stale copy must not overwrite it.
+    const ALWAYS_READS: bool = true;
+    const REPORTS_FORBIDDEN: bool = false;
+    const DELETION: Rules = Rules {
+        patience_starts: PatienceStarts::AtDeletion,
+        trusts_403_in_own_namespace: true,
+        // A repeated withdrawal finds nothing, and could not say what the first one dropped.
+        announces_first: true,
+        shows_failed_release: true,
     };
-    timer.failed(cause);
-    let key = Key::of(&*object);
-    tracing::warn!(kind = K::LABEL, object = %key, error, "reconcile failed; retrying");
-    Ok(Action::requeue(K::tracked(&context).failures().note(&key).backoff()))
+    type Status = <K as PubSubKind>::Status;
+
+    fn wakes(context: &Context) -> &[Arc<Wakes>] {
+        K::tracked(context).wakes()
+    }
+
+    fn failures(context: &Context) -> &Failures {
+        K::tracked(context).failures()
+    }
+
+    fn stored_status(&self) -> Option<&Self::Status> {
+        self.status()
+    }
+
+    fn conditions(status: &Self::Status) -> &[Condition] {
+        <K as PubSubKind>::conditions(status)
+    }
+
+    fn log(line: Line<'_>) {
+        log(<K as PubSubKind>::LABEL, line);
+    }
+
+    async fn prepare(_: &InForce<K>, context: &Context) -> kube::Result<Option<Duration>> {
+        // Before all kinds are listed, a reference would be reported as missing.
+        let _ = future::join3(context.brokers().filled(), context.queues().filled(), context.pubsub.synced())
+            .await;
+        Ok(None)
+    }
+
+    async fn declare(object: &mut InForce<K>, context: &Context) -> kube::Result<Duration> {
+        let outcome = K::put_in_force(object, context)
+            .await
+            .and_then(|row| object.pending_consent().map_or(Ok(row), Err));
+        report(object, context, outcome).await
+    }
+
+    async fn pause(object: &InForce<K>, context: &Context) -> kube::Result<Duration> {
+        report(object, context, Err(Verdict::paused())).await
+    }
+
+    async fn may_be_renamed(&self, context: &Context) -> kube::Result<bool> {
+        Ok(self.was_declared() && !namespaces::ends(&context.client, &Key::of(self).namespace).await?)
+    }
+
+    async fn withdraw(object: &InForce<K>, context: &Context) -> kube::Result<Cleanup> {
+        Ok(cleanup::withdraw(context, object)
+            .await
+            .map_or_else(Cleanup::Blocked, |(reason, note)| Cleanup::Done(reason, note)))
+    }
+
+    async fn hold(
+        object: &mut InForce<K>,
+        context: &Context,
+        mut verdict: Verdict,
+    ) -> kube::Result<Duration> {
+        // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
+        if cleanup::is_in_use(&verdict)
+            && !labels::is_paused(object)
+            && let Err(refused) = K::put_in_force(object, context).await
+            && verdict.reason == AnyReason::Draining
+            && refused.kind != Kind::Failing
+        {
+            let detail = format!("{}; an earlier spec is in force: {}", verdict.detail, refused.detail);
+            verdict = Verdict::waiting(AnyReason::Draining, detail);
+        }
+        report(object, context, Err(verdict)).await
+    }
+
+    fn released(&self, context: &Context) {
+        // The Broker's own deletion may have waited for this object.
+        let broker = self.bound_broker().and_then(|broker| context.brokers().get(&broker));
+        if let Some(broker) = broker.filter(is_deleting) {
+            context.wake_broker(Key::of(&broker));
+        }
+    }
 }
 
-async fn try_reconcile<K: Declarable>(cached: &K, context: &Context) -> kube::Result<Action> {
-    // Before all kinds are listed, a reference would be reported as missing.
-    let _ =
-        future::join3(context.brokers().filled(), context.queues().filled(), context.pubsub.synced()).await;
-    // The status records where to withdraw the object, so a stale copy must not overwrite it.
-    let Some(mut object) = watch::current(&context.client, cached).await? else {
-        return Ok(Action::await_change());
-    };
-    if let Some(rest) = succession::rest_of_sync(&object, context.clock.now())
-        && object.was_declared()
-        && !namespaces::ends(&context.client, &Key::of(&object).namespace).await?
-    {
-        return Ok(Action::requeue(rest));
-    }
-    let outcome = if is_deleting(&object) {
-        match finalize(&mut object, context).await {
-            Ok(()) => return Ok(Action::await_change()),
-            Err(verdict) => Err(verdict),
-        }
-    } else if labels::is_paused(&object) {
-        Err(Verdict::paused())
-    } else {
-        K::declare(&mut object, context).await.and_then(|row| object.pending_consent().map_or(Ok(row), Err))
-    };
-    let binding = K::keep_binding(&object, context, outcome.as_ref().ok()).await?;
-    write_status(&object, context, &object.next_status(context, &outcome, &binding)).await?;
-    Ok(Action::requeue(next_delay(&*object, context, outcome.err().or(binding.trouble))))
-}
-
-/// Withdraws an object that is being deleted, and removes its finalizer.
-async fn finalize<K: Declarable>(object: &mut InForce<K>, context: &Context) -> Result<(), Verdict> {
-    if !finalizer::is_set(object) {
-        return Ok(());
-    }
-    let (reason, note) = match cleanup::withdraw(context, object).await {
-        Ok(released) => released,
-        Err(verdict) => {
-            // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
-            if cleanup::is_in_use(&verdict)
-                && !labels::is_paused(object)
-                && let Err(refused) = K::declare(object, context).await
-                && verdict.reason == AnyReason::Draining
-                && refused.kind != Kind::Failing
-            {
-                let detail = format!("{}; an earlier spec is in force: {}", verdict.detail, refused.detail);
-                return Err(Verdict::waiting(AnyReason::Draining, detail));
-            }
-            return Err(verdict);
-        }
-    };
-    let key = Key::of(object);
-    // The event comes first: after a failure below, the next withdrawal finds nothing, and cannot say what was dropped.
-    tracing::info!(kind = K::LABEL, object = %key, %reason, "{note}");
-    context.events.report(object, reason, "Delete", note).await;
-    finalizer::take(&context.api::<K>(&key.namespace), object).await?;
-    // The Broker's own deletion may have waited for this object.
-    let broker = object.bound_broker().and_then(|broker| context.brokers().get(&broker));
-    if let Some(broker) = broker.as_deref().filter(|broker| is_deleting(*broker)) {
-        context.wake_broker(Key::of(broker));
-    }
-    Ok(())
-}
-
-async fn write_status<K: Declarable>(
+/// Keeps the binding Secret, writes the status, and returns when the next reconcile is due.
+async fn report<K: PubSubKind>(
     object: &InForce<K>,
     context: &Context,
-    status: &K::Status,
-) -> kube::Result<()> {
-    if object.status() == Some(status) && object.is_recorded() {
-        return Ok(());
-    }
-    let (before, after) = (object.status().map(K::conditions).unwrap_or_default(), K::conditions(status));
-    if let Some(ready) = after.first()
-        && before.iter().all(|old| old.reason != ready.reason)
-    {
-        let (reason, detail) = (&ready.reason, &ready.message);
-        tracing::info!(kind = K::LABEL, object = %Key::of(object), reason, detail, "the status changed");
-    }
-    context.events.troubles(object, before, after).await;
-    apply::write_status(&context.client, object, status).await
+    outcome: Result<K::Row, Verdict>,
+) -> kube::Result<Duration> {
+    let binding = K::keep_binding(object, context, outcome.as_ref().ok()).await?;
+    write_status(object, context, &object.next_status(context, &outcome, &binding)).await?;
+    Ok(next_delay::<K>(object, context, outcome.err().or(binding.trouble)))
 }
 
-fn next_delay<K: Declarable>(object: &K, context: &Context, verdict: Option<Verdict>) -> Duration {
+fn next_delay<K: PubSubKind>(object: &K, context: &Context, verdict: Option<Verdict>) -> Duration {
     let verdict = verdict.unwrap_or_else(Verdict::settled);
     match (verdict.kind, verdict.count(K::tracked(context).failures(), &Key::of(object))) {
         (Kind::Failing, Some(failing)) => failing.backoff().min(retry::jittered(POLL)),
@@ -132,5 +131,26 @@ fn next_delay<K: Declarable>(object: &K, context: &Context, verdict: Option<Verd
         }
         (Kind::Settled, _) if !object.reads_secrets() => retry::jittered(retry::SETTLED),
         _ => retry::jittered(POLL),
+    }
+}
+
+fn log(kind: &str, line: Line<'_>) {
+    let failed =
+        |key: &Key, error: &str| tracing::warn!(kind, object = %key, error, "reconcile failed; retrying");
+    match line {
+        Line::Skipped(error) => {
+            tracing::debug!(target: "cmq_operator::topics::controller", kind, %error, "an object was not reconciled");
+        }
+        Line::TimedOut(key, elapsed) => failed(key, &elapsed.to_string()),
+        Line::Forbidden(key, error) => failed(key, error),
+        Line::Failed { key, error, .. } => failed(key, &error.to_string()),
+        Line::Released { key, reason, note } => tracing::info!(kind, object = %key, %reason, "{note}"),
+        Line::StatusChanges { key, before, after } => {
+            if let Some(Condition { reason, message: detail, .. }) = after.first()
+                && before.into_iter().flatten().all(|old| old.reason != *reason)
+            {
+                tracing::info!(kind, object = %key, reason, detail, "the status changed");
+            }
+        }
     }
 }

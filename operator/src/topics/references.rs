@@ -5,7 +5,7 @@ use cmq_crds::reference::{QueueRef, SecretKeyRef};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
-use super::{Declarable, is_deleting};
+use super::{PubSubKind, is_deleting};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::finalizer;
@@ -43,7 +43,7 @@ pub(super) fn name_in(arn: &str) -> &str {
 pub(super) async fn broker(
     context: &Context,
     key: &Key,
-    object: &impl Declarable,
+    object: &impl PubSubKind,
 ) -> Result<InForce<Broker>, Verdict> {
     let broker = context.brokers().get(key);
     let broker = broker

@@ -9,7 +9,7 @@ use cmq_crds::queue::status::Binding;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{Declarable, cleanup, is_deleting, references};
+use super::{PubSubKind, cleanup, is_deleting, references};
 use crate::binding::Standing;
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue::coarse::two_digits;
@@ -138,7 +138,7 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
 }
 
 /// These kinds have no `InSync`, so only the newest spec makes them ready.
-fn blocked<K: Declarable>(object: &K, verdict: &Verdict, failing_for: Duration) -> Vec<AnyFinding> {
+fn blocked<K: PubSubKind>(object: &K, verdict: &Verdict, failing_for: Duration) -> Vec<AnyFinding> {
     let ready =
         object.status().and_then(|status| condition::find(K::conditions(status), ConditionType::Ready));
     let was_ready = ready.is_some_and(|ready| {

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use super::controller::Tracked;
 use super::references::{self, broker_key, secret, stored_name, topic_key};
-use super::{Declarable, calls, cleanup, is_deleting, object_name, status, twins};
+use super::{PubSubKind, calls, cleanup, is_deleting, object_name, status, twins};
 use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -24,7 +24,7 @@ use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{apply, finalizer, succession};
 
-impl Declarable for Subscription {
+impl PubSubKind for Subscription {
     const LABEL: &str = "subscription";
     const KIND: HandoverKind = HandoverKind::Subscription;
     type Row = admin::SubscriptionStatus;
@@ -94,7 +94,7 @@ impl Declarable for Subscription {
         self.spec.deletion_policy
     }
 
-    async fn declare(
+    async fn put_in_force(
         object: &mut InForce<Self>,
         context: &Context,
     ) -> Result<admin::SubscriptionStatus, Verdict> {

@@ -15,7 +15,7 @@ use kube::api::ListParams;
 use super::controller::Tracked;
 use super::references::{self, broker_key, topic_key};
 use super::subscription::is_subscribed;
-use super::{Declarable, binding, calls, object_name, status};
+use super::{PubSubKind, binding, calls, object_name, status};
 use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -27,7 +27,7 @@ use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, grants, labels, watch};
 
-impl Declarable for Topic {
+impl PubSubKind for Topic {
     const LABEL: &str = "topic";
     const KIND: HandoverKind = HandoverKind::Topic;
     type Row = TopicRow;
@@ -80,7 +80,7 @@ impl Declarable for Topic {
         if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
     }
 
-    async fn declare(topic: &mut InForce<Self>, context: &Context) -> Result<TopicRow, Verdict> {
+    async fn put_in_force(topic: &mut InForce<Self>, context: &Context) -> Result<TopicRow, Verdict> {
         let mut outcome = declare_whole(context, topic).await;
         if let Err(verdict) = &mut outcome
             && topic.was_declared()

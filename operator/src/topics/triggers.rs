@@ -12,7 +12,7 @@ use kube::Resource;
 use tokio::time::sleep;
 
 use super::references::{self, broker_key, topic_key};
-use super::{Declarable, controller, is_deleting};
+use super::{PubSubKind, controller, is_deleting};
 use crate::broker::served;
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
@@ -42,7 +42,7 @@ pub(super) async fn run(context: &Context) {
     }
 }
 
-fn requeue_changed<K: Declarable>(
+fn requeue_changed<K: PubSubKind>(
     context: &Context,
     before: &Fingerprints,
     hash: impl Fn(&K, &mut DefaultHasher),

@@ -16,20 +16,23 @@ use serde_json::json;
 
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
+use crate::remembered::Remembered;
 
 const KIND: &str = "ConfigMap";
-/// On the ConfigMap: the [`Fence`] as JSON.
+/// On the ConfigMap: the [`Record`] as JSON.
 const ANNOTATION: &str = "cmq.dev/rollback-fence";
 
+/// The guarded fields that a spec had, and what tells their removal by a user from pruning.
 #[derive(Serialize, Deserialize)]
-struct Fence {
+struct Record {
     fields: Vec<String>,
     /// A user who removes a field changes this or `consent`. Pruning changes neither.
     generation: Option<i64>,
+    /// The annotation `cmq.dev/allow-removal` of the Broker.
     consent: Option<String>,
 }
 
-impl Fence {
+impl Record {
     fn of(broker: &Broker) -> Self {
         let (backup, push) = (broker.spec.backup.as_ref(), broker.spec.push.as_ref());
         // The fields that 0.2.0 would drop from the CronJob or the StatefulSet.
@@ -58,11 +61,11 @@ impl Fence {
 
 /// Whether an operator of either version has reported [`ApplyError::NotOurs`] for `map`. Later edits were made to a pruned spec.
 fn has_stopped_at(broker: &Broker, map: &ConfigMap) -> bool {
-    let report = format!("{KIND} {} exists and", map.name_any());
-    broker.status.iter().flat_map(|status| &status.conditions).any(|it| it.message.contains(&report))
+    let stop = Remembered::StoppedAt { kind: KIND, name: &map.name_any() };
+    broker.status.as_ref().is_some_and(|status| stop.is_among(&status.conditions))
 }
 
-/// Applies the ConfigMap, with the fence if the spec needs one. Fails if a fenced field was pruned.
+/// Applies the ConfigMap, guarded if the spec needs that. Fails if a guarded field was pruned.
 pub(super) async fn apply_config_map(
     context: &Context,
     broker: &Broker,
@@ -70,21 +73,21 @@ pub(super) async fn apply_config_map(
     mut wanted: ConfigMap,
     role_remains: bool,
 ) -> Result<(), ApplyError> {
-    let fence = Fence::of(broker);
+    let record = Record::of(broker);
     let mut reference = apply::owner_reference(broker);
     let present = present.filter(|map| apply::owned(&map.metadata, KIND, &reference).is_ok());
-    if let Some(fields) = present.and_then(|map| fence.pruned(broker, map)) {
+    if let Some(fields) = present.and_then(|map| record.pruned(broker, map)) {
         let owner = format!(
             "records that a rollback dropped {fields} from the spec. Apply the manifest again, or consent by removing the \
              annotation {ANNOTATION} from the ConfigMap"
         );
         return Err(ApplyError::NotOurs { kind: KIND.into(), name: wanted.name_any(), owner });
     }
-    if !fence.fields.is_empty() || broker.spec.sharing.self_service || role_remains {
+    if !record.fields.is_empty() || broker.spec.sharing.self_service || role_remains {
         reference.controller = Some(false);
     }
-    if !fence.fields.is_empty() {
-        wanted.annotations_mut().insert(ANNOTATION.into(), json!(fence).to_string());
+    if !record.fields.is_empty() {
+        wanted.annotations_mut().insert(ANNOTATION.into(), json!(record).to_string());
     }
     let maps = context.api::<ConfigMap>(&broker.namespace().unwrap_or_default());
     apply::child_of(&maps, KIND, reference, wanted).await.map(drop)

@@ -1,0 +1,231 @@
+//! The reconcile loop of the kinds that are declared on a broker: Queue, Topic and Subscription.
+//!
+//! A reconcile prepares, then takes one of three ways: it deletes, pauses or declares. Each way ends in [`write_status`], and says when
+//! the next reconcile is due. [`Declarable`] supplies the steps of a kind, and its constants name the rules in which the kinds differ.
+
+use std::convert::Infallible;
+use std::fmt::Display;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::{StreamExt, future};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::runtime::controller::{Action, Config, Controller};
+use kube::runtime::watcher::Event;
+use serde::Serialize;
+use tokio::time::error::Elapsed;
+use tokio::time::timeout;
+
+use crate::consent::InForce;
+use crate::context::Context;
+use crate::reason::AnyReason;
+use crate::retry::{self, Failures};
+use crate::verdict::Verdict;
+use crate::wakes::{Key, Wakes};
+use crate::watch::{self, Feed, Watchable};
+use crate::{apply, labels};
+use deletion::{Cleanup, Rules};
+
+pub(crate) mod deletion;
+
+/// Changes of an object within this time cause one reconcile.
+const DEBOUNCE: Duration = Duration::from_millis(200);
+
+/// The result of a step. Any error of the API server ends the reconcile, which is then retried.
+pub(crate) trait Step<T>: Future<Output = kube::Result<T>> + Send {}
+
+impl<T, F: Future<Output = kube::Result<T>> + Send> Step<T> for F {}
+
+/// A kind whose objects are declared on a broker. A step that returns a `Duration` says when the next reconcile is due.
+pub(crate) trait Declarable: Watchable {
+    /// The kind in metrics and logs.
+    const LABEL: &str;
+    /// Time limit of a reconcile.
+    const TIME_MAX: Duration;
+    /// Whether every reconcile reads its object from the API server. Otherwise only a deletion does, and the others trust the watch.
+    const ALWAYS_READS: bool;
+    /// Whether a 403 that ends a reconcile goes to [`Self::report_forbidden`]. Otherwise it is logged and retried like any error.
+    const REPORTS_FORBIDDEN: bool;
+    const DELETION: Rules;
+    type Status: Serialize + PartialEq + Send + Sync;
+
+    /// A work queue for each part of the scope.
+    fn wakes(context: &Context) -> &[Arc<Wakes>];
+
+    fn failures(context: &Context) -> &Failures;
+
+    fn stored_status(&self) -> Option<&Self::Status>;
+
+    fn conditions(status: &Self::Status) -> &[Condition];
+
+    /// Writes a line with the words and the target that this kind has always had.
+    fn log(line: Line<'_>);
+
+    /// Runs before anything else, on the object of the watch. `Some` ends the reconcile, and repeats it after that time.
+    fn prepare(cached: &InForce<Self>, context: &Context) -> impl Step<Option<Duration>>;
+
+    /// Puts the spec into force, and reports how far that came.
+    fn declare(object: &mut InForce<Self>, context: &Context) -> impl Step<Duration>;
+
+    /// Reports that the object is paused.
+    fn pause(object: &InForce<Self>, context: &Context) -> impl Step<Duration>;
+
+    /// Whether a deleted object could hand over to one that the same sync creates.
+    fn may_be_renamed(&self, context: &Context) -> impl Step<bool>;
+
+    /// Takes a deleted object off its broker, as far as that is possible now.
+    fn withdraw(object: &InForce<Self>, context: &Context) -> impl Step<Cleanup>;
+
+    /// Looks after an object whose deletion waits, and reports the `verdict` that says why.
+    fn hold(object: &mut InForce<Self>, context: &Context, verdict: Verdict) -> impl Step<Duration>;
+
+    /// Wakes the objects that waited for this one to lose its finalizer.
+    fn released(&self, context: &Context);
+
+    /// Shows a 403 in the status, if the kind [does that](Self::REPORTS_FORBIDDEN).
+    fn report_forbidden(_: &InForce<Self>, _: &Context, _: &Verdict) -> impl Step<()> {
+        future::ok(())
+    }
+
+    /// Publishes the Events for a change of the status outside its conditions.
+    fn announce(&self, _: &Context, _: &Self::Status) -> impl Future<Output = ()> + Send {
+        future::ready(())
+    }
+}
+
+/// What the loop has to log.
+pub(crate) enum Line<'a> {
+    /// The controller could not start a reconcile.
+    Skipped(&'a dyn Display),
+    TimedOut(&'a Key, Elapsed),
+    /// A 403 that goes to the status too, with its message.
+    Forbidden(&'a Key, &'a str),
+    Failed {
+        key: &'a Key,
+        error: &'a kube::Error,
+        attempts: u32,
+    },
+    /// The object no longer needs its finalizer.
+    Released {
+        key: &'a Key,
+        reason: AnyReason,
+        note: &'a str,
+    },
+    /// A new status is about to be written. `before` is `None` for the first one.
+    StatusChanges {
+        key: &'a Key,
+        before: Option<&'a [Condition]>,
+        after: &'a [Condition],
+    },
+}
+
+/// Runs a controller for each part of the scope until `stop`, then ends once running reconciles have ended.
+///
+/// Each has up to `concurrency` reconciles at once, and shows the events of its watch to the function that `observer` makes for its part.
+pub(crate) async fn run<K: Declarable, F: FnMut(&Event<InForce<K>>) + Send + 'static>(
+    context: &Arc<Context>,
+    feeds: Vec<Feed<K>>,
+    concurrency: u16,
+    observer: impl Fn(Option<&str>) -> F,
+    stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
+) {
+    let parts = context.settings.scope.parts().into_iter().zip(feeds).zip(K::wakes(context));
+    let controllers = Vec::from_iter(parts.map(|((part, feed), wakes)| {
+        let (store, watching, mut observe) = (feed.store(), context.clone(), observer(part));
+        let objects = feed.watch(&context.client, part, move |event| {
+            // An object without a finalizer is deleted without another reconcile, so its entry would stay for ever.
+            if let Event::Delete(object) = event {
+                K::failures(&watching).forget(&Key::of(object));
+            }
+            observe(event);
+        });
+        Controller::for_stream(objects, store)
+            .reconcile_on(wakes.clone().stream())
+            .with_config(Config::default().concurrency(concurrency).debounce(DEBOUNCE))
+            .graceful_shutdown_on(stop.clone())
+            .run(reconcile::<K>, |_, error, _| match *error {}, context.clone())
+            .for_each(|result| {
+                if let Err(error) = result {
+                    K::log(Line::Skipped(&error));
+                }
+                future::ready(())
+            })
+    }));
+    future::join_all(controllers).await;
+}
+
+/// Never fails: errors go to the status, the log and the metrics, and cause a retry.
+async fn reconcile<K: Declarable>(
+    object: Arc<InForce<K>>,
+    context: Arc<Context>,
+) -> Result<Action, Infallible> {
+    let timer = context.metrics.reconcile(K::LABEL);
+    let (key, failures) = (&Key::of(&*object), K::failures(&context));
+    let error = match timeout(K::TIME_MAX, try_reconcile(&object, &context)).await {
+        Ok(Ok(wait)) => {
+            timer.done();
+            return Ok(wait.map_or_else(Action::await_change, Action::requeue));
+        }
+        Ok(Err(error)) => error,
+        Err(elapsed) => {
+            timer.failed("timeout");
+            K::log(Line::TimedOut(key, elapsed));
+            return Ok(Action::requeue(failures.note(key).backoff()));
+        }
+    };
+    let failing = failures.note(key);
+    if K::REPORTS_FORBIDDEN
+        && let kube::Error::Api(status) = &error
+        && status.is_forbidden()
+        && let Some(verdict) = Verdict::of_refusal(&error)
+    {
+        timer.failed("forbidden");
+        K::log(Line::Forbidden(key, &status.message));
+        // Without the right to write the status, only the log tells.
+        let _ = K::report_forbidden(&object, &context, &verdict).await;
+        return Ok(Action::requeue(retry::FORBIDDEN));
+    }
+    timer.failed("api");
+    K::log(Line::Failed { key, error: &error, attempts: failing.attempts });
+    Ok(Action::requeue(failing.backoff()))
+}
+
+/// Returns when the next reconcile is due; `None` if only a change of the object calls for one.
+async fn try_reconcile<K: Declarable>(
+    cached: &InForce<K>,
+    context: &Context,
+) -> kube::Result<Option<Duration>> {
+    if let Some(wait) = K::prepare(cached, context).await? {
+        return Ok(Some(wait));
+    }
+    let object = match K::ALWAYS_READS || is_deleting(cached) {
+        true => watch::current::<K>(&context.client, cached).await?,
+        false => Some(cached.clone()),
+    };
+    match object {
+        None => Ok(None),
+        Some(mut object) if is_deleting(&object) => deletion::finalize(&mut object, context).await,
+        Some(object) if labels::is_paused(&object) => K::pause(&object, context).await.map(Some),
+        Some(mut object) => K::declare(&mut object, context).await.map(Some),
+    }
+}
+
+/// Writes a status unless the object has it already, and tells of the change in the log and in Events.
+pub(crate) async fn write_status<K: Declarable>(
+    object: &InForce<K>,
+    context: &Context,
+    status: &K::Status,
+) -> kube::Result<()> {
+    if object.stored_status() == Some(status) && object.is_recorded() {
+        return Ok(());
+    }
+    let (before, after) = (object.stored_status().map(K::conditions), K::conditions(status));
+    K::log(Line::StatusChanges { key: &Key::of(object), before, after });
+    context.events.troubles(object, before.unwrap_or_default(), after).await;
+    object.announce(context, status).await;
+    apply::write_status(&context.client, object, status).await
+}
+
+pub(crate) fn is_deleting(object: &impl kube::Resource) -> bool {
+    object.meta().deletion_timestamp.is_some()
+}
