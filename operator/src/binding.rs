@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::AccessKey;
-use cmq_admin::access::{StaticKey, check_static_keys};
+use cmq_admin::access::StaticKey;
 use cmq_crds::current::Broker;
 use cmq_crds::queue::BindingCredentials;
 use cmq_crds::queue::status::Binding;
@@ -14,15 +14,15 @@ use kube::{Api, Resource, ResourceExt};
 use serde_json::json;
 
 use crate::apply::{self, ApplyError};
+use crate::broker::access::access_keys;
 use crate::broker::served::{self, ClientSecrets};
 use crate::condition::{AnyFinding, ConditionType, State};
 use crate::context::Context;
 use crate::names;
 use crate::pki::identity::text;
 use crate::pki::store::{self, Wanted};
-use crate::queue::error::Error;
 use crate::reason::Reason;
-use crate::verdict::{Kind, Verdict};
+use crate::verdict::{ChildError, Kind, Verdict};
 use crate::wakes::Key;
 pub(crate) use content::{Destination, Target, address};
 
@@ -30,18 +30,6 @@ mod content;
 
 /// Bytes of the authorities at most. `envFrom` makes a variable of them too, and no process starts with one of 128 KiB.
 const AUTHORITIES_BYTES_MAX: usize = 64 << 10;
-
-/// The access keys in a value of a Secret.
-///
-/// # Errors
-/// With what is wrong, where the broker refuses the list too; never shows a secret.
-pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<StaticKey>, String> {
-    let text = str::from_utf8(bytes).map_err(|_| "not text in UTF-8".to_owned())?;
-    let keys: Option<Vec<StaticKey>> =
-        serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}, each optionally with either namespaces or serviceAccount: NAMESPACE/NAME".to_owned())?;
-    let keys = keys.unwrap_or_default();
-    check_static_keys(&keys).map(|()| keys)
-}
 
 /// A kind whose objects can ask for a binding Secret.
 pub(crate) trait Bindable: Resource<DynamicType = ()> {
@@ -131,8 +119,8 @@ pub(crate) async fn keep(
     }
     let (missing, trouble) = match write(context, object, &target, &secrets, existing.as_ref(), name).await {
         Ok(trouble) => (false, trouble),
-        Err(Error::Verdict(verdict)) => (existing.is_none(), Some(verdict)),
-        Err(Error::Api(error)) => return Err(error),
+        Err(ChildError::Verdict(verdict)) => (existing.is_none(), Some(verdict)),
+        Err(ChildError::Api(error)) => return Err(error),
     };
     Ok(Standing { name: Some(name.clone()), missing, trouble })
 }
@@ -157,16 +145,16 @@ async fn write(
     secrets: &Api<Secret>,
     existing: Option<&Secret>,
     name: &str,
-) -> Result<Option<Verdict>, Error> {
+) -> Result<Option<Verdict>, ChildError> {
     let broker = target.broker;
     // A change of the spec may wait for long, or be taken back. Programs have to reach the pods as they are.
     let former = served::former_secrets(context, broker).await?;
-    let uses_token =
-        credentials(object, broker, &former).map_err(Error::Verdict)? == BindingCredentials::ServiceAccount;
+    let uses_token = credentials(object, broker, &former).map_err(ChildError::Verdict)?
+        == BindingCredentials::ServiceAccount;
     let key = if uses_token { Ok(None) } else { access_key(context, object, broker, former.keys).await };
     let (key, trouble) = match (key, existing) {
         // The pods keep their keys too. Their authority may change meanwhile.
-        (Err(Error::Verdict(verdict)), Some(existing)) => (bound_key(existing), Some(verdict)),
+        (Err(ChildError::Verdict(verdict)), Some(existing)) => (bound_key(existing), Some(verdict)),
         (key, _) => (key?, None),
     };
     let encrypted = address(broker, &target.at).starts_with("https:");
@@ -178,7 +166,9 @@ async fn write(
     };
     let wanted =
         Wanted { name: name.to_owned(), kind: target.secret_type(), data, annotations: BTreeMap::new() };
-    store::write(secrets, object, &broker.name_any(), existing, wanted).await.map_err(Error::of_write)?;
+    store::write(secrets, object, &broker.name_any(), existing, wanted)
+        .await
+        .map_err(ChildError::of_write)?;
     if uses_token || key.is_some() || trouble.is_some() {
         return Ok(trouble);
     }
@@ -215,7 +205,7 @@ async fn access_key(
     object: &impl Bindable,
     broker: &Broker,
     former: Option<SecretKeyRef>,
-) -> Result<Option<AccessKey>, Error> {
+) -> Result<Option<AccessKey>, ChildError> {
     let wanted = broker.spec.access_keys();
     let Some(SecretKeyRef { name, key }) = former.as_ref().or(wanted) else {
         let placeholder = AccessKey { id: "any".into(), secret: "any".into(), namespaces: None };
@@ -229,13 +219,13 @@ async fn access_key(
             }
             None => format!("Secret {name} with the key {key} does not exist yet"),
         };
-        return Err(Error::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
+        return Err(ChildError::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
     };
     match access_keys(&keys.0) {
         Ok(keys) => Ok(keys.into_iter().find(|key| fits(key, object, broker)).map(|entry| entry.key)),
         Err(problem) => {
             let detail = format!("Secret {name}: {key}: {problem}");
-            Err(Error::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
+            Err(ChildError::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
         }
     }
 }
@@ -269,7 +259,7 @@ async fn authorities(
     context: &Context,
     broker: &Broker,
     former: Option<String>,
-) -> Result<Option<String>, Error> {
+) -> Result<Option<String>, ChildError> {
     let client = broker.spec.tls.client.as_ref();
     let given = client.and_then(|client| Some(client.secret_ref.as_ref()?.name.clone()));
     let name = given.unwrap_or_else(|| names::client_tls_secret(&broker.name_any()));
@@ -280,13 +270,13 @@ async fn authorities(
     };
     if wanted.is_none() && former.is_none() && client.is_some() {
         let detail = format!("Secret {name} does not exist yet");
-        return Err(Error::Verdict(Verdict::waiting(Reason::CertificatesPending, detail)));
+        return Err(ChildError::Verdict(Verdict::waiting(Reason::CertificatesPending, detail)));
     }
     let texts = wanted.iter().chain(&former).filter_map(|secret| text(secret, "ca.crt").ok());
     let authorities = Vec::from_iter(texts.filter(|text| !text.is_empty())).join("\n");
     if authorities.len() > AUTHORITIES_BYTES_MAX {
         let detail = format!("Secret {name}: ca.crt has more than {AUTHORITIES_BYTES_MAX} bytes");
-        return Err(Error::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)));
+        return Err(ChildError::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)));
     }
     Ok(Some(authorities).filter(|text| !text.is_empty()))
 }

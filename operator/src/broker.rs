@@ -24,8 +24,9 @@ use crate::apply::ApplyError;
 use crate::condition::{ConditionType, Finding, State, merge};
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue::neighbours::Part;
+use crate::neighbours::Part;
 use crate::reason::Reason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::{self, Feed};
 use crate::{apply, finalizer, issuer, labels, retry};
@@ -33,7 +34,7 @@ use observe::Observed;
 use refusal::Refusal;
 use status::Outcome;
 
-mod access;
+pub(crate) mod access;
 mod advance;
 mod backup;
 mod certificates;
@@ -61,7 +62,6 @@ pub(crate) mod turns;
 mod upgrade;
 mod volumes;
 
-pub(crate) use backup::trouble as backup_trouble;
 pub use compat::{build, controller, model};
 
 /// Brokers looked at at once in one part of the scope.
@@ -305,7 +305,7 @@ fn seen<'a>(broker: &InForce<Broker>, observed: &'a Observed) -> Outcome<'a> {
     let client_expires = before.and_then(|ends| Some(ends.client_not_after.as_ref()?.0));
     Outcome {
         certificates: certificates::Standing { expire, client_expires, ..certificates::Standing::default() },
-        pending_consent: broker.pending_consent(),
+        pending_consent: Verdict::pending_consent(broker),
         pods: &observed.pods,
         claims: &observed.claims,
         infos: &observed.infos,

@@ -12,8 +12,6 @@ use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::reason::AnyReason;
-use crate::verdict::Verdict;
 use authorship::Authorship;
 use guards::Removal;
 pub(crate) use in_force::InForce;
@@ -94,7 +92,7 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
 }
 
 /// Fails if a renamed object leaves out protective fields of its predecessor without consent.
-pub(crate) fn check_successor<K>(predecessor: &InForce<K>, successor: &InForce<K>) -> Result<(), Verdict>
+pub(crate) fn check_successor<K>(predecessor: &InForce<K>, successor: &InForce<K>) -> Result<(), String>
 where
     K: Resource<DynamicType = ()> + Serialize,
 {
@@ -105,8 +103,7 @@ where
     let Some(held) = lacking_consent(&removals, &named(&new["metadata"]), &used) else {
         return Ok(());
     };
-    let detail = format!("{kind} {} does not take over, because it {held}", successor.name_any());
-    Err(Verdict::waiting(AnyReason::ConsentRequired, detail))
+    Err(format!("{kind} {} does not take over, because it {held}", successor.name_any()))
 }
 
 /// An object as JSON, with the blocks of [`KEPT_AS_WRITTEN`] as their author wrote them.

@@ -3,8 +3,8 @@
 use cmq_admin::GrantsRequest;
 
 use crate::admin::CallError;
+use crate::broker_state::{is_stopped, serves};
 use crate::context::Context;
-use crate::queue::declare::{is_stopped, serves};
 use crate::reason::AnyReason;
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;

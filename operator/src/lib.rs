@@ -11,6 +11,7 @@
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
 //! | `binding`, `grants`, `naming` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
+//! | `broker_state`, `queue_state`, `neighbours` | what all controllers read from a Broker or a Queue; who shares a Broker, a name or a dead-letter queue |
 //! | `compat` | conversions between the released Broker and Queue types and the current ones |
 //! | `reconcile`, `remembered` | the loop of Queues, Topics and Subscriptions; what is read back from a status message |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
@@ -36,6 +37,8 @@ pub mod admin;
 pub mod apply;
 mod binding;
 pub mod broker;
+mod broker_state;
+mod coarse;
 mod compat;
 pub mod condition;
 pub mod config;
@@ -43,6 +46,8 @@ mod consent;
 pub mod context;
 pub mod events;
 pub mod finalizer;
+#[cfg(test)]
+mod fixtures;
 mod grants;
 pub mod health;
 pub mod helm;
@@ -55,6 +60,7 @@ pub mod metrics;
 pub mod names;
 pub mod namespaces;
 mod naming;
+mod neighbours;
 pub mod permissions;
 pub mod pki;
 pub mod preflight;

@@ -13,7 +13,7 @@ use prometheus::{
 };
 use tokio::time::Instant;
 
-use crate::broker::backup_trouble;
+use crate::broker_state::backup_trouble;
 use crate::compat::HasReleased;
 use crate::reason::AnyReason;
 use trouble::Troubles;

@@ -1,26 +1,19 @@
 //! When a new Queue or Topic may take its name on a Broker that namespaces share.
 
-use cmq_crds::broker::sharing::Naming;
 use cmq_crds::current::Broker;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 
 use crate::broker::render::policy;
 use crate::broker::served;
+use crate::broker_state;
+use crate::broker_state::{is_per_namespace, unfinished_upgrade};
 use crate::context::Context;
 use crate::labels::{self, ADOPT};
 use crate::reason::Reason;
 use crate::remembered::Remembered;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-
-/// The first engine version that only brokers with qualified names can run.
-const ENGINE_VERSION: i64 = 3;
-
-/// Whether the spec of a Broker gives each namespace its own names.
-pub(crate) fn is_per_namespace(broker: &Broker) -> bool {
-    broker.spec.sharing.naming == Some(Naming::PerNamespace)
-}
 
 /// The name that an undeclared object wants.
 pub(crate) struct Claim<'a> {
@@ -51,19 +44,10 @@ impl Claim<'_> {
     }
 }
 
-/// Why `spec.naming` is not in force under this engine version. A broker of 0.2.0 knows no qualified names: after a rollback, a short
-/// name would lead to the queue of another team.
-pub(crate) fn unfinished_upgrade(broker: &Broker, engine_version: Option<i64>) -> Option<String> {
-    (is_per_namespace(broker) && engine_version < Some(ENGINE_VERSION)).then(|| {
-        let key = Key::of(broker);
-        format!("spec.naming needs engine version {ENGINE_VERSION}, so new Queues and Topics wait until the upgrade of Broker {key} is finished")
-    })
-}
-
 /// What a new queue or topic waits for while pods would give it a shared name, which it would keep, or can be rolled back.
 pub(crate) async fn pending_rollout(context: &Context, broker: &Broker) -> kube::Result<Option<Verdict>> {
     if is_per_namespace(broker)
-        && served::lags_behind_spec(broker)
+        && broker_state::lags_behind_spec(broker)
         && !served::last_pod(context, broker).await?.as_ref().is_some_and(policy::qualifies_names)
     {
         let detail =

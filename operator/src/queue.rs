@@ -15,34 +15,28 @@ use kube::{Api, ResourceExt};
 use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue_state::{broker_of, schedule_statuses};
+use crate::neighbours::Part;
+use crate::queue_state::{broker_of, schedule_statuses, was_declared};
 use crate::reason::Reason;
 use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
 use crate::reconcile::{self, Declarable, Line, is_deleting};
 use crate::retry::{self, Failures};
-use crate::verdict::{GRACE, Kind, Verdict};
+use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
 use crate::watch::Feed;
 use crate::{finalizer, labels, naming};
-use error::Error;
-use neighbours::Part;
 use status::Found;
 
 pub mod binding;
 mod cleanup;
-pub(crate) mod coarse;
 mod compat;
 pub mod counts;
-pub(crate) mod declare;
-pub(crate) mod dereference;
+mod declare;
+mod dereference;
 mod drift;
-pub(crate) mod error;
-#[cfg(test)]
-mod fixtures;
 mod inheritance;
 mod log;
 mod missed_rename;
-pub mod neighbours;
 mod orphans;
 mod own_broker;
 mod schedules;
@@ -50,8 +44,7 @@ mod status;
 mod successor;
 mod validate;
 
-pub use compat::controller;
-pub(crate) use status::is_open;
+pub use compat::{controller, neighbours};
 
 /// Queues looked at at once, all parts of the scope together. Most of them wait at the batcher, where the calls of one Broker become one.
 const CONCURRENCY: u16 = 256;
@@ -140,7 +133,7 @@ impl Declarable for Queue {
         } else if let Some(missed) = missed_rename::find(context, queue).await? {
             verdict = missed;
         }
-        let is_on_broker = is_applied || status::was_declared(queue);
+        let is_on_broker = is_applied || was_declared(queue);
         let known =
             broker.as_deref().filter(|_| is_on_broker && verdict.reason != Reason::NamespaceNotAllowed);
         let target = known.map(|broker| binding::target(queue, broker, &name));
@@ -188,12 +181,12 @@ impl Declarable for Queue {
         finalizer::take_from_foreground(&api(queue, context), queue).await?;
         match own_broker::apply(context, queue).await {
             Ok(_) => {}
-            Err(Error::Verdict(refused)) => verdict = refused,
-            Err(Error::Api(error)) => return Err(error),
+            Err(ChildError::Verdict(refused)) => verdict = refused,
+            Err(ChildError::Api(error)) => return Err(error),
         }
         declare::enforce_grants(context, queue, &mut verdict).await;
         // Its consumers have yet to empty it.
-        let known = dereference::consenting(context, queue).await?.filter(|_| status::was_declared(queue));
+        let known = dereference::admitting_broker(context, queue).await?.filter(|_| was_declared(queue));
         let target = known.as_deref().map(|broker| binding::target(queue, broker, name));
         let binding = crate::binding::keep(context, queue, target).await?;
         report(queue, context, &verdict, broker.as_deref(), binding, name).await
@@ -232,7 +225,7 @@ async fn advance(
     }
     let world = dereference::dereference(context, queue).await?;
     // A namespace that the Broker does not serve learns nothing about its names.
-    if world.consent
+    if world.is_admitted
         && let Err(verdict) = declare::claim_name(context, queue)
     {
         return Ok((verdict, world.broker));
@@ -244,15 +237,15 @@ async fn advance(
     }
     let checked = match validate::validate(queue, &world) {
         // Pods that have messages still follow their part of the spec.
-        Err(verdict) if !queue.has_own_broker() || !(has_data || status::was_declared(queue)) => {
+        Err(verdict) if !queue.has_own_broker() || !(has_data || was_declared(queue)) => {
             return Ok((verdict, world.broker));
         }
         checked => checked,
     };
     let own = match own_broker::apply(context, queue).await {
         Ok(own) => own,
-        Err(Error::Verdict(verdict)) => return Ok((verdict, world.broker)),
-        Err(Error::Api(error)) => return Err(error),
+        Err(ChildError::Verdict(verdict)) => return Ok((verdict, world.broker)),
+        Err(ChildError::Api(error)) => return Err(error),
     };
     let Some(broker) = own.or(world.broker) else {
         let detail = format!("Broker {} does not exist", broker_of(queue));
@@ -262,7 +255,7 @@ async fn advance(
         (Ok(dead_letters), Ok(())) => dead_letters,
         (Err(verdict), _) | (_, Err(verdict)) => return Ok((verdict, Some(broker))),
     };
-    if !status::was_declared(queue)
+    if !was_declared(queue)
         && let Some(verdict) = naming::pending_rollout(context, &broker).await?
     {
         return Ok((verdict, Some(broker)));
@@ -298,7 +291,7 @@ async fn report(
         binding,
         stored_name,
         coarse: context.counts.get(&broker_of(queue), &key),
-        pending_consent: queue.pending_consent(),
+        pending_consent: Verdict::pending_consent(queue),
     };
     let status = status::status(queue, &found, context.clock.now());
     reconcile::write_status(queue, context, &with_schedules(queue, context, status)).await?;

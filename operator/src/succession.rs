@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use cmq_admin::{HandoverKind, HandoverRequest};
-use cmq_crds::current::Broker;
 use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
@@ -36,12 +35,6 @@ pub(crate) fn is_new(object: &impl Resource, now: Timestamp) -> bool {
         .is_some_and(|created| now.duration_since(created.0).unsigned_abs() < SAME_SYNC)
 }
 
-/// Whether the pods of a Broker can hand over. Otherwise a renamed Subscription is declared beside its predecessor, which drains.
-pub(crate) fn is_supported(broker: &Broker) -> bool {
-    let version = broker.status.as_ref().and_then(|status| status.version.as_deref());
-    !version.is_some_and(|version| ["0.1.", "0.2."].iter().any(|old| version.starts_with(old)))
-}
-
 /// The successor among undeclared objects that want what `predecessor` has: the oldest one that stays in its namespace.
 pub(crate) fn choose<K: Watchable>(
     predecessor: &K,
@@ -61,7 +54,8 @@ pub(crate) async fn hand_over<K: Watchable + Serialize>(
     predecessor: &InForce<K>,
     successor: &InForce<K>,
 ) -> Result<String, Verdict> {
-    consent::check_successor(predecessor, successor)?;
+    consent::check_successor(predecessor, successor)
+        .map_err(|detail| Verdict::waiting(AnyReason::ConsentRequired, detail))?;
     // A successor that has to wait would leave programs without their binding.
     if matches!(kind, HandoverKind::Queue | HandoverKind::Topic)
         && let Some(broker) = context.brokers().get(broker)

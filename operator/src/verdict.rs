@@ -7,11 +7,14 @@ use cmq_crds::current::Broker;
 
 use crate::admin::{CallError, Problem, ProblemCode};
 use crate::condition::{self, ConditionType};
+use crate::consent::InForce;
 use crate::reason::{AnyReason, Reason};
 use crate::retry::{Failing, Failures};
 use crate::wakes::Key;
+pub(crate) use child_error::ChildError;
 pub(crate) use conditions::{FORCE, GRACE, Situation, told, with_remedy};
 
+mod child_error;
 mod conditions;
 
 /// How far an object is.
@@ -77,6 +80,12 @@ impl Verdict {
     /// Somebody told the operator to change nothing.
     pub(crate) fn paused() -> Self {
         Self { kind: Kind::Paused, ..Self::waiting(Reason::Paused, "") }
+    }
+
+    /// Why the newest spec of an object is not in force, if it waits for consent.
+    pub(crate) fn pending_consent<K>(object: &InForce<K>) -> Option<Self> {
+        let detail = format!("the previous spec stays in force, because this one {}", object.held()?);
+        Some(Self::user_error(AnyReason::ConsentRequired, detail))
     }
 
     /// For how long the broker of an object has been failing or down.

@@ -176,9 +176,8 @@ impl<K> Watchable for K where
 {
 }
 
-type Events<K> = BoxStream<'static, watcher::Result<Event<InForce<K>>>>;
-/// Copies each event to a store of the released type, and passes it on.
-type Mirror<K> = Box<dyn FnOnce(Events<K>) -> Events<K> + Send>;
+/// Copies an event to a store of the released type.
+type Mirror<K> = Box<dyn FnMut(&Event<InForce<K>>) + Send>;
 
 /// Fills the cache of a kind for one part of the scope.
 pub(crate) struct Feed<K: Watchable> {
@@ -203,13 +202,12 @@ impl<K: Watchable> Feed<K> {
         part: Option<&str>,
         mut seen: impl FnMut(&Event<InForce<K>>) + Send + 'static,
     ) -> BoxStream<'static, watcher::Result<InForce<K>>> {
-        let store = self.store();
-        let mut events = events(client, part, self.writer);
-        if let Some(mirror) = self.mirror {
-            events = mirror(events);
-        }
-        events
-            .inspect_ok(move |event| seen(event))
+        let (store, mut mirror) = (self.store(), self.mirror);
+        events(client, part, self.writer)
+            .inspect_ok(move |event| {
+                mirror.iter_mut().for_each(|mirror| mirror(event));
+                seen(event);
+            })
             .flat_map(move |event| {
                 stream::iter(match event {
                     Ok(Event::Apply(object)) => vec![Ok(object)],
@@ -239,7 +237,11 @@ impl<K: Watchable> Feed<K> {
 }
 
 /// The events of a watch, each after `writer` has stored it.
-fn events<K: Watchable>(client: &Client, part: Option<&str>, writer: Writer<InForce<K>>) -> Events<K> {
+fn events<K: Watchable>(
+    client: &Client,
+    part: Option<&str>,
+    writer: Writer<InForce<K>>,
+) -> impl Stream<Item = watcher::Result<Event<InForce<K>>>> + use<K> {
     let guarded = api::<Guarded<K>>(client, part);
     let (part, mut listed) = (part.map(str::to_owned), false);
     let store = writer.as_reader();
@@ -262,7 +264,6 @@ fn events<K: Watchable>(client: &Client, part: Option<&str>, writer: Writer<InFo
             stream::iter(empty.into_iter().flatten().chain([event]))
         })
         .reflect(writer)
-        .boxed()
 }
 
 /// The same event with another form of its object.

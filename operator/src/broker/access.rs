@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::access::{
-    ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, TOKEN_POLICY_FILE, TokenPolicy,
+    ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, StaticKey, TOKEN_POLICY_FILE, TokenPolicy,
+    check_static_keys,
 };
 use cmq_crds::current::Broker;
 use cmq_crds::reference::SecretKeyRef;
@@ -15,7 +16,6 @@ use super::refusal::Refusal;
 use super::render::Model;
 use super::render::policy::{self, DENY_FILE, QUOTAS_FILE};
 use super::status::Outcome;
-use crate::binding::access_keys;
 use crate::context::Context;
 use crate::issuer::unusable_key;
 use crate::names;
@@ -126,4 +126,16 @@ pub(super) async fn check_keys(context: &Context, model: &Model<'_>) -> Result<O
         let message = format!("Secret {name}: {key}: {problem}; pods that run keep the keys that they had");
         Refusal::waiting(Reason::SecretInvalid, message)
     }))
+}
+
+/// The access keys in a value of a Secret.
+///
+/// # Errors
+/// With what is wrong, where the broker refuses the list too; never shows a secret.
+pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<StaticKey>, String> {
+    let text = str::from_utf8(bytes).map_err(|_| "not text in UTF-8".to_owned())?;
+    let keys: Option<Vec<StaticKey>> =
+        serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}, each optionally with either namespaces or serviceAccount: NAMESPACE/NAME".to_owned())?;
+    let keys = keys.unwrap_or_default();
+    check_static_keys(&keys).map(|()| keys)
 }

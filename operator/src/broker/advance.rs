@@ -22,7 +22,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
 use crate::reason::Reason;
-use crate::{names, naming};
+use crate::{broker_state, names};
 use decide::Progress;
 
 mod decide;
@@ -163,7 +163,7 @@ async fn pods_and_volumes(
     outcome.absence = done.absence;
     outcome.notes.extend(done.waits);
     if outcome.is_rolled_out()
-        && let Some(message) = naming::unfinished_upgrade(broker, upgrade::engine_version(outcome))
+        && let Some(message) = broker_state::unfinished_upgrade(broker, upgrade::engine_version(outcome))
     {
         outcome.notes.push(Refusal::waiting(Reason::EngineWaits, message));
     }

@@ -14,7 +14,8 @@ use super::refusal::Refusal;
 use super::render::Model;
 use super::render::backup::cron_job;
 use super::{Error, pods};
-use crate::condition::{self, AnyFinding, ConditionType, State};
+use crate::broker_state::backup_trouble;
+use crate::condition::{AnyFinding, ConditionType, State};
 use crate::context::Context;
 use crate::reason::{AnyReason, Reason};
 use crate::remembered::Remembered;
@@ -93,7 +94,8 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     let pods = context.api::<Pod>(&namespace).list(&ours).await?.items;
     let Runs { success, failure, .. } = runs(known.clone(), &jobs, &pods, context.clock.now());
     // To delete a Job that has failed makes no backup.
-    let earlier = trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
+    let earlier =
+        backup_trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
     let is_about = |job: &Job, why| Remembered::BackupFailed { job: &job.name_any() }.is_in(why);
     let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| is_about(job, why)));
     let failure = failure.or(of_deleted.map(|(_, why)| why.to_owned()));
@@ -176,7 +178,7 @@ pub(super) fn finding(
         (Some(Ok(())), None) if backup.schedule.is_empty() => plain(State::True, AnyReason::BackupOnDemand),
         (Some(Ok(())), None) => plain(State::True, AnyReason::BackupScheduled),
         // The look has not come to the CronJob, so that is as it was.
-        (None, None) => trouble(broker)
+        (None, None) => backup_trouble(broker)
             .filter(|(reason, _)| !matches!(reason, AnyReason::BackupFailed | AnyReason::BackupStale))
             .map(|(reason, message)| (State::False, reason, message)),
     };
@@ -193,12 +195,6 @@ pub(super) fn finding(
         ));
     }
     found.map(|(state, reason, message)| AnyFinding::new(ConditionType::BackupReady, state, reason, message))
-}
-
-/// What the status of a Broker says to be wrong with its backups.
-pub(crate) fn trouble(broker: &Broker) -> Option<(AnyReason, &str)> {
-    let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::BackupReady)?;
-    Some((AnyReason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
 }
 
 #[cfg(test)]

@@ -10,15 +10,14 @@ use serde_json::json;
 
 use super::observe::Observed;
 use super::refusal::Refusal;
-use crate::apply;
 use crate::context::Context;
 use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME, is_on};
-use crate::queue::dereference::is_shut_out;
+use crate::namespaces::is_shut_out;
 use crate::reason::Reason;
 use crate::topics::topics_on;
 use crate::wakes::Key;
 use crate::watch::api;
-use crate::{finalizer, names, namespaces};
+use crate::{apply, finalizer, names, namespaces};
 
 /// Queues that are named in a message.
 const NAMED_MAX: usize = 5;

@@ -11,8 +11,8 @@ use super::served;
 use super::status::Outcome;
 use crate::context::Context;
 use crate::names;
+use crate::namespaces::is_admitted;
 use crate::pki::identity::text;
-use crate::queue::dereference::consents;
 use crate::wakes::Key;
 
 /// Notes what keeps a paused Broker from being ready although it serves.
@@ -56,7 +56,7 @@ async fn pending_revocation(
         return Ok(is_on.then_some("spec.selfService"));
     }
     for team in tokens.self_service_namespaces.unwrap_or_default() {
-        if !consents(&context.client, broker, &team).await? {
+        if !is_admitted(&context.client, broker, &team).await? {
             return Ok(Some("spec.allowedNamespaces"));
         }
     }

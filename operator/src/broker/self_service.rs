@@ -21,9 +21,9 @@ use super::render::Model;
 use super::render::self_service as render;
 use super::status::Outcome;
 use crate::context::Context;
-use crate::queue::dereference::consents;
+use crate::namespaces::is_admitted;
 use crate::reason::Reason;
-use crate::{apply, labels, succession};
+use crate::{apply, broker_state, labels};
 
 /// How long a reconcile waits for the first lists of the other kinds.
 const LIST_WAIT: Duration = Duration::from_secs(5);
@@ -64,7 +64,7 @@ async fn follow_pods(
     model: &Model<'_>,
     outcome: &Outcome<'_>,
 ) -> Result<Option<Refusal>, Error> {
-    if !succession::is_supported(broker) {
+    if !broker_state::supports_handover(broker) {
         revoke(context, broker, model, outcome.pods).await?;
         return Ok(Some(Refusal::new(Reason::Invalid, "spec.selfService needs a broker of 0.3.0 or later")));
     }
@@ -196,7 +196,7 @@ async fn teams(
     }
     let (mut teams, mut failure) = (Vec::new(), None);
     for namespace in present {
-        match consents(&context.client, broker, &namespace).await {
+        match is_admitted(&context.client, broker, &namespace).await {
             Ok(is_served) => teams.extend(is_served.then_some(namespace)),
             // A namespace whose labels cannot be read stays out, and holds up no revocation.
             Err(error) => failure = Some(refusal(error.into())),

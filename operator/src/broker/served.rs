@@ -11,7 +11,7 @@ use super::render::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME, broker_of};
 use super::render::policy;
 use super::roll::SetView;
 use super::set;
-use crate::condition::{self, ConditionType};
+use crate::broker_state::lags_behind_spec;
 use crate::context::Context;
 use crate::names;
 
@@ -74,18 +74,6 @@ pub(crate) struct ClientSecrets {
     pub(crate) checks_tokens: bool,
 }
 
-/// Whether pods may serve with other [`ClientSecrets`] than the spec names. Pure.
-pub(crate) fn lags_behind_spec(broker: &Broker) -> bool {
-    let Some(status) = &broker.status else { return false };
-    // While a pod is away, the status does not tell whether the others are as the spec says.
-    let is_as_spec = condition::is_true(&status.conditions, ConditionType::AllReplicasReady)
-        && status.rollout.is_none()
-        && status.observed_generation == broker.metadata.generation
-        && !condition::is_true(&status.conditions, ConditionType::Paused);
-    let is_stopped = broker.spec.stopped && status.replicas == Some(0);
-    !is_as_spec && !is_stopped
-}
-
 /// Those of the last revision that served, while the pods may lag behind the spec; else none.
 ///
 /// # Errors
@@ -130,34 +118,6 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
-
-    #[test]
-    fn only_pods_that_all_serve_as_the_spec_says_do_not_lag() {
-        let condition = |kind: &str, status: &str| {
-            let since = "2026-01-01T00:00:00Z";
-            json!({ "type": kind, "status": status, "reason": "", "message": "", "lastTransitionTime": since })
-        };
-        let (all, not_all) = (condition("AllReplicasReady", "True"), condition("AllReplicasReady", "False"));
-        for (stopped, status, lags) in [
-            (false, json!({ "observedGeneration": 2, "conditions": [all] }), false),
-            (false, json!({ "observedGeneration": 1, "conditions": [all] }), true),
-            (false, json!({ "observedGeneration": 2, "conditions": [not_all] }), true),
-            (false, json!({ "observedGeneration": 2, "conditions": [all], "rollout": {} }), true),
-            (
-                false,
-                json!({ "observedGeneration": 2, "conditions": [all, condition("Paused", "True")] }),
-                true,
-            ),
-            (true, json!({ "observedGeneration": 2, "conditions": [not_all], "replicas": 1 }), true),
-            (true, json!({ "observedGeneration": 2, "conditions": [not_all], "replicas": 0 }), false),
-        ] {
-            let broker = json!({
-                "apiVersion": "cmq.dev/v1alpha1", "kind": "Broker", "metadata": { "generation": 2 },
-                "spec": { "stopped": stopped }, "status": status,
-            });
-            assert_eq!(lags_behind_spec(&from_value(broker).unwrap()), lags, "{status}");
-        }
-    }
 
     #[test]
     fn pods_start_again_when_the_current_revision_has_keys() {

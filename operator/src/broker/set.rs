@@ -452,7 +452,7 @@ impl Roller<'_> {
 
 /// The generation of a Broker, as the StatefulSet remembers it. Consent changes the spec in force within one generation.
 fn generation(broker: &InForce<Broker>) -> Option<String> {
-    let suffix = if broker.pending_consent().is_some() { "-held" } else { "" };
+    let suffix = if broker.held().is_some() { "-held" } else { "" };
     broker.metadata.generation.map(|generation| format!("{generation}{suffix}"))
 }
 

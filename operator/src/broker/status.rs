@@ -18,8 +18,7 @@ use crate::labels;
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
 use crate::reason::{AnyReason, Reason};
-use crate::verdict::Verdict;
-use crate::verdict::told;
+use crate::verdict::{Verdict, told};
 
 /// Bytes of what a pod said that are shown.
 const WORDS_MAX: usize = 600;

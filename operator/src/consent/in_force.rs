@@ -9,8 +9,6 @@ use kube::Resource;
 use kube::core::ObjectMeta;
 
 use super::Review;
-use crate::reason::AnyReason;
-use crate::verdict::Verdict;
 
 /// An object with the spec that is in force, which is not the stored one while that waits for consent. Cheap to clone.
 ///
@@ -34,11 +32,9 @@ impl<K> InForce<K> {
         &self.review
     }
 
-    /// Why the newest spec is not in force, if it waits for consent.
-    pub(crate) fn pending_consent(&self) -> Option<Verdict> {
-        let detail =
-            format!("the previous spec stays in force, because this one {}", self.review.held.as_ref()?);
-        Some(Verdict::user_error(AnyReason::ConsentRequired, detail))
+    /// What the newest spec leaves out and how to consent, if it waits for that.
+    pub(crate) fn held(&self) -> Option<&str> {
+        self.review.held.as_deref()
     }
 
     /// The `status.accepted` that every write of the status must include.

@@ -172,7 +172,7 @@ fn a_renamed_queue_cannot_leave_out_the_encryption_of_backups() {
     let mut encrypted = plain.clone();
     encrypted["encryptTo"] = json!(["age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"]);
     let [encrypted, plain] = [encrypted, plain].map(|backup| with_own_broker(json!({ "backup": backup })));
-    assert!(check_successor(&encrypted, &plain).is_err_and(|held| held.detail.contains("backup.encryptTo")));
+    assert!(check_successor(&encrypted, &plain).is_err_and(|held| held.contains("backup.encryptTo")));
     assert!(check_successor(&encrypted, &encrypted).is_ok());
 }
 
@@ -181,7 +181,7 @@ fn a_renamed_queue_resumes_pushes_only_if_it_says_so() {
     let [paused, resumed, silent] = [json!({ "paused": true }), json!({ "paused": false }), json!({})]
         .map(|push| with_own_broker(json!({ "push": push })));
     assert!(check_successor(&paused, &resumed).is_ok());
-    assert!(check_successor(&paused, &silent).is_err_and(|held| held.detail.contains("push.paused")));
+    assert!(check_successor(&paused, &silent).is_err_and(|held| held.contains("push.paused")));
 }
 
 fn with_own_broker(broker: Value) -> InForce<Queue> {

@@ -9,18 +9,17 @@ use cmq_crds::queue::DeletionPolicy;
 use futures_util::future::join_all;
 use kube::ResourceExt;
 
-use super::dereference::is_shut_out;
-use super::status::was_declared;
-use super::{counts, declare, inheritance, missed_rename, successor};
+use super::{counts, inheritance, missed_rename, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue_state::broker_of;
+use crate::namespaces::is_shut_out;
+use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
-use crate::{binding, finalizer, labels, namespaces, topics};
+use crate::{binding, broker_state, finalizer, labels, namespaces, topics};
 
 /// Names in a message at most.
 const NAMES_MAX: usize = 5;
@@ -229,7 +228,7 @@ fn state(broker: Option<&Broker>, owner: Option<String>) -> BrokerState {
     if owner.is_some_and(|uid| !broker.owner_references().iter().any(|owner| owner.uid == uid)) {
         return BrokerState::Foreign;
     }
-    if declare::is_stopped(broker) {
+    if broker_state::is_stopped(broker) {
         return BrokerState::Stopped;
     }
     // With our finalizer it serves on until its last queue is withdrawn.

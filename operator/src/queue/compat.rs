@@ -11,10 +11,10 @@ use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::Event;
 
 use super::binding::target;
-use super::neighbours::{Concerned, Neighbours, Part};
 use super::status::stored_name;
 use crate::compat::HasReleased;
 use crate::context::Context;
+use crate::neighbours::{Concerned, Neighbours, Part};
 use crate::queue_state;
 use crate::wakes::Key;
 use crate::watch::map_event;
@@ -50,9 +50,15 @@ pub fn token_entries(
     target(&queue, &broker, stored_name(&queue)).token_entries(authorities)
 }
 
-/// The Broker that a Queue is on: the one that it refers to, or its own.
-pub fn broker_of(queue: &Queue) -> Key {
-    queue_state::broker_of(&current::Queue::from_released(queue))
+/// What Queues have to do with each other: who shares a Broker, a name on the wire, a dead-letter queue.
+pub mod neighbours {
+    use super::{HasReleased, Key, Queue, current, queue_state};
+    pub use crate::neighbours::{Concerned, Facts, Neighbours, Part};
+
+    /// The Broker that a Queue is on: the one that it refers to, or its own.
+    pub fn broker_of(queue: &Queue) -> Key {
+        queue_state::broker_of(&current::Queue::from_released(queue))
+    }
 }
 
 impl Neighbours {

@@ -9,14 +9,14 @@ use cmq_crds::queue::schedule::ScheduleStatus;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::coarse::Coarse;
 use super::status::late_consumers;
-use super::{declare, orphans, schedules};
+use super::{orphans, schedules};
 use crate::admin::{CallError, PodAddress};
+use crate::broker_state;
+use crate::coarse::Coarse;
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
 use crate::queue_state::schedule_statuses;
-use crate::succession;
 use crate::wakes::Key;
 
 /// Time between two walks over the queues of a Broker.
@@ -118,7 +118,7 @@ async fn walk(context: &Context, broker: &Key) {
     let serves = context
         .brokers()
         .get(broker)
-        .is_some_and(|broker| !declare::is_stopped(&broker) && declare::serves(&broker));
+        .is_some_and(|broker| !broker_state::is_stopped(&broker) && broker_state::serves(&broker));
     if !serves {
         return;
     }
@@ -143,7 +143,7 @@ async fn walk(context: &Context, broker: &Key) {
 
 /// Reads the schedules of a Broker, wakes the Queues whose status shows others, and ends those of orphans.
 async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known: &HashSet<Key>) {
-    if !context.brokers().get(broker).is_some_and(|broker| succession::is_supported(&broker)) {
+    if !context.brokers().get(broker).is_some_and(|broker| broker_state::supports_handover(&broker)) {
         return;
     }
     let (found, candidates) = match schedules::read(context, broker, pod, known).await {
@@ -204,7 +204,7 @@ pub(super) fn object_of(queue: &QueueRow) -> Option<Key> {
 /// The Queues on a Broker whose status shows other steps.
 fn changed(context: &Context, broker: &Key, queues: &HashMap<Key, Coarse>) -> Vec<Key> {
     let on_broker = context.neighbours.on_broker(broker).into_iter();
-    let differs = |(key, _): (Key, super::neighbours::Facts)| {
+    let differs = |(key, _): (Key, crate::neighbours::Facts)| {
         let coarse = queues.get(&key)?;
         let queue = context.queues().get(&key)?;
         let status = queue.status.as_ref()?;

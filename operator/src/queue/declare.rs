@@ -9,9 +9,10 @@ use kube::ResourceExt;
 use super::validate::DeadLetters;
 use super::{status, successor};
 use crate::admin::{CallError, Change, Declared, PodAddress, Problem, ProblemCode};
+use crate::broker_state::{is_stopped, lacks_shards, serves};
 use crate::context::Context;
 use crate::naming::Claim;
-use crate::queue_state::{broker_of, has_schedules};
+use crate::queue_state::{broker_of, has_schedules, was_declared};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
@@ -35,7 +36,7 @@ pub(super) struct Outcome {
 pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     let key = broker_of(queue);
     // A Broker serves on while its deletion waits for the Queues that refer to it.
-    let holds_deletion = (status::was_declared(queue) || finalizer::is_set(queue)) && !queue.has_own_broker();
+    let holds_deletion = (was_declared(queue) || finalizer::is_set(queue)) && !queue.has_own_broker();
     if broker.metadata.deletion_timestamp.is_some() && !holds_deletion {
         return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
@@ -47,7 +48,7 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     }
     // Its message groups stay for good on the shards that there are when it is created.
     let has_groups = queue.spec.fifo.is_some() || queue.spec.groups.is_some();
-    if has_groups && lacks_shards(broker) && !status::was_declared(queue) {
+    if has_groups && lacks_shards(broker) && !was_declared(queue) {
         let detail = format!("the queue is created when Broker {key} has all its shards");
         return Err(Verdict::waiting(Reason::Scaling, detail));
     }
@@ -56,14 +57,13 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
 
 /// Keeps a new Queue from the name of another namespace.
 pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict> {
-    if status::was_declared(queue) || queue.has_own_broker() {
+    if was_declared(queue) || queue.has_own_broker() {
         return Ok(());
     }
     let (name, broker, namespace) = (queue.wire_name(), &broker_of(queue), Key::of(queue).namespace);
     let is_taken = context.neighbours.of_wire_name(broker, name).iter().any(|(rival, facts)| {
         rival.namespace != namespace
-            && (facts.declared
-                || context.queues().get(rival).is_some_and(|rival| status::was_declared(&rival)))
+            && (facts.declared || context.queues().get(rival).is_some_and(|rival| was_declared(&rival)))
     });
     let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     Claim { name, broker, is_taken, conditions, reason: Reason::OtherQueueDeclares }.check(context, queue)
@@ -75,7 +75,7 @@ pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &m
     // The successor of a renamed Queue carries its schedules on.
     let is_ending = queue.metadata.deletion_timestamp.is_some() && successor::find(context, queue).is_none();
     let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
-    if status::was_declared(queue)
+    if was_declared(queue)
         && (end_schedules
             || context.brokers().get(&broker).is_some_and(|broker| broker.spec.access.is_some()))
     {
@@ -84,25 +84,6 @@ pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &m
         request.end_schedules = end_schedules;
         grants::enforce(context, &broker, &request, verdict).await;
     }
-}
-
-/// Whether the pods of a Broker have fewer shards than its spec asks for.
-pub(crate) fn lacks_shards(broker: &Broker) -> bool {
-    broker.status.as_ref().and_then(|status| status.shards).is_some_and(|shards| shards < broker.spec.shards)
-}
-
-/// Whether the pods of a Broker are gone on order, or go. A stop waits while messages would go with them, and while no change
-/// is carried out.
-pub(crate) fn is_stopped(broker: &Broker) -> bool {
-    let mut conditions = broker.status.iter().flat_map(|status| &status.conditions);
-    let waits = |reason| matches!(reason, Some(Reason::VolumeDeleted | Reason::Paused | Reason::Invalid));
-    let stop_waits = serves(broker) && conditions.any(|it| waits(Reason::named(&it.reason)));
-    broker.spec.stopped && !stop_waits
-}
-
-/// Whether a pod of a Broker serves, of whatever revision.
-pub(crate) fn serves(broker: &Broker) -> bool {
-    broker.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or_default() > 0
 }
 
 /// Whether a Queue may take over what exists on a Broker. In another namespace that can be what another team kept there, so the

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 
 use cmq_crds::current::{Broker, Queue};
-use kube::core::{Selector, SelectorExt};
-use kube::{Client, ResourceExt};
+use kube::ResourceExt;
 
-use super::neighbours::Facts;
-use super::status::was_declared;
+use crate::broker_state;
 use crate::consent::InForce;
 use crate::context::Context;
+use crate::namespaces::is_admitted;
+use crate::neighbours::Facts;
 use crate::queue_state::broker_of;
 use crate::wakes::Key;
-use crate::{namespaces, naming};
 
 /// A Queue's surroundings.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +21,7 @@ pub(super) struct World {
     /// Whether the Broker's namespace is one that the operator looks after.
     pub broker_in_scope: bool,
     /// Whether the Broker serves objects of this namespace.
-    pub consent: bool,
+    pub is_admitted: bool,
     /// Whether the Broker goes with the Queue that made it.
     pub broker_goes: bool,
     /// The dead-letter queue; nothing when there is none, or none is asked for.
@@ -38,12 +37,12 @@ pub(super) struct World {
 /// Reads the surroundings of a Queue.
 ///
 /// # Errors
-/// When the API server fails, or refuses to show the labels of the namespace where the Broker's consent hangs on them.
+/// When the API server fails, or refuses to show the labels of the namespace and the Broker selects namespaces by label.
 pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Result<World> {
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let broker = context.brokers().get(&broker_key).map(InForce::into_object);
-    let consent = match &broker {
-        Some(broker) => consents(&context.client, broker, &key.namespace).await?,
+    let is_admitted = match &broker {
+        Some(broker) => is_admitted(&context.client, broker, &key.namespace).await?,
         None => true,
     };
     let target = queue
@@ -53,13 +52,13 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
         .map(|rule| Key::new(key.namespace.clone(), rule.queue_ref.name.clone()));
     let others = |found: Vec<(Key, Facts)>| found.into_iter().filter(|(other, _)| *other != key).collect();
     let mut rivals = context.neighbours.of_wire_name(&broker_key, queue.wire_name());
-    if broker.as_deref().is_some_and(naming::is_per_namespace) {
+    if broker.as_deref().is_some_and(broker_state::is_per_namespace) {
         rivals.retain(|(rival, _)| rival.namespace == key.namespace);
     }
     Ok(World {
         broker,
         broker_in_scope: context.settings.scope.covers(&broker_key.namespace),
-        consent,
+        is_admitted,
         broker_goes: context.neighbours.owner_of(&broker_key).is_some_and(|(_, owner)| owner.deleting),
         target: target.as_ref().and_then(|target| context.neighbours.get(target)),
         is_in_cycle: target.as_ref().is_some_and(|target| context.neighbours.leads_to(target, &key)),
@@ -68,35 +67,14 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
     })
 }
 
-/// Whether a Queue was never on the Broker that it names, and may not get there. Its finalizer says nothing: its author can write that.
-///
-/// # Errors
-/// As [`dereference`].
-pub(crate) async fn is_shut_out(client: &Client, queue: &Queue, broker: &Broker) -> kube::Result<bool> {
-    Ok(!was_declared(queue) && !consents(client, broker, &queue.namespace().unwrap_or_default()).await?)
-}
-
 /// The Broker of a Queue, if it exists and serves the Queue's namespace.
 ///
 /// # Errors
 /// As [`dereference`].
-pub(super) async fn consenting(context: &Context, queue: &Queue) -> kube::Result<Option<InForce<Broker>>> {
+pub(super) async fn admitting_broker(
+    context: &Context,
+    queue: &Queue,
+) -> kube::Result<Option<InForce<Broker>>> {
     let Some(broker) = context.brokers().get(&broker_of(queue)) else { return Ok(None) };
-    Ok(consents(&context.client, &broker, &queue.namespace().unwrap_or_default()).await?.then_some(broker))
-}
-
-/// Whether a Broker lets objects of a namespace refer to it.
-pub(crate) async fn consents(client: &Client, broker: &Broker, namespace: &str) -> kube::Result<bool> {
-    if broker.metadata.namespace.as_deref() == Some(namespace) {
-        return Ok(true);
-    }
-    let Some(allowed) = &broker.spec.allowed_namespaces else { return Ok(false) };
-    if allowed.names.iter().any(|name| name == namespace) {
-        return Ok(true);
-    }
-    let Some(selector) = &allowed.selector else { return Ok(false) };
-    // A selector that cannot be read selects nothing.
-    let Ok(selector) = Selector::try_from(selector.clone()) else { return Ok(false) };
-    let labels = namespaces::metadata(client, namespace).await?.map(|namespace| namespace.labels().clone());
-    Ok(labels.is_some_and(|labels| selector.matches(&labels)))
+    Ok(is_admitted(&context.client, &broker, &queue.namespace().unwrap_or_default()).await?.then_some(broker))
 }

@@ -49,7 +49,7 @@ fn reverted_fields(before: &Broker, after: &Broker) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queue::fixtures;
+    use crate::fixtures;
 
     #[test]
     fn only_overwritten_edits_of_others_count_as_reverted() {

@@ -13,7 +13,7 @@ use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, finalizer, succession};
+use crate::{apply, broker_state, finalizer, succession};
 
 /// Whether a Queue's own Broker can pass to another. Without the chart's admission policies, a foreground deletion reaches the Broker.
 /// That still serves for the handover, and then leaves its volumes to the heir, which creates it again.
@@ -21,7 +21,7 @@ pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     context.brokers().get(&broker_of(queue)).is_some_and(|broker| {
         is_own(queue, &broker)
             && (broker.metadata.deletion_timestamp.is_none() || finalizer::is_set(&*broker))
-            && succession::is_supported(&broker)
+            && broker_state::supports_handover(&broker)
     })
 }
 

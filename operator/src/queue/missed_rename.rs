@@ -9,12 +9,11 @@ use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use super::inheritance::{is_unassigned, namesakes};
-use super::neighbours::Concerned;
-use super::status::was_declared;
 use crate::apply;
 use crate::context::Context;
 use crate::labels::{self, ADOPT, ADOPTED, FORCE_DELETE, INSTANCE, VOLUME};
-use crate::queue_state::broker_of;
+use crate::neighbours::Concerned;
+use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;

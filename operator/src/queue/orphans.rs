@@ -4,10 +4,9 @@
 use cmq_admin::{GrantsRequest, HandoverKind};
 use cmq_crds::current::Queue;
 
-use super::dereference::consents;
-use super::status::was_declared;
 use crate::context::Context;
-use crate::queue_state::broker_of;
+use crate::namespaces::is_admitted;
+use crate::queue_state::{broker_of, was_declared};
 use crate::wakes::Key;
 use crate::watch::{self, Guarded};
 use crate::{grants, labels};
@@ -56,7 +55,7 @@ async fn end(context: &Context, broker: &Key, queue: Key) {
 /// The API server confirms that a Queue is gone, because the watch may be behind, and leaves out what it cannot read.
 async fn is_orphan(context: &Context, key: &Key, owner: &Key) -> kube::Result<bool> {
     let Some(broker) = context.brokers().get(key) else { return Ok(false) };
-    if !consents(&context.client, &broker, &owner.namespace).await? {
+    if !is_admitted(&context.client, &broker, &owner.namespace).await? {
         return Ok(true);
     }
     let is_here = context.queues().get(owner).is_some_and(|queue| !is_elsewhere(&queue, key));

@@ -9,7 +9,6 @@ use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use super::drift;
-use super::error::Error;
 use crate::apply::{self, ApplyError};
 use crate::broker::shards;
 use crate::context::Context;
@@ -19,7 +18,7 @@ use crate::labels::{
 };
 use crate::namespaces;
 use crate::reason::Reason;
-use crate::verdict::Verdict;
+use crate::verdict::{ChildError, Verdict};
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
 const PASSED_ON: [&str; 8] = [
@@ -54,7 +53,7 @@ fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Bro
 ///
 /// # Errors
 /// A verdict when the name is taken by a Broker of somebody else, or the API server refuses the Broker; else what it says.
-pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, Error> {
+pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc<Broker>>, ChildError> {
     let Some(wanted) = &queue.own_broker_spec() else { return Ok(None) };
     share_spec(context, queue).await?;
     let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
@@ -72,12 +71,12 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
             Ok(Some(Arc::new(broker)))
         }
         Err(error @ ApplyError::Leaving { .. }) => {
-            Err(Error::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
+            Err(ChildError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
         }
         Err(error @ ApplyError::NotOurs { .. }) => {
-            Err(Error::Verdict(Verdict::user_error(Reason::NameConflict, error.to_string())))
+            Err(ChildError::Verdict(Verdict::user_error(Reason::NameConflict, error.to_string())))
         }
-        Err(ApplyError::Api(error)) => Err(Error::of_write(error)),
+        Err(ApplyError::Api(error)) => Err(ChildError::of_write(error)),
     }
 }
 
@@ -169,7 +168,7 @@ async fn share_spec(context: &Context, queue: &Queue) -> kube::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::queue::fixtures;
+    use crate::fixtures;
 
     #[test]
     fn pods_beyond_the_factor_get_shards_and_these_stay() {

@@ -7,12 +7,13 @@ use cmq_crds::queue::status::{Binding, EffectiveAttributes};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
-use super::coarse::Coarse;
 use super::{declare, inheritance};
 use crate::binding::{Standing, address};
-use crate::broker::backup_trouble;
+use crate::broker_state;
+use crate::broker_state::{backup_trouble, is_open, ready_reason, volume_trouble};
+use crate::coarse::Coarse;
 use crate::condition::{self, AnyFinding, ConditionType, State};
-use crate::queue_state::broker_of;
+use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 
@@ -119,7 +120,7 @@ pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> 
     let may_revoke = broker.is_some_and(|broker| may_hold_revocation(queue, broker));
     let situation = Situation {
         was_ready: serves(&status.conditions) && !may_revoke,
-        serves_earlier_spec: broker.is_some_and(|broker| declare::serves(broker) && !is_open(broker)),
+        serves_earlier_spec: broker.is_some_and(|broker| broker_state::serves(broker) && !is_open(broker)),
         failing_for: Duration::ZERO,
         deleting: false,
     };
@@ -143,17 +144,6 @@ fn may_hold_revocation(queue: &Queue, broker: &Broker) -> bool {
     let has_access =
         broker.spec.access.is_some() || queue.spec.broker.as_ref().is_some_and(|own| own.access.is_some());
     has_access && was_declared(queue) && !is_in_force
-}
-
-/// Whether the broker has the queue, as far as its status knows.
-pub(super) fn is_on_broker(queue: &Queue) -> bool {
-    let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
-    serves(conditions) || condition::is_true(conditions, ConditionType::InSync)
-}
-
-/// Whether a broker has ever taken the queue. Unlike the conditions, this outlasts an outage.
-pub(super) fn was_declared(queue: &Queue) -> bool {
-    queue.status.as_ref().is_some_and(|status| status.attributes.is_some())
 }
 
 /// The Queue that gets the dead letters now, whatever the spec says.
@@ -194,7 +184,7 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
     let finding = |condition, state| AnyFinding::new(condition, state, *reason, message.clone());
     let situation = Situation {
         was_ready: serves(before),
-        serves_earlier_spec: found.broker.is_some_and(declare::serves),
+        serves_earlier_spec: found.broker.is_some_and(broker_state::serves),
         failing_for: found.failing_for,
         deleting: found.deleting,
     };
@@ -249,23 +239,6 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         None => {}
     }
     findings
-}
-
-/// What is wrong with the volumes of a Broker that serves, if it concerns every queue on it.
-pub(super) fn volume_trouble(broker: &Broker) -> Option<(AnyReason, &str)> {
-    let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::StorageReady)?;
-    let reason = AnyReason::named(&said.reason)?;
-    matches!(reason, AnyReason::DiskFull | AnyReason::DataDamaged | AnyReason::VolumeDeleted)
-        .then_some((reason, &said.message))
-}
-
-/// Whether a Broker takes any call, though its spec has `access`.
-pub(crate) fn is_open(broker: &Broker) -> bool {
-    ready_reason(broker) == Some(AnyReason::CallsNotChecked)
-}
-
-pub(super) fn ready_reason(broker: &Broker) -> Option<AnyReason> {
-    AnyReason::named(&condition::find(&broker.status.as_ref()?.conditions, ConditionType::Ready)?.reason)
 }
 
 /// Why the queue is less protected than the specs say. It is not ready then, although it serves.

@@ -4,10 +4,9 @@ use cmq_admin::HandoverKind;
 use cmq_crds::current::Queue;
 
 use super::inheritance;
-use super::status::was_declared;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue_state::broker_of;
+use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;

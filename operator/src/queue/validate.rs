@@ -4,9 +4,9 @@ use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_crds::current::Queue;
 
 use super::dereference::World;
-use super::neighbours::Facts;
 use crate::finalizer;
-use crate::queue_state::broker_of;
+use crate::neighbours::Facts;
+use crate::queue_state::{broker_of, is_on_broker};
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -50,7 +50,7 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
         );
         return Err(Verdict::waiting(Reason::BrokerDeleting, detail));
     }
-    if !world.consent {
+    if !world.is_admitted {
         let namespace = Key::of(queue).namespace;
         return Err(Verdict::user_error(
             Reason::NamespaceNotAllowed,
@@ -68,7 +68,7 @@ fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
         return Ok(());
     }
     let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), Key::of(queue));
-    let declared = super::status::is_on_broker(queue);
+    let declared = is_on_broker(queue);
     let first = |(key, rival): &&(Key, Facts)| {
         !rival.deleting && (rival.declared || (!rival.stalled && (rival.created, key) < (own.0, &own.1)))
     };
@@ -105,11 +105,7 @@ fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
         let detail = format!("Queue {name} is {}, this one is {}", kind(target.fifo), kind(!target.fifo));
         return refuse(Reason::DeadLetterTypeMismatch, detail);
     }
-    let own = (
-        !super::status::is_on_broker(queue),
-        queue.metadata.creation_timestamp.as_ref().map(|time| time.0),
-        &key,
-    );
+    let own = (!is_on_broker(queue), queue.metadata.creation_timestamp.as_ref().map(|time| time.0), &key);
     let before =
         |(key, fellow): &&(Key, Facts)| !fellow.deleting && (!fellow.declared, fellow.created, key) < own;
     if world.fellows.iter().filter(before).count() >= DEAD_LETTER_SOURCES_MAX {

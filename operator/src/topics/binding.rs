@@ -9,7 +9,7 @@ use super::references::{broker_key, name_in};
 use crate::binding::{self, Bindable, Destination, Standing, Target};
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue::dereference::consents;
+use crate::namespaces::is_admitted;
 use crate::wakes::Key;
 use crate::{apply, finalizer, labels};
 
@@ -26,7 +26,9 @@ pub(super) async fn keep(
     let broker = context.brokers().get(&at).filter(|_| topic.secret_name().is_some());
     let arn = row.map(|row| row.arn.as_str()).or_else(|| topic.status.as_ref()?.arn.as_deref());
     let target = match (broker.as_deref(), arn) {
-        (Some(broker), Some(arn)) if consents(&context.client, broker, &Key::of(topic).namespace).await? => {
+        (Some(broker), Some(arn))
+            if is_admitted(&context.client, broker, &Key::of(topic).namespace).await? =>
+        {
             Some(Target { broker, at, destination: Destination::Topic { name: name_in(arn), arn } })
         }
         _ => None,

@@ -6,9 +6,9 @@ use cmq_admin::topics::{
 
 use super::{PubSubKind, deliveries, object_name};
 use crate::admin::CallError;
+use crate::coarse::two_digits;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue::coarse::two_digits;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;

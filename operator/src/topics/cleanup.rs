@@ -10,9 +10,9 @@ use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::SubscriptionDeletion;
 
 use super::{PubSubKind, calls, is_deleting, references, twins};
+use crate::broker_state::is_stopped;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue::declare::is_stopped;
 use crate::reason::AnyReason;
 use crate::reconcile::deletion::{self, PATIENCE};
 use crate::verdict::Verdict;

@@ -66,7 +66,7 @@ impl<K: PubSubKind> Declarable for K {
     async fn declare(object: &mut InForce<K>, context: &Context) -> kube::Result<Duration> {
         let outcome = K::put_in_force(object, context)
             .await
-            .and_then(|row| object.pending_consent().map_or(Ok(row), Err));
+            .and_then(|row| Verdict::pending_consent(object).map_or(Ok(row), Err));
         report(object, context, outcome).await
     }
 

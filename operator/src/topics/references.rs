@@ -1,20 +1,20 @@
 //! Resolves what Topics and Subscriptions refer to, and checks that they may use it.
 
-use cmq_crds::current::{Broker, Queue, Subscription, Topic};
+use cmq_crds::current::{Broker, Subscription, Topic};
 use cmq_crds::reference::{QueueRef, SecretKeyRef};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
 use super::{PubSubKind, is_deleting};
+use crate::broker_state::{is_stopped, serves};
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::finalizer;
-use crate::queue::declare::{is_stopped, serves};
-use crate::queue::dereference::consents;
+use crate::namespaces::is_admitted;
 use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
+use crate::{finalizer, queue_state};
 
 pub(super) fn broker_key(topic: &Topic) -> Key {
     let reference = &topic.spec.broker_ref;
@@ -49,7 +49,7 @@ pub(super) async fn broker(
     let broker = broker
         .ok_or_else(|| Verdict::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
     let namespace = Key::of(object).namespace;
-    if !consents(&context.client, &broker, &namespace).await? {
+    if !is_admitted(&context.client, &broker, &namespace).await? {
         let detail = format!("Broker {key} does not serve objects of namespace {namespace}");
         return Err(Verdict::user_error(AnyReason::NamespaceNotAllowed, detail));
     }
@@ -111,13 +111,9 @@ pub(super) fn queue_name(
             Err(Verdict::user_error(AnyReason::QueueOnOtherBroker, detail))
         }
         // Its wire name may belong to another Queue.
-        Some(queue) if !queue_was_declared(&queue) => missing(format!("Queue {key} is not ready")),
+        Some(queue) if !queue_state::was_declared(&queue) => missing(format!("Queue {key} is not ready")),
         Some(queue) => Ok(queue.wire_name().to_owned()),
     }
-}
-
-pub(super) fn queue_was_declared(queue: &Queue) -> bool {
-    queue.status.as_ref().is_some_and(|status| status.attributes.is_some())
 }
 
 /// The text under a key of a Secret, without the line break that files end in.

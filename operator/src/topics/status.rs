@@ -11,9 +11,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{PubSubKind, cleanup, is_deleting, references};
 use crate::binding::Standing;
+use crate::broker_state::is_open;
+use crate::coarse::two_digits;
 use crate::condition::{self, AnyFinding, ConditionType, State};
-use crate::queue::coarse::two_digits;
-use crate::queue::is_open;
 use crate::reason::AnyReason;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 

@@ -22,7 +22,7 @@ use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, finalizer, succession};
+use crate::{apply, broker_state, finalizer, succession};
 
 impl PubSubKind for Subscription {
     const LABEL: &str = "subscription";
@@ -107,7 +107,7 @@ impl PubSubKind for Subscription {
         wanted.draining = is_deleting(object);
         bind(context, object, &key).await?;
         if !object.was_declared()
-            && succession::is_supported(&broker)
+            && broker_state::supports_handover(&broker)
             && let Some(twin) = twins::<Self>(context, object, true).iter().map(|twin| Key::of(&**twin)).min()
         {
             let detail = format!("Subscription {twin} delivers the same messages to this target");

@@ -17,11 +17,11 @@ use super::references::{self, broker_key, topic_key};
 use super::subscription::is_subscribed;
 use super::{PubSubKind, binding, calls, object_name, status};
 use crate::binding::Standing;
+use crate::broker_state::lacks_shards;
 use crate::consent::InForce;
 use crate::context::Context;
+use crate::namespaces::is_admitted;
 use crate::naming::{self, Claim};
-use crate::queue::declare::lacks_shards;
-use crate::queue::dereference::consents;
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -166,7 +166,7 @@ async fn claim_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
     let is_taken = match context.brokers().get(broker).filter(|_| context.pubsub.topics.view().any(has_name))
     {
         // A namespace that the Broker does not serve learns nothing about its names.
-        Some(broker) => consents(&context.client, &broker, &Key::of(topic).namespace).await?,
+        Some(broker) => is_admitted(&context.client, &broker, &Key::of(topic).namespace).await?,
         None => false,
     };
     let conditions = topic.status.as_ref().map(Topic::conditions).unwrap_or_default();

@@ -13,11 +13,11 @@ use tokio::time::sleep;
 
 use super::references::{self, broker_key, topic_key};
 use super::{PubSubKind, controller, is_deleting};
-use crate::broker::served;
+use crate::broker_state::is_open;
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
-use crate::queue::is_open;
 use crate::wakes::Key;
+use crate::{broker_state, queue_state};
 
 const TICK: Duration = Duration::from_secs(2);
 
@@ -98,7 +98,7 @@ fn hash_binding(context: &Context, topic: &Topic, hasher: &mut DefaultHasher) {
         && let Some(status) = &broker.status
     {
         let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
-        (served::lags_behind_spec(&broker), certificates.map(|found| &found.reason)).hash(hasher);
+        (broker_state::lags_behind_spec(&broker), certificates.map(|found| &found.reason)).hash(hasher);
     }
 }
 
@@ -115,7 +115,7 @@ fn hash_queues(context: &Context, subscription: &Subscription, hasher: &mut Defa
     for key in subscription.queues() {
         if let Some(queue) = context.queues().get(&key) {
             hash_metadata(&*queue, hasher);
-            references::queue_was_declared(&queue).hash(hasher);
+            queue_state::was_declared(&queue).hash(hasher);
         }
     }
 }

@@ -1,18 +1,17 @@
 //! Watches that also fill a store of the caller.
 
 use std::fmt::Debug;
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 
-use futures_util::{FutureExt, Stream, StreamExt, TryStreamExt};
+use futures_util::{FutureExt, Stream, TryStreamExt};
 use k8s_openapi::NamespaceResourceScope;
-use kube::runtime::WatchStreamExt;
 use kube::runtime::reflector::Lookup;
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::watcher::{self, Event};
 use kube::{Client, Resource};
 use serde::de::DeserializeOwned;
 
-use super::{Cache, Events, Feed, Watchable, map_event};
+use super::{Cache, Feed, Watchable, map_event};
 use crate::compat::HasReleased;
 use crate::consent::InForce;
 
@@ -55,21 +54,11 @@ impl<K: Watchable + HasReleased<Released: Watchable>> Cache<K> {
 
 fn mirrored<K: Watchable, R: Watchable>(
     writer: Writer<InForce<K>>,
-    mirror: Writer<R>,
+    mut released: Writer<R>,
     project: fn(&K) -> R,
 ) -> Feed<K> {
-    // Only a reflector notifies the subscribers of a shared writer. So the projections go through one, and the events wait beside it.
-    let mirror = move |events: Events<K>| {
-        let (aside, waiting) = mpsc::channel();
-        let projections = events.map_ok(move |event| {
-            let projection = map_event(&event, |object| project(object));
-            aside.send(event).expect("the same stream holds the receiver");
-            projection
-        });
-        projections
-            .reflect(mirror)
-            .map_ok(move |_| waiting.try_recv().expect("a reflector yields each event once"))
-            .boxed()
+    let mirror = move |event: &Event<InForce<K>>| {
+        released.apply_watcher_event(&map_event(event, |object| project(object)))
     };
     Feed { writer, mirror: Some(Box::new(mirror)) }
 }

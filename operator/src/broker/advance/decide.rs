@@ -6,8 +6,7 @@ use kube::ResourceExt;
 
 use crate::broker::cluster::{self, Known};
 use crate::broker::observe::{Observed, damaged};
-use crate::broker::render::Model;
-use crate::broker::render::policy;
+use crate::broker::render::{Model, policy};
 use crate::broker::served::Served;
 use crate::broker::status::Outcome;
 use crate::broker::volumes::{ClaimView, Template};

@@ -8,10 +8,9 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, ServiceAccount};
 use kube::ResourceExt;
 
 use crate::broker::refusal::Refusal;
-use crate::broker::render::Model;
 use crate::broker::render::backup::CREDENTIALS;
-use crate::broker::render::overrides;
 use crate::broker::render::store::{AZURE_KEYS, GCS_KEY};
+use crate::broker::render::{Model, overrides};
 use crate::context::Context;
 use crate::reason::Reason;
 

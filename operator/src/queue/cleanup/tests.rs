@@ -1,7 +1,7 @@
 use serde_json::json;
 
-use super::super::fixtures::{broker, queue};
 use super::*;
+use crate::fixtures::{broker, queue};
 
 fn facts() -> Facts {
     Facts {

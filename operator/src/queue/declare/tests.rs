@@ -2,8 +2,8 @@ use cmq_crds::broker::BrokerStatus;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::json;
 
-use super::super::fixtures::{broker, dead_letters, queue};
 use super::*;
+use crate::fixtures::{broker, dead_letters, queue};
 use crate::verdict::Kind;
 
 fn in_sync(mut queue: Queue) -> Queue {

@@ -1,8 +1,9 @@
 use serde_json::json;
 
-use super::super::fixtures::{broker, queue};
 use super::*;
 use crate::admin::CallError;
+use crate::fixtures::{broker, queue};
+use crate::queue_state::is_on_broker;
 use crate::reason::Reason;
 use crate::verdict::GRACE;
 

@@ -3,9 +3,9 @@ use std::sync::Arc;
 use kube::runtime::watcher::Event;
 use serde_json::{Value, json};
 
-use super::super::fixtures::{broker, dead_letters, queue};
-use super::super::neighbours::{Neighbours, Part};
 use super::*;
+use crate::fixtures::{broker, dead_letters, queue};
+use crate::neighbours::{Neighbours, Part};
 
 /// What the first of these Queues finds when all of them and the Broker `main` are there.
 fn check(queues: &[Queue]) -> Result<DeadLetters, Verdict> {
@@ -24,7 +24,7 @@ fn world(queues: &[Queue]) -> World {
     World {
         broker: Some(Arc::new(broker("main"))),
         broker_in_scope: true,
-        consent: true,
+        is_admitted: true,
         broker_goes: false,
         target: target.as_ref().and_then(|target| neighbours.get(target)),
         is_in_cycle: target.as_ref().is_some_and(|target| neighbours.leads_to(target, &key)),
@@ -110,10 +110,10 @@ fn of_two_objects_with_one_name_the_older_has_it_unless_the_other_has_it_already
 }
 
 #[test]
-fn brokers_that_are_not_there_or_do_not_consent() {
+fn brokers_that_are_not_there_or_do_not_admit_the_namespace() {
     let queues = [queue("orders", 0, json!({}))];
     let mut world = world(&queues);
-    world.consent = false;
+    world.is_admitted = false;
     assert_eq!(reason(validate(&queues[0], &world)), "NamespaceNotAllowed");
     world.broker = None;
     let missing = validate(&queues[0], &world).unwrap_err();

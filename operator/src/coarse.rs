@@ -4,7 +4,7 @@ use crate::admin::MessageCounts;
 
 /// What is in a queue, coarsely.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Coarse {
+pub(crate) struct Coarse {
     /// Messages that wait to be received, to two digits.
     pub backlog: i64,
     /// Age of the oldest message in one unit; nothing for an empty queue.

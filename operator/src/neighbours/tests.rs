@@ -1,7 +1,7 @@
 use serde_json::json;
 
-use super::super::fixtures::{broker, dead_letters, queue};
 use super::*;
+use crate::fixtures::{broker, dead_letters, queue};
 
 fn key(name: &str) -> Key {
     Key::new("shop", name)

@@ -13,14 +13,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::runtime::watcher::Event;
 
-pub use super::compat::broker_of;
-use crate::broker::served;
 use crate::condition::{self, ConditionType};
-use crate::queue::{declare, status};
+use crate::queue_state::{broker_of, is_on_broker};
 use crate::reason::AnyReason;
 use crate::wakes::Key;
 use crate::watch::map_event;
-use crate::{finalizer, labels, naming, queue_state};
+use crate::{broker_state, finalizer, labels};
 
 /// What neighbours need to know of a Queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +56,7 @@ impl Facts {
             uid: queue.uid().unwrap_or_default(),
             created: queue.creation_timestamp().map(|time| time.0),
             deleting: queue.metadata.deletion_timestamp.is_some(),
-            broker: queue_state::broker_of(queue),
+            broker: broker_of(queue),
             own_broker: queue.has_own_broker(),
             wire_name: queue.wire_name().to_owned(),
             fifo: queue.spec.fifo.is_some(),
@@ -67,7 +65,7 @@ impl Facts {
                 .dead_letter
                 .as_ref()
                 .map(|rule| Key::new(namespace, rule.queue_ref.name.clone())),
-            declared: status::is_on_broker(queue),
+            declared: is_on_broker(queue),
             stalled: labels::is_paused(queue)
                 || queue
                     .status
@@ -94,7 +92,7 @@ impl BrokerFacts {
     fn of(broker: &Broker) -> Self {
         let status = broker.status.clone().unwrap_or_default();
         let ready = condition::find(&status.conditions, ConditionType::Ready);
-        let serves = declare::serves(broker);
+        let serves = broker_state::serves(broker);
         let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
         let said = |condition: &Condition| {
             [&condition.type_, &condition.status, &condition.reason, &condition.message].map(Clone::clone)
@@ -103,11 +101,11 @@ impl BrokerFacts {
             broker.metadata.uid,
             broker.metadata.deletion_timestamp,
             broker.annotations().get(labels::MAY_ADOPT),
-            declare::is_stopped(broker),
-            declare::lacks_shards(broker),
+            broker_state::is_stopped(broker),
+            broker_state::lacks_shards(broker),
             broker.spec.replicas,
             broker.spec.allowed_namespaces,
-            naming::is_per_namespace(broker).then_some([status.engine_version]),
+            broker_state::is_per_namespace(broker).then_some([status.engine_version]),
             broker.spec.tls.client,
             status.address,
             broker.spec.access,
@@ -116,10 +114,10 @@ impl BrokerFacts {
             // Binding Secrets have the authorities, which change with a rotation.
             certificates.map(|certificates| &certificates.reason),
             serves,
-            status::is_open(broker),
-            status::ready_reason(broker) == Some(AnyReason::PolicyNotEnforced),
+            broker_state::is_open(broker),
+            broker_state::ready_reason(broker) == Some(AnyReason::PolicyNotEnforced),
             ready.filter(|_| !serves).map(said),
-            status::volume_trouble(broker).map(|(_, message)| message),
+            broker_state::volume_trouble(broker).map(|(_, message)| message),
         ]);
         let own = serde_json::json!([
             broker.metadata.generation,
@@ -129,7 +127,7 @@ impl BrokerFacts {
             status.selector,
             status.conditions.iter().map(said).collect::<Vec<_>>(),
         ]);
-        Self { shared, own, lags_behind_spec: served::lags_behind_spec(broker) }
+        Self { shared, own, lags_behind_spec: broker_state::lags_behind_spec(broker) }
     }
 }
 

@@ -1,10 +1,10 @@
-//! Objects for the tests of this folder.
+//! Objects for unit tests.
 
 use cmq_crds::current::{Broker, Queue};
 use serde_json::{Value, json};
 
 /// A Queue of namespace `shop` on the Broker `main`, made at this second; `spec` is laid over its spec.
-pub(super) fn queue(name: &str, second: i64, spec: Value) -> Queue {
+pub(crate) fn queue(name: &str, second: i64, spec: Value) -> Queue {
     let mut whole = json!({ "brokerRef": { "name": "main" } });
     for (field, value) in spec.as_object().unwrap() {
         whole[field] = value.clone();
@@ -29,7 +29,7 @@ pub(super) fn queue(name: &str, second: i64, spec: Value) -> Queue {
 }
 
 /// A Broker of namespace `shop` with one pod that serves.
-pub(super) fn broker(name: &str) -> Broker {
+pub(crate) fn broker(name: &str) -> Broker {
     serde_json::from_value(json!({
         "apiVersion": "cmq.dev/v1alpha1",
         "kind": "Broker",
@@ -47,6 +47,6 @@ pub(super) fn broker(name: &str) -> Broker {
 }
 
 /// A dead-letter rule that names this Queue.
-pub(super) fn dead_letters(to: &str) -> Value {
+pub(crate) fn dead_letters(to: &str) -> Value {
     json!({ "deadLetter": { "queueRef": { "name": to }, "maxReceiveCount": 5 } })
 }
