@@ -1,26 +1,19 @@
 //! When a new Queue or Topic may take its name on a Broker that namespaces share.
 
-use cmq_crds::broker::Broker;
-use cmq_crds::broker::sharing::Naming;
+use cmq_crds::current::Broker;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 
-use crate::broker::build::policy;
+use crate::broker::render::policy;
 use crate::broker::served;
+use crate::broker_state;
+use crate::broker_state::{is_per_namespace, unfinished_upgrade};
 use crate::context::Context;
 use crate::labels::{self, ADOPT};
 use crate::reason::Reason;
-use crate::sharing;
+use crate::remembered::Remembered;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-
-/// The first engine version that only brokers with qualified names can run.
-const ENGINE_VERSION: i64 = 3;
-
-/// Whether the spec of a Broker gives each namespace its own names.
-pub(crate) fn is_per_namespace(broker: &Broker) -> bool {
-    sharing::of(broker).naming == Some(Naming::PerNamespace)
-}
 
 /// The name that an undeclared object wants.
 pub(crate) struct Claim<'a> {
@@ -39,10 +32,9 @@ impl Claim<'_> {
     /// be about to come back. This goes before the checks of the Broker's health, whose verdicts would replace the remembered one.
     pub(crate) fn check(&self, context: &Context, object: &impl Resource) -> Result<(), Verdict> {
         let Self { name, broker, is_taken, conditions, reason } = *self;
-        let refusal = format!("another namespace had the name {name} on Broker {broker} first");
-        let was_refused = conditions.iter().any(|condition| condition.message.starts_with(&refusal));
-        let has_own_names = context.brokers.get(broker).is_some_and(|broker| is_per_namespace(&broker));
-        if has_own_names || labels::is_on(object, ADOPT) || !(is_taken || was_refused) {
+        let refusal = Remembered::NameRefused { name, broker };
+        let has_own_names = context.brokers().get(broker).is_some_and(|broker| is_per_namespace(&broker));
+        if has_own_names || labels::is_on(object, ADOPT) || !(is_taken || refusal.is_among(conditions)) {
             return Ok(());
         }
         let ways = format!(
@@ -52,19 +44,10 @@ impl Claim<'_> {
     }
 }
 
-/// Why `spec.naming` is not in force under this engine version. A broker of 0.2.0 knows no qualified names: after a rollback, a short
-/// name would lead to the queue of another team.
-pub(crate) fn unfinished_upgrade(broker: &Broker, engine_version: Option<i64>) -> Option<String> {
-    (is_per_namespace(broker) && engine_version < Some(ENGINE_VERSION)).then(|| {
-        let key = Key::of(broker);
-        format!("spec.naming needs engine version {ENGINE_VERSION}, so new Queues and Topics wait until the upgrade of Broker {key} is finished")
-    })
-}
-
 /// What a new queue or topic waits for while pods would give it a shared name, which it would keep, or can be rolled back.
 pub(crate) async fn pending_rollout(context: &Context, broker: &Broker) -> kube::Result<Option<Verdict>> {
     if is_per_namespace(broker)
-        && served::lags_behind_spec(broker)
+        && broker_state::lags_behind_spec(broker)
         && !served::last_pod(context, broker).await?.as_ref().is_some_and(policy::qualifies_names)
     {
         let detail =

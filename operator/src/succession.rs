@@ -2,24 +2,21 @@
 //!
 //! Instead of withdrawing, the predecessor then hands over what it declared. The successor's next reconcile finds it as its own.
 
-use std::fmt::Debug;
-use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::{HandoverKind, HandoverRequest};
-use cmq_crds::broker::Broker;
 use jiff::Timestamp;
-use k8s_openapi::NamespaceResourceScope;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use crate::admin::CallError;
+use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{consent, finalizer, naming};
+use crate::watch::Watchable;
+use crate::{finalizer, naming};
 
 /// How long a deletion waits for the other changes of its sync. Some tools prune before they apply, and `kubectl delete -f` goes in
 /// the order of the file.
@@ -38,42 +35,30 @@ pub(crate) fn is_new(object: &impl Resource, now: Timestamp) -> bool {
         .is_some_and(|created| now.duration_since(created.0).unsigned_abs() < SAME_SYNC)
 }
 
-/// Whether the pods of a Broker can hand over. Otherwise a renamed Subscription is declared beside its predecessor, which drains.
-pub(crate) fn is_supported(broker: &Broker) -> bool {
-    let version = broker.status.as_ref().and_then(|status| status.version.as_deref());
-    !version.is_some_and(|version| ["0.1.", "0.2."].iter().any(|old| version.starts_with(old)))
-}
-
 /// The successor among undeclared objects that want what `predecessor` has: the oldest one that stays in its namespace.
-pub(crate) fn choose<K: Resource>(
+pub(crate) fn choose<K: Watchable>(
     predecessor: &K,
-    candidates: impl IntoIterator<Item = Arc<K>>,
-) -> Option<Arc<K>> {
-    let stays = |found: &Arc<K>| {
+    candidates: impl IntoIterator<Item = InForce<K>>,
+) -> Option<InForce<K>> {
+    let stays = |found: &InForce<K>| {
         found.meta().deletion_timestamp.is_none() && found.namespace() == predecessor.namespace()
     };
     candidates.into_iter().filter(stays).min_by_key(|found| (found.creation_timestamp(), found.name_any()))
 }
 
 /// Makes `successor` the owner on a Broker, and returns the note for an event.
-pub(crate) async fn hand_over<K>(
+pub(crate) async fn hand_over<K: Watchable + Serialize>(
     context: &Context,
     broker: &Key,
     kind: HandoverKind,
-    predecessor: &K,
-    successor: &K,
-) -> Result<String, Verdict>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-        + Clone
-        + Debug
-        + DeserializeOwned
-        + Serialize,
-{
-    consent::check_successor(predecessor, successor)?;
+    predecessor: &InForce<K>,
+    successor: &InForce<K>,
+) -> Result<String, Verdict> {
+    consent::check_successor(predecessor, successor)
+        .map_err(|detail| Verdict::waiting(AnyReason::ConsentRequired, detail))?;
     // A successor that has to wait would leave programs without their binding.
     if matches!(kind, HandoverKind::Queue | HandoverKind::Topic)
-        && let Some(broker) = context.brokers.get(broker)
+        && let Some(broker) = context.brokers().get(broker)
         && let Some(verdict) = naming::pending_rollout(context, &broker).await?
     {
         return Err(verdict);

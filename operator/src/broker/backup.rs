@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_crds::broker::Broker;
+use cmq_crds::current::Broker;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{Pod, PodSpec, Secret};
@@ -10,14 +10,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use kube::api::ListParams;
 
-use super::build::backup::cron_job_with;
-use super::model::Model;
 use super::refusal::Refusal;
+use super::render::Model;
+use super::render::backup::cron_job;
 use super::{Error, pods};
-use crate::condition::{self, AnyFinding, ConditionType, State};
+use crate::broker_state::backup_trouble;
+use crate::condition::{AnyFinding, ConditionType, State};
 use crate::context::Context;
 use crate::reason::{AnyReason, Reason};
-use crate::{apply, carried, labels, names};
+use crate::remembered::Remembered;
+use crate::{apply, labels, names};
 
 mod references;
 
@@ -39,7 +41,7 @@ pub(super) async fn ensure(
     let client = &context.client;
     let secrets = context.api::<Secret>(model.namespace);
     let certificate = names::backup_tls_secret(model.name);
-    let Some(mut backup) = carried::broker_spec(broker).backup else {
+    let Some(mut backup) = broker.spec.backup.clone() else {
         let cron_jobs = context.api::<CronJob>(model.namespace);
         apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
         return apply::remove(&secrets, broker, &certificate).await.map(Ok);
@@ -53,7 +55,7 @@ pub(super) async fn ensure(
     }
     // A Job that cannot start would hold up those of a corrected spec.
     backup.suspend |= missing.is_some();
-    let refused = match cron_job_with(model, &backup, served) {
+    let refused = match cron_job(model, &backup, served) {
         Ok(wanted) => apply::child(client, broker, wanted).await.err().map(|error| Error::from(error).sort()),
         Err(problem) => Some(Ok(Refusal::new(Reason::Invalid, problem))),
     };
@@ -92,8 +94,10 @@ pub(super) async fn observe(context: &Context, broker: &Broker) -> kube::Result<
     let pods = context.api::<Pod>(&namespace).list(&ours).await?.items;
     let Runs { success, failure, .. } = runs(known.clone(), &jobs, &pods, context.clock.now());
     // To delete a Job that has failed makes no backup.
-    let earlier = trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
-    let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| why.starts_with(&about(job, ""))));
+    let earlier =
+        backup_trouble(broker).filter(|(reason, _)| *reason == Reason::BackupFailed && success == known);
+    let is_about = |job: &Job, why| Remembered::BackupFailed { job: &job.name_any() }.is_in(why);
+    let of_deleted = earlier.filter(|(_, why)| !jobs.iter().any(|job| is_about(job, why)));
     let failure = failure.or(of_deleted.map(|(_, why)| why.to_owned()));
     let fresh_for = fresh_for(context, broker, success.clone()).await?;
     Ok(Runs { success, failure, fresh_for })
@@ -105,7 +109,7 @@ async fn fresh_for(
     broker: &Broker,
     mut since: Option<Time>,
 ) -> kube::Result<Option<Duration>> {
-    let Some(seconds) = carried::broker_spec(broker).backup.and_then(|backup| backup.max_age_seconds) else {
+    let Some(seconds) = broker.spec.backup.as_ref().and_then(|backup| backup.max_age_seconds) else {
         return Ok(None);
     };
     if since.is_none() {
@@ -122,7 +126,7 @@ fn time_left(max_age_seconds: i32, since: Timestamp, now: Timestamp) -> Duration
 }
 
 fn about(job: &Job, what: &str) -> String {
-    format!("Job {}: {what}", job.name_any())
+    format!("{}{what}", Remembered::BackupFailed { job: &job.name_any() })
 }
 
 fn runs(known: Option<Time>, jobs: &[Job], pods: &[Pod], now: Timestamp) -> Runs {
@@ -174,7 +178,7 @@ pub(super) fn finding(
         (Some(Ok(())), None) if backup.schedule.is_empty() => plain(State::True, AnyReason::BackupOnDemand),
         (Some(Ok(())), None) => plain(State::True, AnyReason::BackupScheduled),
         // The look has not come to the CronJob, so that is as it was.
-        (None, None) => trouble(broker)
+        (None, None) => backup_trouble(broker)
             .filter(|(reason, _)| !matches!(reason, AnyReason::BackupFailed | AnyReason::BackupStale))
             .map(|(reason, message)| (State::False, reason, message)),
     };
@@ -191,12 +195,6 @@ pub(super) fn finding(
         ));
     }
     found.map(|(state, reason, message)| AnyFinding::new(ConditionType::BackupReady, state, reason, message))
-}
-
-/// What the status of a Broker says to be wrong with its backups.
-pub(crate) fn trouble(broker: &Broker) -> Option<(AnyReason, &str)> {
-    let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::BackupReady)?;
-    Some((AnyReason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
 }
 
 #[cfg(test)]

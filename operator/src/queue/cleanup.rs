@@ -3,36 +3,26 @@
 use std::time::Duration;
 
 use cmq_admin::QueueRow;
-use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::queue::{DeletionPolicy, Queue};
+use cmq_crds::current::{Broker, Queue};
+use cmq_crds::queue::DeletionPolicy;
 use futures_util::future::join_all;
 use kube::ResourceExt;
 
-use super::dereference::is_shut_out;
-use super::neighbours::broker_of;
-use super::status::was_declared;
-use super::{counts, declare, inheritance, missed_rename, successor};
+use super::{counts, inheritance, missed_rename, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
+use crate::consent::InForce;
 use crate::context::Context;
+use crate::namespaces::is_shut_out;
+use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
+use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
-use crate::{binding, finalizer, labels, namespaces, topics};
+use crate::{binding, broker_state, finalizer, labels, namespaces, topics};
 
-/// How long a broker that does not answer is waited for, where nothing is lost by not waiting.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Names in a message at most.
 const NAMES_MAX: usize = 5;
-
-/// How a deletion stands.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Cleanup {
-    /// The finalizer can go; what to tell the user.
-    Done(AnyReason, String),
-    /// It cannot yet.
-    Blocked(Verdict),
-}
 
 /// What decides about a deletion before the broker is asked.
 #[derive(Clone, Debug)]
@@ -113,7 +103,7 @@ enum Step {
 ///
 /// # Errors
 /// When the API server fails or refuses.
-pub(super) async fn clean_up(context: &Context, queue: &Queue) -> kube::Result<Cleanup> {
+pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube::Result<Cleanup> {
     let next = successor::find(context, queue);
     let mut facts = facts(context, queue, next.is_some()).await?;
     let hold = missed_rename::hold(context, queue).filter(|_| !facts.is_renamed && !facts.namespace_goes);
@@ -168,26 +158,14 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
     let forced = labels::is_on(queue, labels::FORCE_DELETE);
     let own_broker = queue.has_own_broker();
-    let brokers = context.api::<Broker>(&broker_key.namespace);
-    let broker = match brokers.get_opt(&broker_key.name).await {
-        _ if forced => None,
-        // Its namespace is not looked after, or was deleted and took our rights along. A Broker that the watch knows is waited for.
-        Err(kube::Error::Api(status))
-            if status.is_forbidden()
-                && broker_key.namespace != key.namespace
-                && context.brokers.get(&broker_key).is_none() =>
-        {
-            None
-        }
-        broker => broker?,
-    };
+    let broker = if forced { None } else { deletion::current_broker(queue, context, &broker_key).await? };
     let namespace_goes = !forced && namespaces::ends(&context.client, &key.namespace).await?;
     let mut guests = Vec::new();
     for (other, facts) in context.neighbours.on_broker(&broker_key) {
         if !own_broker || other == key || !facts.bound {
             continue;
         }
-        match (context.queues.get(&other), &broker) {
+        match (context.queues().get(&other), &broker) {
             (Some(guest), Some(broker)) if is_shut_out(&context.client, &guest, broker).await? => {}
             _ => guests.push((other, facts)),
         }
@@ -196,12 +174,12 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     let (leaving_sources, sources): (Vec<_>, Vec<_>) =
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {
-        let source = context.queues.get(source);
+        let source = context.queues().get(source);
         source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
     };
     // Such a source waits for this queue to be made anew: a closed queue takes no new sources.
     let lacks_rule = |source: &Key| {
-        let source = context.queues.get(source);
+        let source = context.queues().get(source);
         let in_force = source.as_ref().and_then(|source| source.status.as_ref()?.attributes.as_ref());
         in_force.is_some_and(|attributes| attributes.dead_letter_queue.is_none())
     };
@@ -238,7 +216,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         leaving: leaving.into_iter().map(|(key, _)| key).collect(),
         volumes_stay,
         volumes_adopted,
-        waited: context.silences.since(&key).map(|since| since.elapsed()).unwrap_or_default(),
+        waited: deletion::waited(queue, context),
         key,
         broker: broker_key,
     })
@@ -250,7 +228,7 @@ fn state(broker: Option<&Broker>, owner: Option<String>) -> BrokerState {
     if owner.is_some_and(|uid| !broker.owner_references().iter().any(|owner| owner.uid == uid)) {
         return BrokerState::Foreign;
     }
-    if declare::is_stopped(broker) {
+    if broker_state::is_stopped(broker) {
         return BrokerState::Stopped;
     }
     // With our finalizer it serves on until its last queue is withdrawn.

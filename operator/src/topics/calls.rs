@@ -4,10 +4,11 @@ use cmq_admin::topics::{
     Declarations, Outcome, Outcomes, SubscriptionDeletion, SubscriptionStatus, Withdrawal,
 };
 
-use super::{Declarable, deliveries, object_name};
+use super::{PubSubKind, deliveries, object_name};
 use crate::admin::CallError;
+use crate::coarse::two_digits;
+use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue::coarse::two_digits;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -41,10 +42,10 @@ pub(super) async fn declare<T>(
 }
 
 /// Withdraws one object, and returns how many messages that dropped.
-pub(super) async fn withdraw<K: Declarable>(
+pub(super) async fn withdraw<K: PubSubKind>(
     context: &Context,
     broker: &Key,
-    object: &K,
+    object: &InForce<K>,
     policy: SubscriptionDeletion,
 ) -> Result<u64, Verdict> {
     let request = |policy| K::withdrawal(Withdrawal::new(object_name(&Key::of(object)), policy));
@@ -53,8 +54,10 @@ pub(super) async fn withdraw<K: Declarable>(
         Err(verdict) if verdict.reason == AnyReason::EngineWaits => Ok(0),
         // A broker of 0.2.0 always drops the backlog, so the operator applies the policy.
         Err(verdict) if verdict.reason == AnyReason::BrokerTooOld => {
-            let known =
-                object.subscriptions(context).into_iter().map(|found| (Key::of(&*found), found)).collect();
+            let known = K::subscriptions(object, context)
+                .into_iter()
+                .map(|found| (Key::of(&*found), found))
+                .collect();
             let rows = deliveries::poll(context, broker, &known).await?;
             if policy != SubscriptionDeletion::Delete
                 && let Some(status) = rows.values().find(|status| status.row.backlog > 0)

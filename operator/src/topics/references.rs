@@ -1,23 +1,20 @@
 //! Resolves what Topics and Subscriptions refer to, and checks that they may use it.
 
-use std::sync::Arc;
-
-use cmq_crds::broker::Broker;
-use cmq_crds::current::{Subscription, Topic};
-use cmq_crds::queue::Queue;
+use cmq_crds::current::{Broker, Subscription, Topic};
 use cmq_crds::reference::{QueueRef, SecretKeyRef};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
-use super::{Declarable, is_deleting};
+use super::{PubSubKind, is_deleting};
+use crate::broker_state::{is_stopped, serves};
+use crate::consent::InForce;
 use crate::context::Context;
-use crate::finalizer;
-use crate::queue::declare::{is_stopped, serves};
-use crate::queue::dereference::consents;
-use crate::queue::neighbours::broker_of;
+use crate::namespaces::is_admitted;
+use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
+use crate::{finalizer, queue_state};
 
 pub(super) fn broker_key(topic: &Topic) -> Key {
     let reference = &topic.spec.broker_ref;
@@ -46,13 +43,13 @@ pub(super) fn name_in(arn: &str) -> &str {
 pub(super) async fn broker(
     context: &Context,
     key: &Key,
-    object: &impl Declarable,
-) -> Result<Arc<Broker>, Verdict> {
-    let broker = context.brokers.get(key);
+    object: &impl PubSubKind,
+) -> Result<InForce<Broker>, Verdict> {
+    let broker = context.brokers().get(key);
     let broker = broker
         .ok_or_else(|| Verdict::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
     let namespace = Key::of(object).namespace;
-    if !consents(&context.client, &broker, &namespace).await? {
+    if !is_admitted(&context.client, &broker, &namespace).await? {
         let detail = format!("Broker {key} does not serve objects of namespace {namespace}");
         return Err(Verdict::user_error(AnyReason::NamespaceNotAllowed, detail));
     }
@@ -81,7 +78,7 @@ pub(super) fn address(broker: &Broker) -> Option<String> {
 }
 
 /// The Topic of a Subscription, if that can subscribe to it now.
-pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<Arc<Topic>, Verdict> {
+pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<InForce<Topic>, Verdict> {
     let (key, namespace) = (topic_key(subscription), Key::of(subscription).namespace);
     let missing = |detail| Err(Verdict::waiting(AnyReason::TopicMissing, detail));
     match context.pubsub.topics.view().get(&key) {
@@ -107,20 +104,16 @@ pub(super) fn queue_name(
 ) -> Result<String, Verdict> {
     let key = Key::new(namespace, &*reference.name);
     let missing = |detail| Err(Verdict::waiting(AnyReason::QueueMissing, detail));
-    match context.queues.get(&key) {
+    match context.queues().get(&key) {
         None => missing(not_found(context, "Queue", &key)),
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));
             Err(Verdict::user_error(AnyReason::QueueOnOtherBroker, detail))
         }
         // Its wire name may belong to another Queue.
-        Some(queue) if !queue_was_declared(&queue) => missing(format!("Queue {key} is not ready")),
+        Some(queue) if !queue_state::was_declared(&queue) => missing(format!("Queue {key} is not ready")),
         Some(queue) => Ok(queue.wire_name().to_owned()),
     }
-}
-
-pub(super) fn queue_was_declared(queue: &Queue) -> bool {
-    queue.status.as_ref().is_some_and(|status| status.attributes.is_some())
 }
 
 /// The text under a key of a Secret, without the line break that files end in.

@@ -1,0 +1,360 @@
+//! What Queues have to do with each other: who shares a Broker, a name on the wire, a dead-letter queue.
+//!
+//! Fed by every event of the watches, so that a reconcile finds its neighbours without walking all Queues, and so that a
+//! change wakes exactly those whom it concerns.
+
+use std::borrow::Borrow;
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::{PoisonError, RwLock, RwLockReadGuard};
+
+use cmq_crds::current::{Broker, Queue};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::ResourceExt;
+use kube::runtime::watcher::Event;
+
+use crate::condition::{self, ConditionType};
+use crate::queue_state::{broker_of, is_on_broker};
+use crate::reason::AnyReason;
+use crate::wakes::Key;
+use crate::watch::map_event;
+use crate::{broker_state, finalizer, labels};
+
+/// What neighbours need to know of a Queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Facts {
+    /// UID of the object.
+    pub uid: String,
+    /// When it was made; of two objects that want the same the older has it.
+    pub created: Option<Timestamp>,
+    /// Whether it is being deleted.
+    pub deleting: bool,
+    /// The Broker that it is on.
+    pub broker: Key,
+    /// Whether it made that Broker.
+    pub own_broker: bool,
+    /// Its name on the wire.
+    pub wire_name: String,
+    /// Whether it is FIFO.
+    pub fifo: bool,
+    /// The Queue where its dead letters go.
+    pub dead_letter: Option<Key>,
+    /// Whether the broker has it as declared.
+    pub declared: bool,
+    /// Whether it gets no further without a person.
+    pub stalled: bool,
+    /// Whether the broker may know it: it has our finalizer.
+    pub bound: bool,
+    /// Whether it wants a Secret for programs.
+    pub has_binding: bool,
+}
+
+impl Facts {
+    fn of(queue: &Queue) -> Self {
+        let namespace = queue.namespace().unwrap_or_default();
+        Self {
+            uid: queue.uid().unwrap_or_default(),
+            created: queue.creation_timestamp().map(|time| time.0),
+            deleting: queue.metadata.deletion_timestamp.is_some(),
+            broker: broker_of(queue),
+            own_broker: queue.has_own_broker(),
+            wire_name: queue.wire_name().to_owned(),
+            fifo: queue.spec.fifo.is_some(),
+            dead_letter: queue
+                .spec
+                .dead_letter
+                .as_ref()
+                .map(|rule| Key::new(namespace, rule.queue_ref.name.clone())),
+            declared: is_on_broker(queue),
+            stalled: labels::is_paused(queue)
+                || queue
+                    .status
+                    .as_ref()
+                    .is_some_and(|status| condition::is_true(&status.conditions, ConditionType::Stalled)),
+            bound: finalizer::is_set(queue),
+            has_binding: queue.spec.binding_secret_name.is_some(),
+        }
+    }
+}
+
+/// What Queues need to know of a Broker.
+#[derive(Clone, Debug, PartialEq)]
+struct BrokerFacts {
+    /// What decides about all its Queues.
+    shared: serde_json::Value,
+    /// What only the Queue shows that made it.
+    own: serde_json::Value,
+    /// What only Secrets for programs depend on. It changes with every pod that starts again.
+    lags_behind_spec: bool,
+}
+
+impl BrokerFacts {
+    fn of(broker: &Broker) -> Self {
+        let status = broker.status.clone().unwrap_or_default();
+        let ready = condition::find(&status.conditions, ConditionType::Ready);
+        let serves = broker_state::serves(broker);
+        let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
+        let said = |condition: &Condition| {
+            [&condition.type_, &condition.status, &condition.reason, &condition.message].map(Clone::clone)
+        };
+        let shared = serde_json::json!([
+            broker.metadata.uid,
+            broker.metadata.deletion_timestamp,
+            broker.annotations().get(labels::MAY_ADOPT),
+            broker_state::is_stopped(broker),
+            broker_state::lacks_shards(broker),
+            broker.spec.replicas,
+            broker.spec.allowed_namespaces,
+            broker_state::is_per_namespace(broker).then_some([status.engine_version]),
+            broker.spec.tls.client,
+            status.address,
+            broker.spec.access,
+            broker.spec.account_id,
+            broker.spec.sharing.region,
+            // Binding Secrets have the authorities, which change with a rotation.
+            certificates.map(|certificates| &certificates.reason),
+            serves,
+            broker_state::is_open(broker),
+            broker_state::ready_reason(broker) == Some(AnyReason::PolicyNotEnforced),
+            ready.filter(|_| !serves).map(said),
+            broker_state::volume_trouble(broker).map(|(_, message)| message),
+        ]);
+        let own = serde_json::json!([
+            broker.metadata.generation,
+            status.observed_generation,
+            status.ready_replicas,
+            status.replicas,
+            status.selector,
+            status.conditions.iter().map(said).collect::<Vec<_>>(),
+        ]);
+        Self { shared, own, lags_behind_spec: broker_state::lags_behind_spec(broker) }
+    }
+}
+
+/// Whom a change concerns.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Concerned {
+    /// Queues.
+    pub queues: BTreeSet<Key>,
+    /// Brokers.
+    pub brokers: BTreeSet<Key>,
+}
+
+/// All Queues by what they share. Bounded by the number of objects.
+#[derive(Debug, Default)]
+pub struct Neighbours(RwLock<Index>);
+
+#[derive(Debug, Default)]
+struct Index {
+    queues: HashMap<Key, Facts>,
+    by_broker: HashMap<Key, BTreeSet<Key>>,
+    by_own_broker: HashMap<Key, BTreeSet<Key>>,
+    by_wire_name: HashMap<(Key, String), BTreeSet<Key>>,
+    by_dead_letter: HashMap<Key, BTreeSet<Key>>,
+    brokers: HashMap<Key, BrokerFacts>,
+}
+
+/// The part of the scope that a watch covers, and what its current list has named so far.
+#[derive(Debug, Default)]
+pub struct Part {
+    namespace: Option<String>,
+    listed: HashSet<Key>,
+}
+
+impl Part {
+    /// A watch of one namespace, or of all.
+    pub fn new(namespace: Option<&str>) -> Self {
+        Self { namespace: namespace.map(str::to_owned), listed: HashSet::new() }
+    }
+
+    fn covers(&self, key: &Key) -> bool {
+        self.namespace.as_deref().is_none_or(|namespace| namespace == &*key.namespace)
+    }
+
+    /// After a list, what is known and was not in it.
+    fn unlisted<'a>(&mut self, known: impl Iterator<Item = &'a Key>) -> Vec<Key> {
+        let listed = std::mem::take(&mut self.listed);
+        known.filter(|key| self.covers(key) && !listed.contains(*key)).cloned().collect()
+    }
+}
+
+impl Neighbours {
+    fn read(&self) -> RwLockReadGuard<'_, Index> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes an event of the watch of Queues, and says whom it concerns beside the object itself.
+    pub(crate) fn note_queue(&self, part: &mut Part, event: &Event<impl Borrow<Queue>>) -> Concerned {
+        let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut concerned = Concerned::default();
+        match map_event(event, |object| object.borrow()) {
+            Event::Apply(queue) => index.put(Key::of(queue), Facts::of(queue), &mut concerned),
+            Event::InitApply(queue) => {
+                part.listed.insert(Key::of(queue));
+                index.put(Key::of(queue), Facts::of(queue), &mut concerned);
+            }
+            Event::Delete(queue) => index.remove(&Key::of(queue), &mut concerned),
+            Event::Init => part.listed.clear(),
+            Event::InitDone => {
+                for key in part.unlisted(index.queues.keys()) {
+                    index.remove(&key, &mut concerned);
+                }
+            }
+        }
+        concerned
+    }
+
+    /// Takes an event of the watch of Brokers, and says whom it concerns beside the object itself.
+    pub(crate) fn note_broker(&self, part: &mut Part, event: &Event<impl Borrow<Broker>>) -> Concerned {
+        let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let (mut changed, mut makers, mut bindings) = (Vec::new(), Vec::new(), None);
+        match map_event(event, |object| object.borrow()) {
+            Event::Apply(broker) | Event::InitApply(broker) => {
+                let (key, facts) = (Key::of(broker), BrokerFacts::of(broker));
+                if matches!(event, Event::InitApply(_)) {
+                    part.listed.insert(key.clone());
+                }
+                match index.brokers.insert(key.clone(), facts.clone()) {
+                    Some(before) if before == facts => {}
+                    Some(before) if before.shared == facts.shared => {
+                        bindings = (before.lags_behind_spec != facts.lags_behind_spec).then(|| key.clone());
+                        makers.extend(index.by_own_broker.get(&key).into_iter().flatten().cloned());
+                    }
+                    _ => changed.push(key),
+                }
+            }
+            Event::Delete(broker) => changed.push(Key::of(broker)),
+            Event::Init => part.listed.clear(),
+            Event::InitDone => changed = part.unlisted(index.brokers.keys()),
+        }
+        if matches!(event, Event::Delete(_) | Event::InitDone) {
+            changed.iter().for_each(|key| drop(index.brokers.remove(key)));
+        }
+        let on = |broker| index.by_broker.get(broker).into_iter().flatten();
+        let has_binding = |key: &&Key| index.queues.get(*key).is_some_and(|queue| queue.has_binding);
+        let queues = changed.iter().flat_map(on).chain(bindings.iter().flat_map(on).filter(has_binding));
+        Concerned { queues: queues.cloned().chain(makers).collect(), brokers: BTreeSet::new() }
+    }
+
+    /// What is known of a Queue.
+    pub fn get(&self, key: &Key) -> Option<Facts> {
+        self.read().queues.get(key).cloned()
+    }
+
+    /// Queues on a Broker.
+    pub fn on_broker(&self, broker: &Key) -> Vec<(Key, Facts)> {
+        let index = self.read();
+        index.facts(index.by_broker.get(broker))
+    }
+
+    /// The Queue whose own Broker this is. If the names of several map to it, the one that got it has the finalizer.
+    pub fn owner_of(&self, broker: &Key) -> Option<(Key, Facts)> {
+        let index = self.read();
+        index.facts(index.by_own_broker.get(broker)).into_iter().max_by_key(|(_, facts)| facts.bound)
+    }
+
+    /// Queues whose dead letters go to this one.
+    pub fn sources(&self, target: &Key) -> Vec<(Key, Facts)> {
+        let index = self.read();
+        index.facts(index.by_dead_letter.get(target))
+    }
+
+    /// Whether the dead letters of `from` reach `to`, directly or through other Queues.
+    pub fn leads_to(&self, from: &Key, to: &Key) -> bool {
+        self.read().downstream(from).contains(to)
+    }
+
+    /// Queues that want the same name on the wire of the same Broker.
+    pub fn of_wire_name(&self, broker: &Key, wire_name: &str) -> Vec<(Key, Facts)> {
+        let index = self.read();
+        index.facts(index.by_wire_name.get(&(broker.clone(), wire_name.to_owned())))
+    }
+
+    /// Brokers that have Queues.
+    pub fn brokers(&self) -> HashSet<Key> {
+        self.read().by_broker.keys().cloned().collect()
+    }
+}
+
+impl Index {
+    /// The chain of dead-letter queues behind a Queue. It includes the Queue itself only in a cycle.
+    fn downstream(&self, key: &Key) -> HashSet<&Key> {
+        let target = |key: &Key| self.queues.get(key)?.dead_letter.as_ref();
+        let (mut chain, mut next) = (HashSet::new(), target(key));
+        while let Some(key) = next.filter(|key| chain.insert(*key)) {
+            next = target(key);
+        }
+        chain
+    }
+
+    fn facts(&self, keys: Option<&BTreeSet<Key>>) -> Vec<(Key, Facts)> {
+        let known = |key: &Key| Some((key.clone(), self.queues.get(key)?.clone()));
+        keys.into_iter().flatten().filter_map(known).collect()
+    }
+
+    fn put(&mut self, key: Key, facts: Facts, concerned: &mut Concerned) {
+        let before = self.queues.get(&key).cloned();
+        if before.as_ref() == Some(&facts) {
+            return;
+        }
+        if let Some(before) = &before {
+            self.concern(&key, before, concerned);
+            self.unlink(&key, before);
+        }
+        self.by_broker.entry(facts.broker.clone()).or_default().insert(key.clone());
+        if facts.own_broker {
+            self.by_own_broker.entry(facts.broker.clone()).or_default().insert(key.clone());
+        }
+        let wire_name = (facts.broker.clone(), facts.wire_name.clone());
+        self.by_wire_name.entry(wire_name).or_default().insert(key.clone());
+        if let Some(target) = &facts.dead_letter {
+            self.by_dead_letter.entry(target.clone()).or_default().insert(key.clone());
+        }
+        self.queues.insert(key.clone(), facts.clone());
+        self.concern(&key, &facts, concerned);
+        concerned.queues.remove(&key);
+    }
+
+    fn remove(&mut self, key: &Key, concerned: &mut Concerned) {
+        if let Some(before) = self.queues.remove(key) {
+            self.concern(key, &before, concerned);
+            self.unlink(key, &before);
+            concerned.queues.remove(key);
+        }
+    }
+
+    fn unlink(&mut self, key: &Key, facts: &Facts) {
+        fn take<K: std::hash::Hash + Eq>(map: &mut HashMap<K, BTreeSet<Key>>, of: &K, key: &Key) {
+            if let Some(keys) = map.get_mut(of) {
+                keys.remove(key);
+                if keys.is_empty() {
+                    map.remove(of);
+                }
+            }
+        }
+        take(&mut self.by_broker, &facts.broker, key);
+        take(&mut self.by_own_broker, &facts.broker, key);
+        take(&mut self.by_wire_name, &(facts.broker.clone(), facts.wire_name.clone()), key);
+        if let Some(target) = &facts.dead_letter {
+            take(&mut self.by_dead_letter, target, key);
+        }
+    }
+
+    /// Those to whom it matters that a Queue has these facts, or had them.
+    fn concern(&self, key: &Key, facts: &Facts, concerned: &mut Concerned) {
+        concerned.queues.extend(self.by_dead_letter.get(key).into_iter().flatten().cloned());
+        concerned.queues.extend(facts.dead_letter.clone());
+        // A cycle that closes or opens changes the verdict of all its members.
+        let chain = self.downstream(key);
+        if chain.contains(key) {
+            concerned.queues.extend(chain.into_iter().cloned());
+        }
+        let rivals = self.by_wire_name.get(&(facts.broker.clone(), facts.wire_name.clone()));
+        concerned.queues.extend(rivals.into_iter().flatten().cloned());
+        concerned.queues.extend(self.by_own_broker.get(&facts.broker).into_iter().flatten().cloned());
+        concerned.brokers.insert(facts.broker.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests;
