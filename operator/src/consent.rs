@@ -50,16 +50,22 @@ pub(crate) struct Review {
     held: Option<String>,
     /// The blocks of [`KEPT_AS_WRITTEN`] that the spec has.
     written: Vec<(&'static str, Value)>,
+    /// The hash of the spec in force. The rollback of a CRD prunes fields without a new generation.
+    spec_hash: u64,
 }
 
 impl Review {
     /// Changes whenever the outcome of the review does, which can happen within one generation.
     pub(crate) fn fingerprint(&self) -> u64 {
-        let mut hasher = DefaultHasher::new();
         let accepted = self.accepted.as_ref().map(|it| (&it.spec, &it.used_consents));
-        (accepted, self.is_unrecorded, &self.held).hash(&mut hasher);
-        hasher.finish()
+        hash((accepted, self.is_unrecorded, &self.held, self.spec_hash))
     }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
 }
 
 /// Gives an object of our kinds the spec that is in force. Pure.
@@ -88,7 +94,8 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     let accepted = needs_record.then(|| Accepted::new(object["spec"].to_string(), Vec::from_iter(used)));
     let written =
         KEPT_AS_WRITTEN.into_iter().filter_map(|at| Some((at, object["spec"].pointer(at)?.clone())));
-    Review { is_unrecorded: accepted != recorded, accepted, held, written: written.collect() }
+    let spec_hash = hash(&object["spec"]);
+    Review { is_unrecorded: accepted != recorded, accepted, held, written: written.collect(), spec_hash }
 }
 
 /// Fails if a renamed object leaves out protective fields of its predecessor without consent.

@@ -12,7 +12,7 @@ use super::Review;
 
 /// An object with the spec that is in force, which is not the stored one while that waits for consent. Cheap to clone.
 ///
-/// Whatever writes a status takes this type. An object that was read as a plain `K` was not reviewed, and cannot get there.
+/// Whatever writes a status takes this type, so that no plain `K`, which lacks the review, is passed by mistake.
 #[derive(Clone, Debug)]
 pub(crate) struct InForce<K> {
     object: Arc<K>,

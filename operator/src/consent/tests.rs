@@ -193,3 +193,9 @@ fn in_force_queue(mut object: Value) -> InForce<Queue> {
     object["status"].take();
     InForce::new(Queue::deserialize(object).unwrap(), review)
 }
+
+#[test]
+fn a_field_that_is_pruned_within_a_generation_changes_the_fingerprint() {
+    let fingerprint = |spec: Value| review("Queue", &mut json!({ "spec": spec }), &Value::Null).fingerprint();
+    assert_ne!(fingerprint(json!({ "trace": true })), fingerprint(json!({})));
+}

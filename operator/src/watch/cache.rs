@@ -1,4 +1,7 @@
 //! The objects of one of our kinds as the watch last saw them, each with the spec that is in force.
+//!
+//! A [`Cache`] has a store for each watched namespace, and a [`Feed`] is the watch that fills one. Programs that use the released API also get a
+//! copy in the released type, or fill that copy themselves.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
