@@ -11,7 +11,7 @@ use cmq_crds::{annotation, manifest};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde_json::Value;
 
-const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-crds --test documentation";
+const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-crds documentation";
 
 #[test]
 fn resources_are_documented() {
