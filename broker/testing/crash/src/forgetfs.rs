@@ -157,7 +157,11 @@ impl ForgetFs {
     /// # Errors
     /// A process still uses the files.
     pub fn unmount(mut self) -> io::Result<()> {
-        self.session.take().map_or(Ok(()), BackgroundSession::umount_and_join)
+        match self.session.take().map_or(Ok(()), BackgroundSession::umount_and_join) {
+            // The kernel ends the session with this error if the unmount overtakes the asynchronous release of a file.
+            Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => Ok(()),
+            unmounted => unmounted,
+        }
     }
 }
 
