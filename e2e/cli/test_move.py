@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
+from api_server import ApiServer
 from support import BROKER, CMQ, NEGATIVE, ROOT, aws_client, serve, until
 from test_migration import ATTRIBUTES, TRACE, assert_in_order, create_queue, drain, fill
 
@@ -367,6 +368,25 @@ def test_a_key_that_may_only_send_cannot_move_a_queue_to_itself(start):
     assert "whether the destination is the source" in error and "allow sqs:ChangeMessageVisibility" in error
     [queue] = broker.json("queues", "orders")
     assert (queue["counters"]["sent"], queue["counts"]["ready"]) == (1, 1)
+
+
+def test_a_token_is_enough_to_move_a_queue(broker, start, monkeypatch):
+    with ApiServer(0) as api:
+        Path("issuer.yaml").write_text(api.issuer())
+        Path("token").write_text(api.token("shop", {"audiences": ["main-cmq.platform.svc"], "expirationSeconds": 600}))
+    Path("signing.key").write_text("k" * 32)
+    Path("access.yaml").write_text("- {id: AKIDtest, secret: 'not#a;secret'}")
+    source = start("--identity=.", "--access-keys=access.yaml").ready()
+    source.declare("orders", grants=[{"serviceAccount": "cmq-console", "rights": ["receive"]}])
+    broker.declare("orders")
+    fill(aws_client("sqs", source.client_url), "orders", 5)
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+    monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+    monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "token")
+    monkeypatch.setenv("AWS_ROLE_ARN", "cmq")
+    monkeypatch.setenv("AWS_ENDPOINT_URL_STS", source.client_url)
+    broker.cmq("move", "--from", f"{source.client_url}/000000000000/orders", "orders", "--yes")
+    assert (source.backlog("orders"), broker.backlog("orders")) == (0, 5)
 
 
 def test_the_command_of_the_manual_drains_a_lost_site_with_tls_and_keys(broker, start):

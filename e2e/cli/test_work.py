@@ -157,7 +157,9 @@ def test_a_batch_without_a_clear_success_is_delivered_again(broker, work, action
     queue.wait_empty()
     assert lines("handled") == ["job", "job"]
     assert not any(map(is_running, lines("descendants")))
-    assert reason in worker.stop()
+    log = worker.stop()
+    assert reason in log
+    assert ("Pausing for" in log) == (action in ("exit", "hang"))
 
 
 def test_messages_behind_a_failed_one_of_their_group_follow_it_again(broker, work):

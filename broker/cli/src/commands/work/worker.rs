@@ -149,14 +149,16 @@ impl<H: Handler> Worker<'_, H> {
             }
             reason
         };
-        let reason = tokio::select! {
+        let verdict = tokio::select! {
             biased;
             verdict = self.deliver(batch, deadline) => return verdict,
-            reason = lease_lost => reason,
-            () = sleep_until(deadline) => format!("its batch took longer than --timeout {timeout:?}"),
+            reason = lease_lost => Verdict::Failed(reason),
+            () = sleep_until(deadline) => {
+                Verdict::Unhealthy(format!("its batch took longer than --timeout {timeout:?}"))
+            }
         };
         self.handler.abort();
-        Ok(Verdict::Failed(reason))
+        Ok(verdict)
     }
 
     /// The handler may have ended during the poll. The batch then waits for the next one, unless the pool stops.

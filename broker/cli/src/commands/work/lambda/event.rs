@@ -64,24 +64,31 @@ pub(super) fn verdict(response: &[u8], batch: &[Message]) -> Verdict {
 
 /// A handler that reports no failures may return anything else, or nothing.
 fn failed_ids(response: &[u8], batch: &[Message]) -> Result<Vec<String>> {
-    if !response.trim_ascii_start().starts_with(b"{") {
-        // Such as a report that was encoded twice, or a bare list.
-        let names_failures = String::from_utf8_lossy(response).to_lowercase().contains("itemidentifier");
-        ensure!(
-            !names_failures,
-            "the handler's response names failures, but is no object with batchItemFailures"
-        );
-        return Ok(Vec::new());
-    }
-    let response: BatchResponse =
-        serde_json::from_slice(response).context("the handler's response is malformed")?;
-    let ids =
-        Vec::from_iter(response.batch_item_failures.into_iter().flatten().map(|item| item.item_identifier));
+    let list = if response.trim_ascii_start().starts_with(b"{") {
+        let response: BatchResponse =
+            serde_json::from_slice(response).context("the handler's response is malformed")?;
+        response.batch_item_failures
+    } else {
+        None
+    };
+    ensure!(
+        list.is_some() || !resembles_report(&String::from_utf8_lossy(response), batch),
+        "the handler's response names failures, but is no object with batchItemFailures"
+    );
+    let ids = Vec::from_iter(list.into_iter().flatten().map(|item| item.item_identifier));
     for id in &ids {
         let is_known = batch.iter().any(|message| message.message_id == *id);
         ensure!(is_known, "batchItemFailures lists {id:?}, which is no messageId of its batch");
     }
     Ok(ids)
+}
+
+/// Whether a response has a key of a failure report in any spelling, and an id of its batch. Such a report may be encoded twice, be a bare
+/// list, or lie in the `body` of an HTTP response.
+fn resembles_report(response: &str, batch: &[Message]) -> bool {
+    let letters = response.to_lowercase().replace(['_', '-'], "");
+    ["itemfailures", "itemidentifier"].iter().any(|key| letters.contains(key))
+        && batch.iter().any(|message| response.contains(&message.message_id))
 }
 
 pub(super) fn error_text(body: &[u8]) -> String {
@@ -136,10 +143,28 @@ mod tests {
     }
 
     #[test]
-    fn a_report_in_the_wrong_wrapping_deletes_nothing() {
-        let list = json!([{ "itemIdentifier": "a" }]);
-        for response in [json!(json!({ "batchItemFailures": list }).to_string()), list] {
-            assert!(failed_ids(response.to_string().as_bytes(), &[]).is_err(), "{response}");
+    fn a_report_in_the_wrong_form_deletes_nothing() {
+        let message = json!([{ "MessageId": "0-1", "Body": "", "ReceiptHandle": "" }]);
+        let batch: Vec<Message> = serde_json::from_value(message).unwrap();
+        let failed = |response: &Value| failed_ids(response.to_string().as_bytes(), &batch).ok();
+        let list = json!([{ "itemIdentifier": "0-1" }]);
+        let report = json!({ "batchItemFailures": list });
+        for response in [
+            json!(report.to_string()),
+            json!({ "statusCode": 200, "body": report.to_string() }),
+            json!({ "result": report }),
+            json!({ "batch_item_failures": [{ "item_identifier": "0-1" }] }),
+            json!({ "batch-item-failures": ["0-1"] }),
+            list,
+        ] {
+            assert_eq!(failed(&response), None, "{response}");
+        }
+        for response in [
+            json!({ "statusCode": 200, "handled": ["0-1"] }),
+            json!({ "batch_item_failures": [] }),
+            json!({ "item_identifier": "sku-7" }),
+        ] {
+            assert_eq!(failed(&response), Some(vec![]), "{response}");
         }
     }
 
