@@ -3,6 +3,7 @@
 
 mod change;
 mod command;
+mod dead_copies;
 mod dead_letters;
 mod epochs;
 mod keys;
@@ -287,6 +288,9 @@ impl Catalogue {
                     || self.engine.has_declared_annotations() && command.only_annotates()
                 {
                     return self.relabel(name, labels);
+                }
+                if self.engine.has_ledgers() && *command == CatalogueCommand::keep_dead_copies(name) {
+                    return self.keep_dead_copies(name);
                 }
                 self.patch(name, patch, labels, *sources_max)
             }

@@ -16,7 +16,8 @@ impl Catalogue {
             return Err(CatalogueRefusal::PurgedTooSoon);
         }
         let epoch = old.epoch.checked_add(1).ok_or(CatalogueRefusal::PurgedTooSoon)?;
-        self.store(QueueEntry { epoch, purged_ms: Some(self.stamp_ms), ..QueueEntry::clone(&old) })
+        let labels = old.labels.with_dead_copies(false);
+        self.store(QueueEntry { epoch, labels, purged_ms: Some(self.stamp_ms), ..QueueEntry::clone(&old) })
     }
 
     pub(super) fn rewind(&mut self, name: &str, start_ms: u64) -> Applied {

@@ -16,6 +16,8 @@ pub(super) const REDRIVE_STARTER: &str = "engine:redrive-starter";
 pub(super) const RETAINED_BY: &str = "engine:retained-by";
 /// Empty: the trace is on. A declaration changes it since 3.
 pub(super) const TRACE: &str = "engine:trace";
+/// Empty: a subscription has stored a dead letter in the queue since its last purge. Since 4.
+pub(super) const DEAD_COPIES: &str = "engine:dead-copies";
 /// A line `TIMING<tab>REST` for each schedule, which only the service parses further. Since 3.
 pub(super) const SCHEDULES: &str = "engine:schedules";
 /// A line of Unix milliseconds for each schedule. Since 3: older engines store the schedules of a new queue without these, and such

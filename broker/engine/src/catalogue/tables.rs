@@ -78,7 +78,7 @@ impl Catalogue {
         let put = |id: &QueueId| {
             let entry = &self.queues[&self.names[id]];
             let (epoch, rewinds) = (entry.epoch, entry.rewinds.clone());
-            let (redrive, attributes) = (entry.redrive, entry.attributes.clone());
+            let (redrive, attributes) = (entry.redrive, entry.attributes_in_force());
             Change::Put { queue: *id, epoch, rewinds, redrive, attributes }
         };
         if since < self.complete_below {

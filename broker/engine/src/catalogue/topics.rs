@@ -14,6 +14,7 @@ use crate::limits::{
 };
 
 pub use command::{TopicCommand, TopicPut, TopicRefusal};
+pub(super) use relays::OUTBOX_RETENTION_SECONDS;
 pub use relays::{FENCE_NAME, PARKED_PREFIX};
 
 /// The first engine version with topics.

@@ -1,6 +1,8 @@
 //! Dead-letter queues, their sources, and redrives.
 
+use cmq_engine::catalogue::Change;
 use cmq_engine::row::RowKey;
+use cmq_engine::version::EngineVersion;
 
 use super::*;
 
@@ -26,6 +28,22 @@ fn rows_of_different_times_make_no_circle() {
         [0, 1].map(|id| mixed.attributes_of(QueueId(id)).unwrap().dead_letter.is_some()),
         [true, false]
     );
+}
+
+#[test]
+fn shards_keep_the_dead_letters_of_subscriptions_for_28_days_until_a_purge() {
+    let mut catalogue = Catalogue::default();
+    _ = catalogue.apply(&CatalogueCommand::Raise(EngineVersion { number: 4, program: "test".into() }), 0);
+    let declare = || Put { mode: PutMode::Declare, ..create("dead") }.into();
+    let purge = CatalogueCommand::Purge { name: "dead".into(), wait_ms: 0 };
+    let keep = CatalogueCommand::keep_dead_copies("dead");
+    for (command, days) in [(declare(), 4), (keep, 28), (declare(), 28), (purge, 4)] {
+        catalogue.apply(&command, 0).0.unwrap();
+        let (_, _, changes) = catalogue.changes_since(0, usize::MAX);
+        let [Change::Put { attributes, .. }] = &changes[..] else { panic!("{changes:?}") };
+        assert_eq!(attributes.retention_seconds, days * 86_400, "{command:?}");
+        assert_eq!(catalogue.attributes_of(QueueId(0)).unwrap().retention_seconds, 4 * 86_400);
+    }
 }
 
 #[test]

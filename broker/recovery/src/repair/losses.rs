@@ -180,7 +180,7 @@ impl Search<'_> {
     /// Whether a queue is there, and would not let a message expire at once.
     fn keeps(&self, group: &GroupImage, queue: QueueId, sent_ms: u64, now_ms: u64) -> bool {
         let floor = group.shard().map(|shard| shard.retention_floor(queue)).unwrap_or_default();
-        let attributes = self.catalogue.attributes_of(queue);
+        let attributes = self.catalogue.attributes_in_force(queue);
         attributes.is_some_and(|of| now_ms < floor.expires_ms(of.retention_seconds, sent_ms))
     }
 

@@ -125,7 +125,7 @@ async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
             groups,
             dead_letter_queues.contains(&queue.id),
         );
-        let holder = Holder::new(queue.id, subject, &queue.attributes, &[reading], now_ms);
+        let holder = Holder::new(queue.id, subject, &queue.attributes_in_force(), &[reading], now_ms);
         holders.push(Holder { blocked_messages: groups.blocked_messages, ..holder });
     }
     Ok(holders)

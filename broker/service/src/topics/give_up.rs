@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::catalogue::{CatalogueCommand, QueueEntry};
+use cmq_replication::{Reply, Request};
 
 use super::copy::MessageCopy;
 use super::faults::Fault;
 use super::{CopySender, FailureCause, GiveUpReason, Subscription, TopicError};
-use crate::Core;
 use crate::types::ServiceError;
+use crate::{Core, failure};
 
 impl Core {
     /// Notes that the target queue will never take a copy, and returns the error.
@@ -18,6 +19,18 @@ impl Core {
             format!("a message is too large for queue {name}, or has too many attributes or an empty body");
         subscription.activity.failed(FailureCause::QueueFull, &error, self.clock().0);
         error
+    }
+
+    /// Lets a dead-letter queue keep copies for as long as their backlog would have.
+    async fn keep_dead_copies(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
+        if queue.keeps_dead_copies() || !self.has_ledgers().await? {
+            return Ok(());
+        }
+        match self.node.request(Request::Catalogue(CatalogueCommand::keep_dead_copies(&queue.name))).await {
+            Reply::Catalogue(Ok(_)) => Ok(()),
+            Reply::Catalogue(Err(_)) => Err(ServiceError::QueueMissing(queue.name.to_string())),
+            other => Err(failure(other)),
+        }
     }
 
     /// Creates the queue when it is first needed.
@@ -56,7 +69,10 @@ impl CopySender {
         let taker = |copy: &MessageCopy| dead_letters.clone().filter(|queue| copy.fits(queue));
         for run in copies.chunk_by(|one, next| taker(one).is_some() == taker(next).is_some()) {
             let queue = match taker(&run[0]) {
-                Some(queue) => queue,
+                Some(queue) => {
+                    self.core.keep_dead_copies(&queue).await?;
+                    queue
+                }
                 None if Fault::DropInsteadOfPark.is_active() => continue,
                 None => self.core.parked_queue_of(subscription).await?,
             };

@@ -17,7 +17,7 @@ pub const PARKED_PREFIX: &str = "parked:";
 /// The name of the entry that holds up transfers while a backup captures the shards. It has the role of a topic, and counts as none.
 pub const FENCE_NAME: &str = "fence:backup";
 /// Twice the age at which the service takes a copy out of its outbox, so that a dead-letter queue can be waited for.
-const OUTBOX_RETENTION_SECONDS: u32 = 28 * 86_400;
+pub(in crate::catalogue) const OUTBOX_RETENTION_SECONDS: u32 = 28 * 86_400;
 
 impl QueueEntry {
     /// Whether it is the entry of [`FENCE_NAME`].
