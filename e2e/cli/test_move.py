@@ -379,14 +379,14 @@ def test_a_token_is_enough_to_move_a_queue(broker, start, monkeypatch):
     source = start("--identity=.", "--access-keys=access.yaml").ready()
     source.declare("orders", grants=[{"serviceAccount": "cmq-console", "rights": ["receive"]}])
     broker.declare("orders")
-    fill(aws_client("sqs", source.client_url), "orders", 5)
+    fill(aws_client("sqs", source.client_url), "orders", 10)
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
     monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "token")
     monkeypatch.setenv("AWS_ROLE_ARN", "cmq")
     monkeypatch.setenv("AWS_ENDPOINT_URL_STS", source.client_url)
     broker.cmq("move", "--from", f"{source.client_url}/000000000000/orders", "orders", "--yes")
-    assert (source.backlog("orders"), broker.backlog("orders")) == (0, 5)
+    assert (source.backlog("orders"), broker.backlog("orders")) == (0, 10)
 
 
 def test_the_command_of_the_manual_drains_a_lost_site_with_tls_and_keys(broker, start):
