@@ -6,6 +6,7 @@
 mod access;
 mod console;
 mod descriptors;
+mod ephemeral;
 mod failure;
 mod log_fields;
 mod log_filter;
@@ -33,6 +34,7 @@ use tokio::net::{TcpListener, TcpSocket};
 use crate::config::{Config, LogFormat, Options, QueueClock};
 use crate::declare::Loaded;
 use access::AccessFiles;
+use ephemeral::Announcement;
 use failure::Failure;
 use log_fields::EscapedFields;
 use parts::{Parts, join};
@@ -62,6 +64,10 @@ pub fn run_with(config: Config, options: &Options) -> ExitCode {
     let descriptors = descriptors::raise_limit();
     // They outlive a new beginning, which must not forget that the process was asked to end.
     let mut signals = None;
+    if options.ephemeral {
+        let ran = run_once(config, options, descriptors, Metrics::new(), &mut signals);
+        return ran.map_or_else(|failure| report(&failure, ""), |()| ExitCode::SUCCESS);
+    }
     let mut ran_alone = DiskStore::is_in(&dir) && !peers::is_of_cluster(&dir);
     let mut metrics = Metrics::new();
     loop {
@@ -82,18 +88,20 @@ pub fn run_with(config: Config, options: &Options) -> ExitCode {
         {
             tracing::error!("the volume stays marked as one of a cluster: {error}");
         }
-        match failure {
-            Failure::Manifests(_) => {
-                failure.to_string().lines().for_each(|problem| tracing::error!("{problem}"))
-            }
-            _ => tracing::error!("{failure}{}", failure.advice(&dir)),
-        }
-        return ExitCode::FAILURE;
+        return report(&failure, &failure.advice(&dir));
     }
 }
 
+fn report(failure: &Failure, advice: &str) -> ExitCode {
+    match failure {
+        Failure::Manifests(_) => failure.to_string().lines().for_each(|problem| tracing::error!("{problem}")),
+        _ => tracing::error!("{failure}{advice}"),
+    }
+    ExitCode::FAILURE
+}
+
 fn run_once(
-    config: Config,
+    mut config: Config,
     options: &Options,
     descriptors: u64,
     metrics: Metrics,
@@ -107,10 +115,16 @@ fn run_once(
         Some(signals) => signals,
         None => signals.insert(runtime.block_on(async { Signals::listen() })?),
     };
+    // Only now, because an earlier signal would leave the directory behind.
+    let temporary = match options.ephemeral {
+        true => Some(signals.listen_to_input().and_then(|()| ephemeral::prepare(&mut config))?),
+        false => None,
+    };
     let result = runtime.block_on(serve(config, options, descriptors, metrics, signals));
     // Frees the ports.
     runtime.shutdown_timeout(END_WITHIN);
-    result
+    let deleted = temporary.map_or(Ok(()), tempfile::TempDir::close);
+    result.and(deleted.map_err(|error| Failure::System("delete the temporary directory", error)))
 }
 
 /// Whether the broker of a directory has others that can replace its data; then it asks them at its next start.
@@ -144,7 +158,8 @@ async fn serve(
     metrics: Metrics,
     signals: &mut Signals,
 ) -> Result<(), Failure> {
-    let (audit, _audit_writer) = access::start_audit(&config, &metrics.access)?;
+    let (audit, _audit_writer) =
+        access::start_audit(&config, ephemeral::event_output(options), &metrics.access)?;
     let inputs = Inputs::read(&config, options, audit)?;
     // A member of a cluster writes to its volume before it opens the store.
     format1::refuse(&config.data_dir)?;
@@ -152,20 +167,23 @@ async fn serve(
     let ports = Ports::open(&config)?;
     let mut parts = Parts::new(config.clone(), options, connections, metrics);
     let console_url = console::url(&config, &ports);
-    let options = console::options(&config, &ports, inputs.access.clone());
+    let announcement = options.ephemeral.then(|| Announcement::new(&config, options, &ports));
+    let console_options = console::options(&config, &ports, inputs.access.clone());
     // Probes are answered from here on, however long the recovery takes.
-    let console = parts.serve_admin(ports.admin, &inputs, options);
+    let console = parts.serve_admin(ports.admin, &inputs, console_options);
     if let Some(listener) = ports.console {
         parts.serve_console(listener, console::key(&config), console.clone());
     }
 
     let (node, store, service, recovered) = tokio::select! {
         started = parts.start_node(ports.peer, inputs.peer_tls, &console, &ports.client, &inputs.client_tls) => started?,
-        // Nothing was served yet, and the volume is as a crash would leave it.
-        () = signals.heard() => return Ok(()),
+        // Nothing was served yet, and the volume is as a crash would leave it. A temporary directory cannot be deleted while it is opened.
+        () = signals.heard(), if !options.ephemeral => return Ok(()),
     };
     say_what_is_open(&config);
-    crate::container::warn_of_mistakes(&config);
+    if !options.ephemeral {
+        crate::container::warn_of_mistakes(&config);
+    }
     parts.enforce(inputs.access_files, &service);
     parts.sign_with(inputs.signing_key, &service);
     parts.enforce_quotas(inputs.quotas, &service);
@@ -189,7 +207,7 @@ async fn serve(
     if let Some(url) = console_url {
         console::announce(&config, &url);
     }
-    parts.run_until_stopped(node, &service, recovered, signals).await
+    parts.run_until_stopped(node, &service, recovered, announcement, signals).await
 }
 
 /// Everything that a person may have got wrong: it is read before anything is written.

@@ -8,6 +8,7 @@ mod clock;
 mod cluster;
 mod command_line;
 mod documentation;
+mod ephemeral;
 mod metrics;
 mod push;
 mod releases;

@@ -176,9 +176,32 @@ pub async fn start_capped(
     feed: Feed,
     recovered: watch::Sender<bool>,
 ) -> Result<(Node, DiskStore), NodeError> {
+    start_on(
+        config,
+        move |options| DiskStore::open_capped(options, volume_cap),
+        budget,
+        peers,
+        feed,
+        recovered,
+    )
+    .await
+}
+
+/// [`start`] on the store that `open_store` opens.
+///
+/// # Errors
+/// The volume cannot be opened, or belongs to another cluster.
+pub async fn start_on(
+    config: &NodeOptions,
+    open_store: impl FnOnce(&Options) -> Result<DiskStore, StoreError> + Send + 'static,
+    budget: MemoryBudget,
+    peers: Option<Peers>,
+    feed: Feed,
+    recovered: watch::Sender<bool>,
+) -> Result<(Node, DiskStore), NodeError> {
     let config = config.clone();
     // Opening a volume takes seconds of disk work.
-    let open = move || open(&config, volume_cap, budget, peers, feed, recovered);
+    let open = move || open(&config, open_store, budget, peers, feed, recovered);
     tokio::task::spawn_blocking(open)
         .await
         .map_err(|error| NodeError::System("open the volume", error.into()))?
@@ -186,7 +209,7 @@ pub async fn start_capped(
 
 fn open(
     config: &NodeOptions,
-    volume_cap: Option<u64>,
+    open_store: impl FnOnce(&Options) -> Result<DiskStore, StoreError>,
     budget: MemoryBudget,
     peers: Option<Peers>,
     feed: Feed,
@@ -198,7 +221,7 @@ fn open(
     }
     let scrub_interval = config.scrub_interval;
     let options = Options { scrub_interval, ..Options::new(&config.data_dir, budget) };
-    let store = DiskStore::open_capped(&options, volume_cap)?;
+    let store = open_store(&options)?;
     let cluster_id = u128::from_be_bytes(random()?).max(1);
     let alone = driver::Config::standalone(config.shards, (cluster_id, random()?));
     let driver = driver::Config {

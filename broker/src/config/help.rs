@@ -8,7 +8,7 @@ use super::{Cli, Options};
 
 /// Each heading with the prefixes of its flags. The first match wins.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Storage", &["data-dir", "volume", "memory", "state-memory", "scrub", "shards"]),
+    ("Storage", &["data-dir", "ephemeral", "volume", "memory", "state-memory", "scrub", "shards"]),
     ("Network", &["client-addr", "peer-addr", "admin-addr", "public-url", "idle"]),
     ("TLS", &["client-tls", "peer-tls", "admin-tls"]),
     (
@@ -42,6 +42,10 @@ const GROUPS: &[(&str, &[&str])] = &[
 const COMMON: &[&str] =
     &["data-dir", "memory", "client-addr", "admin-addr", "peers", "manifests", "access-keys"];
 
+/// The flags that `--ephemeral` contradicts.
+const NOT_EPHEMERAL: &[&str] =
+    &["data_dir", "volume_cap", "client_addr", "admin_addr", "console_addr", "peers", "join"];
+
 const EXAMPLES: &str = "\
 Examples:
   # Serve the queues of a file on this machine
@@ -57,6 +61,7 @@ Examples:
 pub fn command() -> Command {
     Cli::command()
         .args(flags_of::<Options>())
+        .mut_arg("ephemeral", |flag| flag.conflicts_with_all(NOT_EPHEMERAL))
         .mut_subcommands(|tool| match tool.get_name() {
             "check" => tool.args(flags_of::<Options>().into_iter().filter(|flag| flag.get_id() == "naming")),
             "backup" => tool.args(flags_of::<BackupOptions>()),

@@ -41,6 +41,10 @@ pub struct Options {
     /// Treat the volume as no larger than this, for a data directory on a shared disk. The minimum is 1GiB. Default: the whole file system.
     #[arg(long, env = "CMQ_VOLUME_CAP", value_name = "SIZE", value_parser = volume_cap)]
     pub volume_cap: Option<u64>,
+    /// Run for one test: on a temporary directory and free ports of loopback, and with pushes only to loopback. When the broker serves, it
+    /// prints one line of JSON with its URLs and the variables for SDKs. When its standard input closes, it stops and deletes its data.
+    #[arg(long, env = "CMQ_EPHEMERAL")]
+    pub ephemeral: bool,
     /// Public networks that pushes treat as private.
     #[command(flatten)]
     pub private_networks: cmq_push::PrivateNetworks,

@@ -20,6 +20,7 @@ use crate::config::{AuditLevel, Config};
 /// Starts the audit log, which lasts as long as the writer.
 pub(super) fn start_audit(
     config: &Config,
+    output: Box<dyn std::io::Write + Send>,
     metrics: &AccessMetrics,
 ) -> Result<(Audit, Option<AuditWriter>), Failure> {
     let level = match config.access.audit {
@@ -27,7 +28,7 @@ pub(super) fn start_audit(
         AuditLevel::Changes => Level::Changes,
         AuditLevel::All => Level::All,
     };
-    let (audit, writer) = Audit::start(level, std::io::stdout(), metrics.audit_lines_lost.clone())
+    let (audit, writer) = Audit::start(level, output, metrics.audit_lines_lost.clone())
         .map_err(|error| Failure::System("start the audit log", error))?;
     Ok((audit, Some(writer)))
 }

@@ -69,7 +69,7 @@ fn login(config: &Config) -> io::Result<String> {
     }
 }
 
-fn local_url(listener: &TcpListener, has_tls: bool) -> Option<String> {
+pub(super) fn local_url(listener: &TcpListener, has_tls: bool) -> Option<String> {
     let mut address = listener.local_addr().ok()?;
     match &mut address {
         SocketAddr::V4(any) if any.ip().is_unspecified() => any.set_ip(Ipv4Addr::LOCALHOST),

@@ -1,5 +1,6 @@
 //! The parts of a broker process: how each one is started, and how all are stopped.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
 use std::path::Path;
@@ -36,6 +37,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::Inputs;
 use super::access::AccessFiles;
+use super::ephemeral::{self, Announcement};
 use super::failure::Failure;
 use super::signals::Signals;
 use crate::config::{Config, Options, Switch};
@@ -171,9 +173,12 @@ impl Parts {
         };
         let (recovered, has_recovered) = watch::channel(false);
         let (budget, feed) = (memory(config), Feed::default());
-        let (node, store) =
-            node::start_capped(&options, self.options.volume_cap, budget, peers, feed.clone(), recovered)
-                .await?;
+        let Options { ephemeral: is_temporary, volume_cap, .. } = self.options;
+        let open = move |store: &_| match is_temporary {
+            true => DiskStore::open_temporary(store),
+            false => DiskStore::open_capped(store, volume_cap),
+        };
+        let (node, store) = node::start_on(&options, open, budget, peers, feed.clone(), recovered).await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
         service.set_naming(self.options.naming);
         if let Some(region) = &self.options.region {
@@ -186,7 +191,7 @@ impl Parts {
             );
         }
         let trace_bytes = self.options.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
-        let log = self.options.trace_log.then(|| Box::new(std::io::stdout()) as _);
+        let log = self.options.trace_log.then(|| ephemeral::event_output(&self.options));
         let tracing =
             Tracer::start(service.clone(), trace_bytes, log, self.stop.subscribe(), self.is_over.subscribe());
         self.tasks
@@ -310,6 +315,7 @@ impl Parts {
         node: Node,
         service: &Service,
         recovered: watch::Receiver<bool>,
+        announcement: Option<Announcement>,
         signals: &mut Signals,
     ) -> Result<(), Failure> {
         let following = tokio::spawn(follow_node(node.handle(), recovered, self.ready.clone()));
@@ -320,6 +326,7 @@ impl Parts {
         let early = tokio::select! {
             result = &mut ended => Some(result),
             () = signals.heard() => None,
+            never = announce(announcement, self.ready.subscribe()) => match never {},
         };
         following.abort();
         // Until it has ended, it could say *ready* once more.
@@ -331,6 +338,11 @@ impl Parts {
         stop_dispatching.send_replace(true);
         if has_others {
             sleep(LEAVE_WITHIN).await;
+        }
+        // An ephemeral broker keeps nothing, so it waits for no endpoint and no client.
+        if self.options.ephemeral {
+            dispatching.abort();
+            self.ports.iter().for_each(JoinHandle::abort);
         }
         _ = dispatching.await;
         self.stop.send_replace(true);
@@ -387,6 +399,15 @@ impl Parts {
         });
         Ok(stop)
     }
+}
+
+async fn announce(announcement: Option<Announcement>, mut ready: watch::Receiver<Readiness>) -> Infallible {
+    if let Some(announcement) = announcement
+        && ready.wait_for(Result::is_ok).await.is_ok()
+    {
+        announcement.print();
+    }
+    std::future::pending().await
 }
 
 /// Waits for the end of a node.

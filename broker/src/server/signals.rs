@@ -1,8 +1,10 @@
-//! Who asks the process to end: SIGTERM or SIGINT. SIGHUP does not, because service managers send it to ask for a reload.
+//! Who asks the process to end: SIGTERM, SIGINT, or the parent of an ephemeral broker. SIGHUP does not, because service managers send it to ask for a reload.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::Notify;
 
 use super::failure::Failure;
 
@@ -18,6 +20,7 @@ pub(super) struct Signals {
     terminate: Signal,
     interrupt: Signal,
     hangup: Signal,
+    input_closed: Arc<Notify>,
     was_heard: bool,
 }
 
@@ -26,7 +29,19 @@ impl Signals {
     pub(super) fn listen() -> Result<Self, Failure> {
         let listen = |kind| signal(kind).map_err(|error| Failure::System("listen for signals", error));
         let (terminate, interrupt) = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
-        Ok(Self { terminate, interrupt, hangup: listen(SignalKind::hangup())?, was_heard: false })
+        let hangup = listen(SignalKind::hangup())?;
+        Ok(Self { terminate, interrupt, hangup, input_closed: Arc::default(), was_heard: false })
+    }
+
+    /// Takes the end of the standard input for a signal too. The system closes it however the parent dies.
+    pub(super) fn listen_to_input(&self) -> Result<(), Failure> {
+        let closed = self.input_closed.clone();
+        // Not a task: the runtime would wait for the blocked read when it shuts down.
+        let reader = std::thread::Builder::new().name("input".into()).spawn(move || {
+            _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            closed.notify_one();
+        });
+        reader.map(drop).map_err(|error| Failure::System("read the standard input", error))
     }
 
     /// Returns when the process was asked to end, now or before. From then on it has [`EXIT_WITHIN`] left.
@@ -35,6 +50,7 @@ impl Signals {
             tokio::select! {
                 _ = self.terminate.recv() => {}
                 _ = self.interrupt.recv() => {}
+                () = self.input_closed.notified() => tracing::info!("standard input is closed, which ends an ephemeral broker"),
                 Some(()) = self.hangup.recv() => {
                     tracing::info!("SIGHUP: changed manifests, keys and certificates are reloaded within two seconds");
                     continue;

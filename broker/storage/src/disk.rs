@@ -67,7 +67,8 @@ struct Inner {
     /// The newest batch that is known to be synced.
     durable: AtomicU64,
     space: Space,
-    ballast: Ballast,
+    /// None in a temporary directory.
+    ballast: Option<Ballast>,
     counters: Counters,
     damage: DamageMark,
     /// Dropped last: nobody else may open the directory before the tables are closed.
@@ -94,7 +95,15 @@ impl DiskStore {
     /// # Errors
     /// As [`DiskStore::open`].
     pub fn open_capped(options: &Options, cap: Option<u64>) -> Result<Self, StoreError> {
-        open::open(options, cap)
+        open::open(options, open::Place::Volume { cap })
+    }
+
+    /// Opens a directory whose data ends with the process. It has no ballast, no minimum size, and only a small reserve.
+    ///
+    /// # Errors
+    /// As [`DiskStore::open`].
+    pub fn open_temporary(options: &Options) -> Result<Self, StoreError> {
+        open::open(options, open::Place::Temporary)
     }
 
     /// Whether a directory has a volume, or a part of one.
@@ -293,7 +302,9 @@ impl DiskStore {
 
     /// Makes the ballast again when there is room. May take a while.
     pub(super) fn restore_ballast(&self) {
-        self.inner.ballast.restore_if_room(self.free_bytes());
+        if let Some(ballast) = &self.inner.ballast {
+            ballast.restore_if_room(self.free_bytes());
+        }
     }
 
     pub(super) fn tree_figures(&self, tree: Tree) -> TreeFigures {

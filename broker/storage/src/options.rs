@@ -138,6 +138,8 @@ pub const RESERVE_BYTES: u64 = LOG_BYTES_MAX + COMPACTION_BYTES_MAX;
 /// Below this much free space a broker no longer stores what the others take, in bytes: what the log usually holds, and the largest
 /// compaction. The way down from [`RESERVE_BYTES`] lets equal volumes, which never fill at the same moment, stay level.
 pub const LAST_RESERVE_BYTES: u64 = LOG_BYTES_MAX / 2 + COMPACTION_BYTES_MAX;
+/// The reserve of a temporary directory, in bytes. Its data need not outlive a full volume, so the log only has to go on.
+pub(super) const TEMPORARY_RESERVE_BYTES: u64 = 2 * SEGMENT_BYTES;
 /// Sends come back when this much more than the reserve is free, in bytes, so that they do not flap.
 pub const RESERVE_HYSTERESIS_BYTES: u64 = 32 * MIB;
 /// With fewer free bytes, a move first deletes the empty files of the log. That is room for it, and for lives that begin meanwhile.

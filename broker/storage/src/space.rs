@@ -12,7 +12,8 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::files::io_error;
 use super::options::{
-    BALLAST_BYTES, LAST_RESERVE_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN,
+    BALLAST_BYTES, LAST_RESERVE_BYTES, RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, TEMPORARY_RESERVE_BYTES,
+    VOLUME_BYTES_MIN,
 };
 use super::{StoreError, Tree};
 use cap::Cap;
@@ -67,6 +68,8 @@ impl Volume {
 pub(super) struct Space {
     dir: PathBuf,
     cap: Option<Cap>,
+    /// Free bytes below which sends are refused while no merge needs more.
+    reserve: u64,
     free: AtomicU64,
     /// Free bytes of the file system that the cap leaves out of `free`.
     beyond_cap: AtomicU64,
@@ -80,10 +83,18 @@ pub(super) struct Space {
 
 impl Space {
     pub(super) fn look(dir: &Path, cap: Option<u64>) -> Result<Self, StoreError> {
+        Self::with_reserve(dir, cap, RESERVE_BYTES)
+    }
+
+    pub(super) fn of_temporary(dir: &Path) -> Result<Self, StoreError> {
+        Self::with_reserve(dir, None, TEMPORARY_RESERVE_BYTES)
+    }
+
+    fn with_reserve(dir: &Path, cap: Option<u64>, reserve: u64) -> Result<Self, StoreError> {
         let (free, total, short) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
         let (beyond_cap, merges, compaction) = Default::default();
         let (dir, cap) = (dir.to_owned(), cap.map(Cap::new));
-        let space = Self { dir, cap, free, beyond_cap, total, short, merges, compaction };
+        let space = Self { dir, cap, reserve, free, beyond_cap, total, short, merges, compaction };
         space.refresh()?;
         Ok(space)
     }
@@ -121,12 +132,12 @@ impl Space {
 
     /// Free bytes below which sends are refused.
     pub(super) fn reserve_bytes(&self) -> u64 {
-        RESERVE_BYTES.max(self.merge_bytes()) + self.compaction.load(Ordering::Relaxed)
+        self.reserve.max(self.merge_bytes()) + self.compaction.load(Ordering::Relaxed)
     }
 
     /// Whether there is no room even for the sends that other brokers have taken.
     pub(super) fn is_on_last_reserve(&self) -> bool {
-        self.free() < LAST_RESERVE_BYTES + self.compaction.load(Ordering::Relaxed)
+        self.free() < LAST_RESERVE_BYTES.min(self.reserve) + self.compaction.load(Ordering::Relaxed)
     }
 
     fn merge_bytes(&self) -> u64 {
@@ -266,6 +277,16 @@ mod tests {
         assert_eq!(with(needed + RESERVE_HYSTERESIS_BYTES), (Room::AboveReserve, false));
         space.keep_for_merge(Tree::Log, 0).unwrap();
         assert_eq!(with(needed - 1), (Room::AboveReserve, false));
+    }
+
+    #[test]
+    fn a_temporary_directory_takes_sends_with_little_room() {
+        let dir = tempfile::tempdir().unwrap();
+        let space = Space::of_temporary(dir.path()).unwrap();
+        space.note(TEMPORARY_RESERVE_BYTES);
+        assert_eq!((space.room(), space.is_on_last_reserve()), (Room::AboveReserve, false));
+        space.note(TEMPORARY_RESERVE_BYTES - 1);
+        assert_eq!(space.room(), Room::BelowReserve);
     }
 
     #[test]

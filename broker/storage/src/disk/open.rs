@@ -98,7 +98,17 @@ pub(super) fn delete_aside(dir: &Path) -> Result<(), StoreError> {
     std::fs::remove_dir_all(&aside).map_err(|error| io_error("delete replaced data", &aside, &error))
 }
 
-pub(super) fn open(options: &Options, cap: Option<u64>) -> Result<DiskStore, StoreError> {
+/// What a store's directory is.
+#[derive(Clone, Copy)]
+pub(super) enum Place {
+    /// A volume, or at most `cap` bytes of it.
+    Volume {
+        cap: Option<u64>,
+    },
+    Temporary,
+}
+
+pub(super) fn open(options: &Options, place: Place) -> Result<DiskStore, StoreError> {
     format1::refuse(&options.dir)?;
     // A symbolic link may be turned to another directory. Until the lock tells, nothing must be written there.
     let dir = std::fs::create_dir_all(&options.dir).and_then(|()| options.dir.canonicalize());
@@ -109,10 +119,16 @@ pub(super) fn open(options: &Options, cap: Option<u64>) -> Result<DiskStore, Sto
     }
     check_not_half_repaired(dir)?;
     let mut volume = Volume::of(dir)?;
-    volume.total = volume.total.min(cap.unwrap_or(u64::MAX));
-    volume.check_size(dir)?;
-    let ballast = ballast(dir);
-    ballast.release_if_full(volume.free)?;
+    let ballast = match place {
+        Place::Temporary => None,
+        Place::Volume { cap } => {
+            volume.total = volume.total.min(cap.unwrap_or(u64::MAX));
+            volume.check_size(dir)?;
+            let ballast = ballast(dir);
+            ballast.release_if_full(volume.free)?;
+            Some(ballast)
+        }
+    };
 
     let mut side_file = open_side_file(dir)?;
     let durable = side_file.durable();
@@ -155,7 +171,10 @@ pub(super) fn open(options: &Options, cap: Option<u64>) -> Result<DiskStore, Sto
             scrub_interval: options.scrub_interval,
             last_batch: end.next.batch,
             durable: AtomicU64::new(end.next.batch),
-            space: Space::look(dir, cap)?,
+            space: match place {
+                Place::Volume { cap } => Space::look(dir, cap)?,
+                Place::Temporary => Space::of_temporary(dir)?,
+            },
             ballast,
             counters: Counters::new(),
             damage: DamageMark::read(&database(dir))?,
