@@ -1,4 +1,5 @@
-//! Small tools that several layers of the broker need: checksums, the wall clock, file watching, text, and the memory budget of responses.
+//! Small tools that several layers of the broker need: checksums, the wall clock, file watching, text, filter policies, and the memory
+//! budget of responses.
 //!
 //! This crate holds no state of the broker and uses only `cmq-engine` and `cmq-admin`. Each module stands alone, so start at the one that
 //! you need.
@@ -6,6 +7,7 @@
 pub mod answers;
 pub mod chains;
 pub mod checksum;
+pub mod filter_policy;
 pub mod flags;
 pub mod follow;
 #[cfg(feature = "fuzzing")]

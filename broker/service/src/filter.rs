@@ -8,11 +8,13 @@ mod explain;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
-mod policy;
+#[cfg(test)]
+mod policy_tests;
+
+use cmq_base::filter_policy::{Invalid, Policy};
 
 use binding::BindingKey;
 pub use candidate::Candidate;
-use policy::Policy;
 
 /// Maximum number of tags on a message or a subscription.
 pub const TAGS_MAX: usize = 5;
@@ -110,12 +112,24 @@ impl Filter {
     /// # Errors
     /// The policy is malformed, or exceeds a limit of SNS.
     pub fn policy(json: &str, scope: PolicyScope) -> Result<Self, FilterError> {
-        Ok(Self(policy::parse(json, scope)?.map_or(Rule::Everything, |policy| Rule::Policy(policy, scope))))
+        let parsed = match scope {
+            PolicyScope::Attributes => Policy::on_attributes(json),
+            PolicyScope::Body => Policy::on_body(json),
+        };
+        let policy = parsed.map_err(|invalid| match invalid {
+            Invalid::Nested => FilterError::NestedPolicy,
+            other => FilterError::Policy(other.to_string()),
+        })?;
+        Ok(Self(policy.map_or(Rule::Everything, |policy| Rule::Policy(policy, scope))))
     }
 
     /// Whether the filter has no condition.
     pub fn is_empty(&self) -> bool {
         matches!(self.0, Rule::Everything)
+    }
+
+    pub(crate) fn has_new_condition(&self) -> bool {
+        matches!(&self.0, Rule::Policy(policy, _) if policy.has_new_condition())
     }
 
     /// Whether a subscription with this filter receives `message`.

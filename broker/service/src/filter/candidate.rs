@@ -44,7 +44,8 @@ impl<'a> Candidate<'a> {
         self.routing_key
     }
 
-    /// The JSON object that policies of this scope apply to. In SNS an empty object matches no policy, not even `exists: false`.
+    /// The JSON object that policies of this scope apply to. In SNS a message without attributes matches no policy on them, not even
+    /// `exists: false`.
     pub(super) fn document(&self, scope: PolicyScope) -> Option<&Value> {
         let document = match scope {
             PolicyScope::Body => {
@@ -54,7 +55,10 @@ impl<'a> Candidate<'a> {
                 .attributes_json
                 .get_or_init(|| Value::Object(self.attributes.iter().filter_map(member).collect())),
         };
-        document.as_object().is_some_and(|members| !members.is_empty()).then_some(document)
+        document
+            .as_object()
+            .is_some_and(|members| scope == PolicyScope::Body || !members.is_empty())
+            .then_some(document)
     }
 }
 
@@ -64,7 +68,10 @@ fn member(attribute: &Attribute) -> Option<(String, Value)> {
     let typed = if &*attribute.data_type == "String.Array" {
         serde_json::from_str(text).map(Value::Array).ok()
     } else if attribute.data_type.starts_with("Number") {
-        text.parse::<i64>().map(Value::from).or_else(|_| text.parse::<f64>().map(Value::from)).ok()
+        // The parser of the policy goes first, so that the same digits make the same double. SNS also allows forms such as `+1` and `.5`.
+        let lenient =
+            || text.parse::<i64>().map(Value::from).or_else(|_| text.parse::<f64>().map(Value::from)).ok();
+        text.parse().map(Value::Number).ok().or_else(lenient)
     } else {
         None
     };

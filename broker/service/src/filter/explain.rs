@@ -1,15 +1,17 @@
 //! Names the conditions of a filter that a message does not meet.
 
 use cmq_admin::triage::FailedCondition;
+use cmq_base::filter_policy::Field;
 use serde_json::{Value, json};
 
-use super::policy::Field;
 use super::{Candidate, Filter, PolicyScope, Rule};
 
 /// Conditions that are named for one filter, and values for one condition.
 const NAMED_MAX: usize = 10;
 /// Bytes of a quoted condition or value.
 const QUOTED_BYTES_MAX: usize = 200;
+const NO_OTHER_BRANCH: &str = " No other branch of its $or matches either.";
+const OTHER_ELEMENT: &str = " It must hold in the same element of the array as the keys beside it.";
 
 impl Filter {
     /// Empty exactly if the filter matches.
@@ -28,30 +30,32 @@ impl Filter {
             }
             Rule::Policy(policy, scope) => {
                 let document = message.document(*scope);
-                let fields = policy.failed_fields(document).into_iter().take(NAMED_MAX);
-                fields
-                    .map(|(field, is_alternative)| of_field(field, is_alternative, *scope, document))
-                    .collect()
+                let remark = |is_alternative| if is_alternative { NO_OTHER_BRANCH } else { "" };
+                let failed = policy.failed_fields(document).into_iter();
+                let mut fields =
+                    Vec::from_iter(failed.map(|(field, is_alternative)| (field, remark(is_alternative))));
+                if let Some(document) = document.filter(|_| fields.is_empty()) {
+                    fields.extend(
+                        policy.unmet_fields(document).into_iter().map(|field| (field, OTHER_ELEMENT)),
+                    );
+                }
+                let named = fields.into_iter().take(NAMED_MAX);
+                named.map(|(field, remark)| of_field(field, remark, *scope, document)).collect()
             }
         }
     }
 }
 
-fn of_field(
-    field: &Field,
-    is_alternative: bool,
-    scope: PolicyScope,
-    document: Option<&Value>,
-) -> FailedCondition {
+fn of_field(field: &Field, remark: &str, scope: PolicyScope, document: Option<&Value>) -> FailedCondition {
     let leaves = document.map(|document| field.leaves(document)).unwrap_or_default();
     let found = match leaves[..] {
         [] => None,
         [one] => Some(one.clone()),
         _ => Some(leaves.iter().take(NAMED_MAX).copied().cloned().collect()),
     };
-    let holds_as = |other: Option<Value>| other.is_some_and(|other| field.holds(&[&other]));
+    let holds_as = |other: Option<Value>| other.is_some_and(|other| field.accepts(&other));
     let hint = match (&found, scope) {
-        (_, PolicyScope::Body) if document.is_none() => " The body is no JSON object, or an empty one.",
+        (_, PolicyScope::Body) if document.is_none() => " The body is no JSON object.",
         _ if document.is_none() => {
             " A message without String or Number attributes matches no policy on attributes."
         }
@@ -64,11 +68,10 @@ fn of_field(
         _ => "",
     };
     let noun = if scope == PolicyScope::Body { "Field" } else { "Attribute" };
-    let mut condition = failed(&format!("{noun} {}", field.key()), field.key(), field.source(), found);
+    let mut condition =
+        failed(&format!("{noun} {}", field.key()), field.key(), &shortened(field.source()), found);
     condition.explanation += hint;
-    if is_alternative {
-        condition.explanation += " No other branch of its $or matches either.";
-    }
+    condition.explanation += remark;
     condition
 }
 
@@ -81,11 +84,13 @@ fn failed(subject: &str, key: &str, expected: &str, found: Option<Value>) -> Fai
     condition
 }
 
-/// A value as JSON, shortened.
-pub(super) fn quoted(value: &Value) -> String {
-    let json = value.to_string();
+fn quoted(value: &Value) -> String {
+    shortened(&value.to_string())
+}
+
+fn shortened(json: &str) -> String {
     let end = json.floor_char_boundary(QUOTED_BYTES_MAX);
-    if end < json.len() { format!("{}…", &json[..end]) } else { json }
+    if end < json.len() { format!("{}…", &json[..end]) } else { json.to_owned() }
 }
 
 #[cfg(test)]
@@ -109,6 +114,13 @@ mod tests {
         let both = explained(&filter, r#"{"a":{"b":7},"d":1}"#);
         assert!(both.starts_with("Field c is missing") && both.contains("either.|Field d is 1"), "{both}");
         assert_eq!(explained(&filter, "text").matches("no JSON object").count(), 3);
+    }
+
+    #[test]
+    fn a_key_that_holds_only_in_another_element_is_named() {
+        let filter = Filter::policy(r#"{"a":{"b":[1],"c":[2]}}"#, PolicyScope::Body).unwrap();
+        let said = explained(&filter, r#"{"a":[{"b":1},{"c":2}]}"#);
+        assert_eq!(said, format!("Field a.b is 1, but the filter needs one of [1].{OTHER_ELEMENT}"));
     }
 
     #[test]

@@ -17,6 +17,9 @@ use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, valid
 use crate::directory::Directory;
 use crate::{Core, Service};
 
+/// The first engine version that only releases with all conditions of filter policies know.
+const FILTER_CONDITIONS_SINCE: u32 = 4;
+
 /// How a caller names a subscription of a topic.
 #[derive(Clone, Copy, Debug)]
 pub enum SubscriptionKey<'a> {
@@ -237,6 +240,13 @@ impl Service {
             !draft.settings.pauses_queue() || old.is_some_and(Subscription::has_relays),
             "the subscription of a queue can be paused once it exists and engine version 3 rules; finish the upgrade",
         )?;
+        // A broker of 0.3.0 would take the filter for none, and deliver every message.
+        if validate::compile(&draft.settings.filter)?.has_new_condition() {
+            validate::require(
+                self.core.engine().await?.0 >= FILTER_CONDITIONS_SINCE,
+                "a condition of the filter policy needs engine version 4; finish the upgrade",
+            )?;
+        }
         let _admission = match old {
             Some(old) => self.authorize_change(topic, old).map(|()| None)?,
             None => self.core.check_share_of_topic(topic, &draft).await?,

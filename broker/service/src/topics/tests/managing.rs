@@ -117,3 +117,30 @@ async fn a_client_subscription_that_is_deleted_if_empty_delivers_its_backlog_fir
     until("the subscription is gone", || service.core.index().subscriptions().is_empty()).await;
     assert_eq!(bodies(&service, "q", 1).await, ["before"]);
 }
+
+#[tokio::test]
+async fn a_filter_that_an_older_broker_cannot_read_waits_for_the_upgrade() {
+    for engine in [3, 4] {
+        let (service, _node) = start_engine_with_clock("t", engine).await;
+        for (number, (condition, is_new)) in [
+            (json!({"anything-but": {"prefix": "a"}}), false),
+            (json!({"anything-but": ["a"]}), false),
+            (json!({"anything-but": {"prefix": ["a"]}}), true),
+            (json!({"anything-but": {"equals-ignore-case": "a"}}), true),
+            (json!({"suffix": {"equals-ignore-case": "a"}}), true),
+            (json!({"exactly": "a"}), true),
+        ]
+        .into_iter()
+        .enumerate()
+        {
+            let name = format!("s{number}");
+            let mut settings =
+                SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), endpoint(&name));
+            settings.filter =
+                MessageFilter::BodyPolicy(json!({"$or": [{"a": [1]}, {"b": [condition]}]}).to_string());
+            let refusal = service.subscribe("t", Some(&name), settings, Labels::default()).await.err();
+            let waits = refusal.map(|error| error.to_string().contains("finish the upgrade"));
+            assert_eq!(waits, (is_new && engine == 3).then_some(true), "{engine} {condition}");
+        }
+    }
+}

@@ -41,6 +41,45 @@ fn policies_on_attributes() {
             r#"{"k":"abbba"} {"k":"ab-b-ba"}"#,
             r#"{"k":"aba"} {"k":"abba"}"#,
         ),
+        (
+            r#"{"k":[{"prefix":{"equals-ignore-case":"éB"}}]}"#,
+            r#"{"k":"Ébc"} {"k":"éb"}"#,
+            r#"{"k":"é"} {"k":"céb"}"#,
+        ),
+        (
+            r#"{"k":[{"suffix":{"equals-ignore-case":".Png"}}]}"#,
+            r#"{"k":"a.pNG"}"#,
+            r#"{"k":"png"} {"k":".pnga"}"#,
+        ),
+        (
+            r#"{"k":[{"anything-but":{"equals-ignore-case":"ab"}}]}"#,
+            r#"{"k":"abc"}"#,
+            r#"{"k":"AB"} {"j":"c"}"#,
+        ),
+        (
+            r#"{"k":[{"anything-but":{"equals-ignore-case":["a","b"]}}]}"#,
+            r#"{"k":"c"}"#,
+            r#"{"k":"A"} {"k":"B"}"#,
+        ),
+        (
+            r#"{"k":[{"anything-but":{"prefix":["a/","b/"]}}]}"#,
+            r#"{"k":"c/a/"}"#,
+            r#"{"k":"a/c"} {"k":"b/c"}"#,
+        ),
+        (r#"{"k":[{"anything-but":{"wildcard":["a*","*z"]}}]}"#, r#"{"k":"za"}"#, r#"{"k":"ab"} {"k":"yz"}"#),
+        (r#"{"k":[{"exactly":"a*"}]}"#, r#"{"k":"a*"}"#, r#"{"k":"ab"} {"k":"A*"}"#),
+        (r#"{"k":[{"numeric":["=",0.123456]}]}"#, r#"{"k":0.123456}"#, r#"{"k":0.1234567} {"k":0.12346}"#),
+        (
+            r#"{"k":[{"numeric":[">",-1e-9,"<",1e-9]}]}"#,
+            r#"{"k":0} {"k":-1e-10}"#,
+            r#"{"k":1e-9} {"k":-1e-8}"#,
+        ),
+        (r#"{"k":[0]}"#, r#"{"k":-0.0}"#, r#"{"k":1e-300}"#),
+        (
+            r#"{"k":[{"numeric":["<",-9007199254740992]}]}"#,
+            r#"{"k":-9007199254740993} {"k":-1e300}"#,
+            r#"{"k":-9007199254740992}"#,
+        ),
         (r#"{"k":[{"wildcard":"a\\*"}]}"#, r#"{"k":"a*"}"#, r#"{"k":"ab"}"#),
     ] {
         let filter = Filter::policy(policy, PolicyScope::Attributes).unwrap();
@@ -71,6 +110,35 @@ fn policies_on_bodies() {
             r#"{"k":"2001:db8::1"}"#,
             r#"{"k":"2001:db9::1"} {"k":"192.0.2.1"}"#,
         ),
+        (r#"{"k":[{"exists":false}]}"#, r#"{} {"k":null} {"k":[]}"#, r#"{"k":"a"} [] a"#),
+        (r#"{"k":[{"exists":false},"a"]}"#, r#"{} {"k":["b","a"]}"#, r#"{"k":"b"}"#),
+        (
+            r#"{"a":{"k":[1],"j":[2]}}"#,
+            r#"{"a":[{"k":1},{"k":1,"j":2},{"j":2}]} {"a":[{"k":[0,1],"j":[2,0]}]} {"a":{"k":1},"a.j":2}"#,
+            r#"{"a":[{"k":1},{"j":2}]} {"a":[[{"k":1,"j":0},{"k":0,"j":2}]]}"#,
+        ),
+        (
+            r#"{"a.k":[1],"a.b.j":[2]}"#,
+            r#"{"a":[{"k":1,"b":[{},{"j":2}]}]}"#,
+            r#"{"a":[{"k":1},{"b":{"j":2}}]}"#,
+        ),
+        (
+            r#"{"a":{"k":[1]},"b":{"k":[2]}}"#,
+            r#"{"a":[{"k":1},{"k":0}],"b":[{"k":0},{"k":2}]}"#,
+            r#"{"a":[{"k":1}]}"#,
+        ),
+        (
+            r#"{"a":{"k":[1]},"$or":[{"a":{"j":[2]}},{"i":[3]}]}"#,
+            r#"{"a":[{"k":1,"j":2}]} {"a":[{"k":1},{"j":2}],"i":3}"#,
+            r#"{"a":[{"k":1},{"j":2}]}"#,
+        ),
+        (
+            r#"{"a":{"k":[1],"j":[{"exists":false}]}}"#,
+            r#"{"a":[{"k":1},{"k":1,"j":2}]} {"a":[{"j":2},{"k":1}]}"#,
+            r#"{"a":[{"k":1,"j":2},{"k":0}]}"#,
+        ),
+        (r#"{"a":{"j":[{"exists":false}]}}"#, r#"{"a":[{"k":1},{}]}"#, r#"{"a":[{},{"j":2},{}]}"#),
+        (r#"{"k":[1],"$or":[{"k":[2]},{"j":[3]}]}"#, r#"{"k":[1,2]}"#, r#"{"k":[1,3]}"#),
         (r#"{"k":{"$or":[{"j":[2]},{"i":[3]}]}}"#, r#"{"k":{"i":3}}"#, r#"{"i":3}"#),
     ] {
         let filter = Filter::policy(policy, PolicyScope::Body).unwrap();
@@ -112,6 +180,9 @@ fn a_bad_policy_is_refused_with_its_reason() {
         (r#"{"k":[{"exists":"no"}]}"#, "exists match pattern"),
         (r#"{"k":[{"anything-but":{"cidr":"a"}}]}"#, "Unsupported anything-but pattern: cidr"),
         (r#"{"k":[{"anything-but":[]}]}"#, "Value of anything-but"),
+        (r#"{"k":[{"anything-but":{"prefix":[]}}]}"#, "Value of anything-but"),
+        (r#"{"k":[{"anything-but":{"prefix":["a",1]}}]}"#, "prefix match pattern must be a string"),
+        (r#"{"k":[{"prefix":{"suffix":"a"}}]}"#, "prefix match pattern must be a string"),
         (r#"{"k":[{"cidr":"a"}]}"#, "Malformed CIDR, one '/'"),
         (r#"{"k":[{"cidr":"a/8"}]}"#, "Nonstandard IP address: a"),
         (r#"{"k":[{"cidr":"192.0.2.0/33"}]}"#, "Malformed CIDR, mask bits"),
@@ -138,4 +209,22 @@ fn complexity_multiplies_keys_and_adds_alternatives() {
     assert!(!is_valid(json!({"a": {"b": [1, 2, 3]}, "c": vec![1; 26]})));
     assert!(is_valid(json!({"$or": [{"a": vec![1; 75]}, {"b": vec![1; 75]}]})));
     assert!(!is_valid(json!({"$or": [{"a": vec![1; 75]}, {"b": vec![1; 76]}]})));
+    assert!(is_valid(json!({"a": [{"anything-but": {"prefix": vec!["p"; 150]}}], "b": [1, 2]})));
+    assert!(!is_valid(json!({"a": [{"anything-but": {"prefix": vec!["p"; 151]}}]})));
+}
+
+/// Releases have stored such policies, because they count only the keys at the top level.
+#[test]
+fn a_policy_with_more_keys_than_sns_allows_still_decides() {
+    for keys in [16, 17, 300] {
+        let object = |value: Value| Value::from_iter((0..keys).map(|key| (format!("k{key}"), value.clone())));
+        let policy = json!({"$or": [object(json!([1])), {"other": [1]}]}).to_string();
+        let filter = Filter::policy(&policy, PolicyScope::Body).unwrap();
+        let matches =
+            |body: &Value| filter.matches(&Candidate::new(body.to_string().as_bytes(), &[], &[], ""));
+        let mut body = object(json!(1));
+        assert!(matches(&body), "{keys}");
+        body["k9"] = json!(2);
+        assert!(!matches(&body), "{keys}");
+    }
 }

@@ -4,14 +4,16 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
-use super::{FilterError, invalid};
+use super::{Invalid, invalid};
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) enum Pattern {
     Prefix(String),
     Suffix(String),
     /// The operand of `equals-ignore-case`, in lower case.
     Caseless(String),
+    CaselessPrefix(String),
+    CaselessSuffix(String),
     /// The literal parts around the stars.
     Wildcard(Vec<String>),
     Cidr {
@@ -21,7 +23,17 @@ pub(super) enum Pattern {
 }
 
 impl Pattern {
-    pub(super) fn parse(operator: &str, operand: &Value) -> Result<Self, FilterError> {
+    pub(super) fn parse(operator: &str, operand: &Value) -> Result<Self, Invalid> {
+        let only_member = operand.as_object().filter(|members| members.len() == 1);
+        match (operator, only_member.and_then(|members| members.get("equals-ignore-case")?.as_str())) {
+            ("prefix", Some(text)) => Ok(Self::CaselessPrefix(lowercase(text).collect())),
+            ("suffix", Some(text)) => Ok(Self::CaselessSuffix(lowercase(text).collect())),
+            _ => Self::of_text(operator, operand),
+        }
+    }
+
+    /// For an operand that must be a string.
+    pub(super) fn of_text(operator: &str, operand: &Value) -> Result<Self, Invalid> {
         // SNS calls a `cidr` pattern a prefix in this error.
         let name = if operator == "cidr" { "prefix" } else { operator };
         let text =
@@ -30,6 +42,7 @@ impl Pattern {
             "prefix" => Ok(Self::Prefix(text()?.to_owned())),
             "suffix" => Ok(Self::Suffix(text()?.to_owned())),
             "equals-ignore-case" => Ok(Self::Caseless(lowercase(text()?).collect())),
+            "exactly" => Ok(Self::Wildcard(vec![text()?.to_owned()])),
             "wildcard" => Ok(Self::wildcard(text()?)),
             "cidr" => Self::cidr(text()?),
             _ => Err(invalid(format!("Unrecognized match type {}", operator.escape_debug()))),
@@ -52,7 +65,7 @@ impl Pattern {
         Self::Wildcard(parts)
     }
 
-    fn cidr(block: &str) -> Result<Self, FilterError> {
+    fn cidr(block: &str) -> Result<Self, Invalid> {
         let halves = block.split_once('/').filter(|(_, bits)| !bits.contains('/'));
         let (address, bits) = halves.ok_or_else(|| invalid("Malformed CIDR, one '/' required"))?;
         let bits: u32 = bits.parse().map_err(|_| invalid("Malformed CIDR, mask bits must be an integer"))?;
@@ -72,6 +85,8 @@ impl Pattern {
             Self::Prefix(prefix) => text.starts_with(prefix),
             Self::Suffix(suffix) => text.ends_with(suffix),
             Self::Caseless(expected) => lowercase(text).eq(expected.chars()),
+            Self::CaselessPrefix(prefix) => begins_with(lowercase(text), prefix.chars()),
+            Self::CaselessSuffix(suffix) => begins_with(lowercase(text).rev(), suffix.chars().rev()),
             Self::Wildcard(parts) => matches_wildcard(parts, text),
             Self::Cidr { network, bits } => match (network, text.parse()) {
                 (IpAddr::V4(a), Ok(IpAddr::V4(b))) => (a.to_bits() ^ b.to_bits()).leading_zeros() >= *bits,
@@ -82,8 +97,12 @@ impl Pattern {
     }
 }
 
-fn lowercase(text: &str) -> impl Iterator<Item = char> {
+fn lowercase(text: &str) -> impl DoubleEndedIterator<Item = char> {
     text.chars().flat_map(char::to_lowercase)
+}
+
+fn begins_with(mut text: impl Iterator<Item = char>, mut start: impl Iterator<Item = char>) -> bool {
+    start.all(|character| text.next() == Some(character))
 }
 
 /// The earliest occurrence of a part leaves the most room for the others, so no backtracking is needed.
