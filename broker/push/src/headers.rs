@@ -14,10 +14,11 @@ pub const USER_AGENTS: [&str; 2] = [SNS_AGENT, CMQ_AGENT];
 pub(super) fn of_protocol(settings: &PushSettings, message: &PushMessage) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let mut set = |name: &'static str, text: &str| drop(headers.insert(name, value(text)));
-    let (message_type, content_type) = match message.kind {
-        MessageKind::Raw | MessageKind::Envelope => ("Notification", settings.content_type.as_deref()),
-        MessageKind::SubscriptionConfirmation => ("SubscriptionConfirmation", None),
-        MessageKind::UnsubscribeConfirmation => ("UnsubscribeConfirmation", None),
+    let content_type = settings.content_type.as_deref();
+    let message_type = match message.kind {
+        MessageKind::Raw | MessageKind::Envelope => "Notification",
+        MessageKind::SubscriptionConfirmation => "SubscriptionConfirmation",
+        MessageKind::UnsubscribeConfirmation => "UnsubscribeConfirmation",
     };
     match settings.dialect {
         Dialect::Sns => {

@@ -2,6 +2,7 @@
 
 mod contents;
 mod key;
+mod layout;
 mod signer;
 
 use std::borrow::Cow;
@@ -86,7 +87,7 @@ impl Notification<'_> {
             message_attributes: BTreeMap<&'a str, TypedValue<'a>>,
         }
         let token = token.map(|token| format!("&Token={token}")).unwrap_or_default();
-        json(&Document {
+        layout::json(&Document {
             r#type: Self::TYPE,
             message_id: self.message_id,
             sequence_number: self.sequence_number,
@@ -169,9 +170,16 @@ impl Confirmation<'_> {
     /// `can_restore`: the token undoes an unsubscription.
     pub(crate) fn render_offering(&self, can_restore: bool, base_url: &str, signer: &Signer) -> Vec<u8> {
         #[derive(Serialize)]
+        #[serde(rename_all = "PascalCase")]
         struct Document<'a> {
-            #[serde(flatten)]
-            signed: BTreeMap<&'a str, Option<&'a str>>,
+            r#type: &'a str,
+            message_id: &'a str,
+            token: &'a str,
+            topic_arn: &'a str,
+            message: &'a str,
+            #[serde(rename = "SubscribeURL")]
+            subscribe_url: &'a str,
+            timestamp: &'a str,
             #[serde(flatten)]
             signature: Option<SignatureMembers<'a>>,
         }
@@ -203,7 +211,16 @@ impl Confirmation<'_> {
         ];
         let signature = signer.sign(&signed);
         let signature = signature.as_ref().map(|signature| signature.members(base_url));
-        json(&Document { signed: signed.into(), signature })
+        layout::json(&Document {
+            r#type: kind.name(),
+            message_id,
+            token,
+            topic_arn,
+            message: &message,
+            subscribe_url: &url,
+            timestamp: &timestamp,
+            signature,
+        })
     }
 }
 
@@ -227,14 +244,15 @@ pub struct CmqNotification<'a> {
 impl CmqNotification<'_> {
     /// The document.
     pub fn render(&self) -> Vec<u8> {
-        json(&serde_json::json!({
+        let document = serde_json::json!({
             "TopicOwner": self.topic_owner,
             "topicName": self.topic_name,
             "subscriptionName": self.subscription_name,
             "msgId": self.message_id.to_string(),
             "msgBody": self.body,
             "publishTime": self.timestamp_ms / 1_000,
-        }))
+        });
+        document.to_string().into_bytes()
     }
 }
 
@@ -244,10 +262,6 @@ fn timestamp(unix_ms: u64) -> String {
         .unwrap_or(OffsetDateTime::UNIX_EPOCH)
         .format(format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z"))
         .expect("a date and time has all of these components")
-}
-
-fn json(document: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(document).expect("all keys are strings")
 }
 
 #[cfg(test)]

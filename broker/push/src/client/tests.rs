@@ -95,6 +95,20 @@ async fn a_push_has_the_headers_of_its_protocol() {
 }
 
 #[tokio::test]
+async fn confirmations_have_the_content_type_of_the_subscription() {
+    let settings = PushSettings {
+        content_type: Some("application/json".into()),
+        ..settings("http://localhost", &listen().await)
+    };
+    for kind in
+        [MessageKind::Envelope, MessageKind::SubscriptionConfirmation, MessageKind::UnsubscribeConfirmation]
+    {
+        let message = PushMessage { id: PublishId::random(), kind, body: "{}".into(), tags: Vec::new() };
+        assert_eq!(crate::headers::of_protocol(&settings, &message)["content-type"], "application/json");
+    }
+}
+
+#[tokio::test]
 async fn a_forbidden_server_sees_no_connection() {
     let (server, redirected) = server_and_client().await;
     let forbidden = std::net::TcpListener::bind(("127.0.0.2", server.local_addr().unwrap().port())).unwrap();

@@ -19,6 +19,14 @@ const NOTIFICATION: Notification<'static> = Notification {
     timestamp_ms: 1_772_357_400_050,
     attributes: &[],
 };
+const CONFIRMATION: Confirmation<'static> = Confirmation {
+    kind: ConfirmationKind::Subscribe,
+    message_id: "id",
+    token: "token",
+    topic_arn: "arn",
+    subscription_arn: "arn:1",
+    timestamp_ms: 0,
+};
 
 fn parse(document: &[u8]) -> Value {
     serde_json::from_slice(document).unwrap()
@@ -70,6 +78,34 @@ fn an_envelope_has_only_the_members_that_are_set() {
     assert_eq!(parse(&full.render(BASE, "arn:1", None)), expected);
 }
 
+#[test]
+fn documents_have_the_layout_of_the_hosted_service() {
+    let attribute = |name: &str| Attribute {
+        name: name.into(),
+        data_type: "String".into(),
+        value: AttributeValue::Text("v".into()),
+    };
+    let notification = Notification { attributes: &[attribute("a"), attribute("b")], ..NOTIFICATION };
+    let expected = r#"{
+  "Type" : "Notification",
+  "MessageId" : "id",
+  "TopicArn" : "arn",
+  "Message" : "\"é\"\n",
+  "Timestamp" : "2026-03-01T09:30:00.050Z",
+  "UnsubscribeURL" : "http://mq.example/?Action=Unsubscribe&SubscriptionArn=arn:1",
+  "MessageAttributes" : {
+    "a" : {"Type":"String","Value":"v"},
+    "b" : {"Type":"String","Value":"v"}
+  }
+}"#;
+    assert_eq!(String::from_utf8(notification.render(BASE, "arn:1", None)).unwrap(), expected);
+
+    let confirmation = String::from_utf8(CONFIRMATION.render(BASE, &Signer::default())).unwrap();
+    assert!(confirmation.starts_with("{\n  \"Type\" : \"SubscriptionConfirmation\",\n"), "{confirmation}");
+    let names = Vec::from_iter(confirmation.lines().filter_map(|line| line.split('"').nth(1)));
+    assert_eq!(names, ["Type", "MessageId", "Token", "TopicArn", "Message", "SubscribeURL", "Timestamp"]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn signatures_verify_across_a_rotation() {
     let dir = tempfile::tempdir().unwrap();
@@ -86,15 +122,7 @@ async fn signatures_verify_across_a_rotation() {
 
     fs::write(dir.join("a.key"), "broken").unwrap();
     tokio::time::sleep(cmq_base::follow::PERIOD * 5).await;
-    let confirmation = Confirmation {
-        kind: ConfirmationKind::Subscribe,
-        message_id: "id",
-        token: "token",
-        topic_arn: "arn",
-        subscription_arn: "arn:1",
-        timestamp_ms: 0,
-    };
-    for document in [before, after, parse(&confirmation.render(BASE, &signer))] {
+    for document in [before, after, parse(&CONFIRMATION.render(BASE, &signer))] {
         verify(dir, &signer, &document);
     }
 }

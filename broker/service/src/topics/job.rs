@@ -31,7 +31,7 @@ pub struct PushSettings {
     pub retry: Retry,
     /// Pushes a second, of all brokers together.
     pub max_per_second: Option<u32>,
-    /// `Content-Type` of notifications; None: that of the dialect.
+    /// `Content-Type` of notifications and confirmations; None: that of the dialect.
     pub content_type: Option<String>,
     /// Whether the subscription names a queue for what is given up.
     pub has_dead_letter_queue: bool,
