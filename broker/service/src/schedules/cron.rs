@@ -48,7 +48,7 @@ impl Cron {
         let fields = cron.split_whitespace().count();
         // A CronJob takes steps such as `0/10`.
         let parser = CronParser::builder().seconds(Seconds::Disallowed).sloppy_ranges(true).build();
-        let parsed = parser.parse(cron).map_err(|error| match fields {
+        let parsed = parser.parse(&for_croner(cron)).map_err(|error| match fields {
             5 => Invalid::new(
                 "cron",
                 format!("{cron:?} is not valid: {}", error.to_string().trim_end_matches('.')),
@@ -143,6 +143,28 @@ impl Cron {
         let weekday = || Weekday::from_days_from_sunday(day.weekday().to_sunday_zero_offset() as u32);
         self.matches_month(day)
             && self.pattern.day_match(day.year().into(), month, day.day() as u32, weekday()) == Ok(true)
+    }
+}
+
+/// Rewrites what `croner` would refuse, or read differently from a CronJob.
+fn for_croner(cron: &str) -> String {
+    let field = |field: &str| {
+        let mut entries = Vec::from_iter(field.split(',').filter(|entry| !entry.is_empty()).map(list_entry));
+        // A CronJob ignores a day field that has a star anywhere in its list, and `croner` only one that begins with it.
+        entries.sort_by_key(|entry| entry != "*");
+        entries.join(",")
+    };
+    Vec::from_iter(cron.split_whitespace().map(field)).join(" ")
+}
+
+fn list_entry(entry: &str) -> String {
+    let (range, step) = entry.split_at(entry.find('/').unwrap_or(entry.len()));
+    match range.split_once('-').unwrap_or((range, "")) {
+        ("*" | "?", _) if step.get(1..).is_none_or(|step| step.parse() == Ok(1_u8)) => "*".into(),
+        ("*" | "?", _) => format!("*{step}"),
+        // `croner` takes this Sunday for the one at the end of the week.
+        ("0", end) if end.eq_ignore_ascii_case("SUN") => format!("SUN-SUN{step}"),
+        _ => entry.into(),
     }
 }
 
