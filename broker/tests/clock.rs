@@ -1,5 +1,6 @@
 //! Days of a queue in a moment, by a clock that is turned.
 
+mod chains;
 mod schedules;
 mod trace;
 

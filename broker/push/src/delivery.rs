@@ -8,7 +8,7 @@ use cmq_service::topics::{
 };
 use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use super::client::{Client, PushError};
 use super::flow::{Flow, Limits, Outcome};
@@ -35,7 +35,7 @@ impl Endpoint for Client {
 
 /// Pushes until the outbox is closed, and then lets the attempts in flight end.
 pub(super) async fn run(outbox: Outbox, client: Arc<impl Endpoint>) {
-    let mut flow = Flow::new(Instant::now());
+    let mut flow = Flow::new(outbox.now());
     let mut attempts = JoinSet::new();
     // A receive outlives the `select!`: cancelling it could strand messages until their lease expires.
     let mut receiving = None;
@@ -51,12 +51,12 @@ pub(super) async fn run(outbox: Outbox, client: Arc<impl Endpoint>) {
                 receiving = None;
                 let Some(messages) = received else { break };
                 for leased in messages {
-                    flow.started(limits, Instant::now());
+                    flow.started(limits, outbox.now());
                     attempts.spawn(attempt(outbox.clone(), client.clone(), leased));
                 }
             }
             Some(outcome) = attempts.join_next() => {
-                flow.ended(outcome.unwrap_or(Outcome::Rejected), limits, Instant::now());
+                flow.ended(outcome.unwrap_or(Outcome::Rejected), limits, outbox.now());
             }
         }
     }
@@ -79,9 +79,7 @@ fn limits(settings: &PushSettings, brokers: usize) -> Limits {
 
 /// Leases up to `count` messages, not before `at`. None: the outbox is closed.
 async fn receive(outbox: &Outbox, count: usize, at: Instant) -> Option<Vec<Leased>> {
-    if at > Instant::now() && timeout_at(at, outbox.closed()).await.is_ok() {
-        return None;
-    }
+    outbox.pause_until(at).await?;
     outbox.receive(count).await
 }
 

@@ -13,7 +13,7 @@ use cmq_replication::driver::Driver;
 use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
 use cmq_replication::upgrade::EngineWait;
 use cmq_replication::{Reply, Request};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 use crate::directory::Directory;
 use crate::handle::Handles;
@@ -43,6 +43,11 @@ pub(crate) struct Core {
     pub(crate) credentials: OnceLock<Arc<dyn grants::Credentials>>,
     pub(crate) is_leaving: AtomicBool,
     pub(crate) topics: topics::Shared,
+    pub(crate) dispatchers: topics::Dispatchers,
+    /// Held during a clean-up of backlogs, because two at once would dead-letter the same copies.
+    pub(crate) cleaning: Mutex<()>,
+    /// Held during an advance of the manual clock.
+    pub(crate) advancing: Mutex<()>,
     pub(crate) schedules: schedules::Shared,
     pub(crate) problems: problems::Shared,
     pub(crate) recorder: Arc<trace::Recorder>,
@@ -66,6 +71,9 @@ impl Core {
             credentials: OnceLock::new(),
             is_leaving: AtomicBool::new(false),
             topics: topics::Shared::default(),
+            dispatchers: topics::Dispatchers::default(),
+            cleaning: Mutex::default(),
+            advancing: Mutex::default(),
             schedules: schedules::Shared::default(),
             problems: problems::Shared::default(),
         }

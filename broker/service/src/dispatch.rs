@@ -8,15 +8,17 @@ mod forward;
 pub(crate) mod testing;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
 use cmq_replication::GroupId;
+use futures_util::FutureExt;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::topics::{CopySender, FifoTopic, Job, Outbox, PushSettings};
+use crate::topics::{CopySender, FifoTopic, Job, Outbox, Progress, PushSettings};
 use crate::{Core, Service, grants, schedules};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
@@ -48,7 +50,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
         biased;
         () = supervisor.follow(push) => {}
         () = measure(core) => {}
-        () = clean_up(core, &sender) => {}
+        () = clean_up(&sender) => {}
         () = report(core) => {}
         () = sweep(core) => {}
         () = grants::redrives::watch(&service) => {}
@@ -92,19 +94,39 @@ impl Supervisor {
         for (queue, job) in jobs {
             let (sender, (keep_open, open)) = (self.sender.clone(), watch::channel(()));
             match &job {
-                Job::FanOut => self.tasks.spawn(fifo::run(FifoTopic::new(sender, queue, open))),
-                Job::Forward => self.tasks.spawn(forward::run(Outbox::new(sender, queue, job.clone(), open))),
+                Job::FanOut => {
+                    let topic = FifoTopic::new(sender, queue, open);
+                    self.spawn(topic.progress(), fifo::run(topic));
+                }
+                Job::Forward => {
+                    let outbox = Outbox::new(sender, queue, job.clone(), open);
+                    self.spawn(outbox.progress(), forward::run(outbox));
+                }
                 Job::Push(settings) => {
                     let outbox = Outbox::new(sender, queue, job.clone(), open);
-                    self.tasks.spawn(push(outbox, PushSettings::clone(settings)))
+                    self.spawn(outbox.progress(), push(outbox, PushSettings::clone(settings)));
                 }
-            };
+            }
             self.running.insert(queue, (job, keep_open));
         }
         while self.tasks.try_join_next().is_some() {}
+        if let (_, true) = self.sender.core.clock() {
+            let jobs = self.running.iter().map(|(queue, (job, _))| (*queue, job.clone()));
+            self.sender.core.dispatchers.set_jobs(Some(jobs.collect()));
+        }
+    }
+
+    fn spawn(
+        &mut self,
+        progress: Option<Arc<Progress>>,
+        dispatcher: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let running = progress.map(|progress| self.sender.core.dispatchers.enter(progress));
+        self.tasks.spawn(dispatcher.map(move |()| drop(running)));
     }
 
     async fn stop(mut self) {
+        self.sender.core.dispatchers.set_jobs(None);
         self.running.clear();
         drain_to(&mut self.tasks, 0).await;
     }
@@ -120,17 +142,32 @@ async fn measure(core: &Core) {
     }
 }
 
-/// Only the leader of the catalogue cleans up, because two brokers would dead-letter the same copies.
-async fn clean_up(core: &Core, sender: &CopySender) {
+async fn clean_up(sender: &CopySender) {
     loop {
         sleep(MEASURE_EVERY).await;
-        if !core.directory.topics().is_empty()
-            && core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
-        {
-            _ = core.drop_excess_history().await;
-            sender.dead_letter_overflows().await;
-            _ = core.finish_removals().await;
-        }
+        clean_up_once(sender).await;
+    }
+}
+
+/// Only the leader of the catalogue cleans up, because two brokers would dead-letter the same copies.
+async fn clean_up_once(sender: &CopySender) {
+    let core = &sender.core;
+    if !core.directory.topics().is_empty()
+        && core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
+    {
+        let _alone = core.cleaning.lock().await;
+        _ = core.drop_excess_history().await;
+        sender.dead_letter_overflows().await;
+        _ = core.finish_removals().await;
+    }
+}
+
+/// Does at once what [`run`] does periodically, for a manual clock that has moved.
+pub(crate) async fn catch_up(core: &Arc<Core>) {
+    if core.dispatchers.are_supervised() {
+        _ = core.measure_backlogs().await;
+        clean_up_once(&core.copy_sender()).await;
+        _ = core.expire_pending_subscriptions().await;
     }
 }
 

@@ -25,6 +25,7 @@ pub mod fuzzing;
 pub mod grants;
 mod handle;
 pub mod handover;
+mod manual_clock;
 pub mod members;
 mod messages;
 pub mod names;
@@ -186,7 +187,7 @@ impl Service {
     /// # Errors
     /// When this clock cannot be turned, or too much became due.
     pub async fn advance_clock(&self, by: Duration) -> Result<u64, AdvanceError> {
-        schedules::advance(self, by.as_millis() as u64).await
+        manual_clock::advance(self, by.as_millis() as u64).await
     }
 
     /// What holds for the calls of clients.

@@ -23,7 +23,7 @@ use tokio::sync::Semaphore;
 
 pub use cron::{Cron, rfc3339};
 pub(crate) use label::{decode, encode};
-pub(crate) use manual_clock::advance;
+pub(crate) use manual_clock::{send_due_ticks, stops};
 #[cfg(any(test, feature = "test-support"))]
 pub use status::statuses_without_ticks;
 pub(crate) use timer::run;

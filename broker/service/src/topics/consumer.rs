@@ -12,10 +12,12 @@ use cmq_engine::command::StaleHandle;
 use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::VisibilityChange;
 use cmq_replication::{GroupId, Receive, Received, Reply, Request};
+use futures_util::future::OptionFuture;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::memory::{Account, Charge, PUSH_BYTES_MIN};
+use super::progress::{Held, Progress};
 use super::{CopySender, Job};
 use crate::Core;
 
@@ -41,6 +43,8 @@ pub(super) struct Consumer {
     memory: Arc<Account>,
     /// Whether its last work needed a renewal, which on a slow disk could come too late for a short lease.
     is_slow: Arc<AtomicBool>,
+    /// None under the system clock.
+    progress: Option<Arc<Progress>>,
 }
 
 /// Messages of one receive that are finished or handed back together.
@@ -49,6 +53,7 @@ pub(super) struct Lease {
     shard: GroupId,
     deliveries: Vec<DeliveryId>,
     _memory: Option<Charge>,
+    _progress: Option<Held>,
 }
 
 impl Consumer {
@@ -65,7 +70,8 @@ impl Consumer {
             Job::FanOut | Job::Forward => (&core.topics.queue_memory, 0),
         };
         let memory = Account::new(pool, namespace, topic_id, message_bytes_min);
-        Self { sender, queue, open, memory, is_slow: Arc::default() }
+        let progress = Progress::new(core, queue);
+        Self { sender, queue, open, memory, is_slow: Arc::default(), progress }
     }
 
     /// None without a message.
@@ -76,6 +82,7 @@ impl Consumer {
             _memory: Some(
                 self.memory.charge(messages.iter().map(|message| message.delivery.bytes as usize).sum()),
             ),
+            _progress: self.progress.as_ref().map(Progress::hold_lease),
         })
     }
 
@@ -96,9 +103,35 @@ impl Consumer {
         while open.changed().await.is_ok() {}
     }
 
-    /// Waits for so long; None: the consumer is closed.
+    pub(super) fn progress(&self) -> Option<Arc<Progress>> {
+        self.progress.clone()
+    }
+
+    pub(super) fn now(&self) -> Instant {
+        self.progress.as_ref().map_or_else(Instant::now, |progress| progress.now(self.core()))
+    }
+
+    /// Waits for so long, or until a manual clock is advanced; None: the consumer is closed.
     pub(super) async fn pause(&self, duration: Duration) -> Option<()> {
-        timeout(duration, self.closed()).await.is_err().then_some(())
+        self.pause_once(duration, None).await
+    }
+
+    /// Waits for a time by [`Consumer::now`], at which a manual clock stops; None: the consumer is closed.
+    pub(super) async fn pause_until(&self, until: Instant) -> Option<()> {
+        while let Some(left) = until.checked_duration_since(self.now()).filter(|left| !left.is_zero()) {
+            self.pause_once(left, Some(until)).await?;
+        }
+        Some(())
+    }
+
+    async fn pause_once(&self, duration: Duration, until: Option<Instant>) -> Option<()> {
+        let stepped =
+            OptionFuture::from(self.progress.as_ref().map(|progress| progress.pause(self.core(), until)));
+        tokio::select! {
+            biased;
+            closed = timeout(duration, self.closed()) => closed.is_err().then_some(()),
+            Some(()) = stepped => Some(()),
+        }
     }
 
     /// Waits for at least one message; None: the consumer is closed.
@@ -176,6 +209,11 @@ impl Consumer {
 impl Lease {
     /// Takes out the first `count` messages. The memory of all stays charged to the rest.
     pub(super) fn split_front(&mut self, count: usize) -> Self {
-        Self { shard: self.shard, deliveries: self.deliveries.drain(..count).collect(), _memory: None }
+        Self {
+            shard: self.shard,
+            deliveries: self.deliveries.drain(..count).collect(),
+            _memory: None,
+            _progress: None,
+        }
     }
 }

@@ -8,6 +8,7 @@ mod direct;
 pub(super) mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueId};
@@ -23,7 +24,7 @@ use super::deliver::retryable;
 use super::faults::Fault;
 use super::publication::{Original, sequence_number};
 use super::publish::{Routed, runs, sends_at_once};
-use super::{CopySender, Job, PublishId, Published, Topic, TopicError};
+use super::{CopySender, Job, Progress, PublishId, Published, Topic, TopicError};
 use crate::trace::Caller;
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use crate::uuid::Uuids;
@@ -96,6 +97,10 @@ impl FifoTopic {
     /// It is closed when the sender of `open` is dropped.
     pub(crate) fn new(sender: CopySender, topic: QueueId, open: watch::Receiver<()>) -> Self {
         Self(Consumer::new(sender, topic, &Job::FanOut, open))
+    }
+
+    pub(crate) fn progress(&self) -> Option<Arc<Progress>> {
+        self.0.progress()
     }
 
     /// Waits for messages; None: it is closed.

@@ -8,10 +8,13 @@ use std::time::Duration;
 use cmq_engine::attributes::QueueId;
 use cmq_replication::Received;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::consumer::{Consumer, Lease};
 use super::copy::{MessageCopy, Source};
-use super::{CopySender, FailureCause, GiveUpReason, Job, MessageKind, PushMessage, Subscription, traced};
+use super::{
+    CopySender, FailureCause, GiveUpReason, Job, MessageKind, Progress, PushMessage, Subscription, traced,
+};
 use crate::Core;
 use crate::trace::Notes;
 use crate::types::BATCH_MESSAGES_MAX;
@@ -100,7 +103,21 @@ impl Outbox {
 
     /// Ends when the subscription has changed or is gone, or the broker stops.
     pub async fn closed(&self) {
-        self.consumer.closed().await;
+        while self.consumer.pause(Duration::MAX).await.is_some() {}
+    }
+
+    /// The time for the pauses of a dispatcher: real time, plus all advances of a manual clock.
+    pub fn now(&self) -> Instant {
+        self.consumer.now()
+    }
+
+    /// Waits until [`Outbox::now`] has reached `until`; None: the outbox was closed meanwhile.
+    pub async fn pause_until(&self, until: Instant) -> Option<()> {
+        self.consumer.pause_until(until).await
+    }
+
+    pub(crate) fn progress(&self) -> Option<Arc<Progress>> {
+        self.consumer.progress()
     }
 
     /// How many brokers dispatch from this outbox.

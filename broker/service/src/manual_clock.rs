@@ -1,0 +1,84 @@
+//! Advances the clock for tests, with the effects that so much real time would have.
+//!
+//! What becomes due can start another timer, as a failed push does. So the clock does not jump: it stops at each timer, and goes on when
+//! shards, schedules and dispatchers have nothing left to do there.
+
+use std::time::Duration;
+
+use cmq_replication::runtime::{ADVANCE_WITHIN, AdvanceError};
+use tokio::time::timeout;
+
+use crate::topics::DELIVER_WITHIN;
+use crate::{Core, Service, dispatch, schedules};
+
+/// Timers at which one advance of the manual clock stops, beside the ticks of schedules.
+///
+/// Beyond it: the broker logs a warning, and the clock jumps over the remaining timers.
+const TIMER_STOPS_MAX: usize = 2_000;
+
+/// Returns the new time when all that became due is done.
+pub(crate) async fn advance(service: &Service, by_ms: u64) -> Result<u64, AdvanceError> {
+    let core = &service.core;
+    let _alone = core.advancing.lock().await;
+    let (now_ms, true) = core.clock() else { return Err(AdvanceError::NotManual) };
+    let end_ms = now_ms.saturating_add(by_ms);
+    if let Err(error) = walk(service, now_ms, end_ms).await {
+        // The caller counts on the new time, and can wait for the rest with an advance of zero.
+        _ = core.node.advance(end_ms - core.clock().0).await;
+        return Err(error);
+    }
+    Ok(end_ms)
+}
+
+async fn walk(service: &Service, mut now_ms: u64, end_ms: u64) -> Result<(), AdvanceError> {
+    let (mut ticks, mut timer_stops) = (schedules::stops(service, now_ms, end_ms), 0);
+    // A push that is under way must end first, or it would lose its lease and be repeated.
+    let mut timer_ms = step(service, 0).await?;
+    while now_ms < end_ms {
+        let mut stop_ms = ticks.first().copied().unwrap_or(end_ms);
+        if let Some(timer_ms) = timer_ms.filter(|timer_ms| *timer_ms < stop_ms) {
+            match timer_stops {
+                ..TIMER_STOPS_MAX => stop_ms = timer_ms.max(now_ms + 1),
+                TIMER_STOPS_MAX => tracing::warn!(
+                    "the clock has stopped at {TIMER_STOPS_MAX} timers, and jumps over the others: advance it in shorter spans"
+                ),
+                _ => {}
+            }
+            timer_stops += 1;
+        }
+        ticks.remove(&stop_ms);
+        timer_ms = step(service, stop_ms - now_ms).await?;
+        now_ms = stop_ms;
+    }
+    service.core.report_health().await;
+    Ok(())
+}
+
+/// Moves the clock, does what is due then, and returns the time of the next timer.
+async fn step(service: &Service, by_ms: u64) -> Result<Option<u64>, AdvanceError> {
+    let core = &service.core;
+    let now_ms = core.node.advance(by_ms).await?;
+    let work = async {
+        schedules::send_due_ticks(service).await;
+        let pause = core.let_dispatchers_catch_up().await?;
+        dispatch::catch_up(core).await;
+        next_timer_ms(core, now_ms, pause).await
+    };
+    timeout(ADVANCE_WITHIN, work).await.map_err(|_| AdvanceError::StillDue)?
+}
+
+async fn next_timer_ms(
+    core: &Core,
+    now_ms: u64,
+    pause: Option<Duration>,
+) -> Result<Option<u64>, AdvanceError> {
+    let outboxes = Vec::from_iter(core.directory.topics().subscriptions().iter().map(|it| it.id));
+    let of_shards = core.node.query(move |driver| {
+        let has_backlog = outboxes.into_iter().any(|outbox| driver.counts(outbox).active > 0);
+        (driver.shard_machines().filter_map(|shard| shard.next_due_ms()).min(), has_backlog)
+    });
+    let (due_ms, has_backlog) = of_shards.await?;
+    // No timer marks the age at which a backlog moves to its dead-letter queue, and that must happen before it expires.
+    let spans = pause.into_iter().chain(has_backlog.then_some(DELIVER_WITHIN));
+    Ok(spans.map(|span| now_ms + span.as_micros().div_ceil(1_000) as u64).chain(due_ms).min())
+}
