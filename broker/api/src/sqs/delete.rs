@@ -30,7 +30,7 @@ impl DeleteMessage {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let handle = self.receipt_handle.ok_or_else(|| Error::lacking("ReceiptHandle"))?;
-        delete_all(context, &queue, &[handle]).await?.into_iter().collect()
+        delete_all(context, &queue, &[handle], Error::of_handle).await?.into_iter().collect()
     }
 }
 
@@ -41,7 +41,7 @@ impl DeleteMessageBatch {
         let handle =
             |entry: DeleteMessage| entry.receipt_handle.ok_or_else(|| Error::lacking("ReceiptHandle"));
         let (read, handles) = batch::read(entries, handle);
-        let outcomes = delete_all(context, &queue, &handles).await?;
+        let outcomes = delete_all(context, &queue, &handles, Error::of_handle_in_batch).await?;
         read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
             .map(|answer| answer.audited(context.service))
     }
@@ -54,13 +54,14 @@ async fn delete_all(
     context: &Context<'_>,
     queue: &QueueEntry,
     handles: &[String],
+    refused: fn(ServiceError, &str) -> Error,
 ) -> Result<Vec<Result<(), Error>>, Error> {
     let borrowed: Vec<&str> = handles.iter().map(String::as_str).collect();
     let outcomes = context.service.delete(&queue.name, &borrowed, StaleHandle::Accept).await?;
     let outcome = |(outcome, handle): (Result<(), ServiceError>, &String)| match outcome {
         Ok(()) | Err(ServiceError::MessageGone) => Ok(()),
         Err(ServiceError::HandleStale) if queue.attributes.kind == QueueKind::Standard => Ok(()),
-        Err(error) => Err(Error::of_handle(error, handle)),
+        Err(error) => Err(refused(error, handle)),
     };
     Ok(outcomes.into_iter().zip(handles).map(outcome).collect())
 }

@@ -17,6 +17,8 @@ use crate::pages::Foreign;
 const ECHO_CHARS_MAX: usize = 1_024;
 /// Characters of an error at most, whatever of a caller's is in it.
 const TEXT_CHARS_MAX: usize = 2_048;
+const HANDLE_EXPIRED: &str = "The receipt handle has expired";
+const MESSAGE_GONE: &str = "Message does not exist or is not available for visibility timeout change";
 
 /// Which error it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -206,17 +208,28 @@ impl Error {
         const NAME: &str = "ReceiptHandle";
         match refusal {
             ServiceError::HandleInvalid => Self::handle(handle),
-            ServiceError::HandleStale => Self::invalid(handle, NAME, "The receipt handle has expired."),
-            ServiceError::MessageGone => {
-                let gone = "Message does not exist or is not available for visibility timeout change.";
-                Self::invalid(handle, NAME, gone)
-            }
+            ServiceError::HandleStale => Self::invalid(handle, NAME, format_args!("{HANDLE_EXPIRED}.")),
+            ServiceError::MessageGone => Self::invalid(handle, NAME, format_args!("{MESSAGE_GONE}.")),
             ServiceError::HiddenTooLong => {
                 let long = "Total VisibilityTimeout for the message is beyond the limit [43200 seconds]";
                 Self::invalid(handle, NAME, long)
             }
             other => other.into(),
         }
+    }
+
+    /// As [`Error::of_handle`], for the entry of a batch. Clients ignore a dead handle there by this code, and some by its text too.
+    pub(super) fn of_handle_in_batch(refusal: ServiceError, handle: &str) -> Self {
+        match refusal {
+            ServiceError::HandleStale => Self::new(Kind::ReceiptHandleIsInvalid, HANDLE_EXPIRED),
+            ServiceError::MessageGone => Self::new(Kind::ReceiptHandleIsInvalid, MESSAGE_GONE),
+            other => Self::of_handle(other, handle),
+        }
+    }
+
+    /// Something that another service or an emulator has.
+    pub(crate) fn not_served(text: impl Into<Cow<'static, str>>) -> Self {
+        Self::new(Kind::InvalidAction, text)
     }
 
     /// A signed call that does not count, since it may be a repetition.

@@ -34,7 +34,13 @@ impl ChangeMessageVisibility {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let change = self.read()?;
-        change_all(context, &queue, &[change]).await?.into_iter().collect()
+        let refused = |error, handle: &str| match error {
+            ServiceError::HandleStale if queue.attributes.kind == QueueKind::Standard => {
+                Error::new(Kind::MessageNotInflight, "The message referred to isn't in flight.")
+            }
+            other => Error::of_handle(other, handle),
+        };
+        change_all(context, &queue, &[change], refused).await?.into_iter().collect()
     }
 
     /// The handle, and for how long its message is to be hidden.
@@ -58,7 +64,7 @@ impl ChangeMessageVisibilityBatch {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let entries = batch::check(self.entries, "ChangeMessageVisibility", |entry| entry.id.take())?;
         let (read, changes) = batch::read(entries, ChangeMessageVisibility::read);
-        let outcomes = change_all(context, &queue, &changes).await?;
+        let outcomes = change_all(context, &queue, &changes, Error::of_handle_in_batch).await?;
         read.answer(outcomes.into_iter().map(|outcome| outcome.map(|()| Done {})))
             .map(|answer| answer.audited(context.service))
     }
@@ -69,15 +75,10 @@ async fn change_all(
     context: &Context<'_>,
     queue: &QueueEntry,
     changes: &[(String, Duration)],
+    refused: impl Fn(ServiceError, &str) -> Error,
 ) -> Result<Vec<Result<(), Error>>, Error> {
     let borrowed: Vec<_> = changes.iter().map(|(handle, hidden)| (handle.as_str(), *hidden)).collect();
     let outcomes = context.service.change_visibility(&queue.name, &borrowed, StaleHandle::Accept).await?;
-    let refused = |error, handle: &str| match error {
-        ServiceError::HandleStale if queue.attributes.kind == QueueKind::Standard => {
-            Error::new(Kind::MessageNotInflight, "The message referred to isn't in flight.")
-        }
-        other => Error::of_handle(other, handle),
-    };
     let outcomes = outcomes.into_iter().zip(changes);
     Ok(outcomes.map(|(outcome, (handle, _))| outcome.map_err(|error| refused(error, handle))).collect())
 }

@@ -65,6 +65,108 @@ async fn batches_fail_by_entry() {
     }
 }
 
+/// Code and text of the only failed entry, beside which a good one has succeeded.
+async fn failure(queue: &Queue<'_>, action: &str, mut bad: Value, mut good: Value) -> String {
+    (bad["Id"], good["Id"]) = ("bad".into(), "good".into());
+    let answer = queue.call(action, json!({"Entries": [bad, good]})).await;
+    let failed = &answer["Failed"][0];
+    assert_eq!(
+        (&answer["Successful"][0]["Id"], &failed["SenderFault"]),
+        (&json!("good"), &json!(true)),
+        "{answer}"
+    );
+    format!("{}: {}", failed["Code"].as_str().unwrap(), failed["Message"].as_str().unwrap())
+}
+
+#[tokio::test]
+async fn a_dead_handle_has_one_code_in_a_batch_and_another_alone() {
+    const GONE: &str = "Message does not exist or is not available for visibility timeout change";
+    const EXPIRED: &str = "The receipt handle has expired";
+    let broker = Broker::open().await;
+    let queue =
+        Queue::create(&broker, "q.fifo", json!({"FifoQueue": "true", "VisibilityTimeout": "600"})).await;
+    let handle = async |group: &str| {
+        queue.send_to(group, group).await;
+        json!({"ReceiptHandle": queue.next().await["ReceiptHandle"], "VisibilityTimeout": 600})
+    };
+    let (live, deleted, expired) = (handle("a").await, handle("b").await, handle("c").await);
+    queue.call("DeleteMessage", deleted.clone()).await;
+    let release = json!({"ReceiptHandle": expired["ReceiptHandle"], "VisibilityTimeout": 0});
+    queue.call("ChangeMessageVisibility", release).await;
+    queue.next().await;
+    for (action, entry, reason) in [
+        ("ChangeMessageVisibility", &deleted, GONE),
+        ("ChangeMessageVisibility", &expired, EXPIRED),
+        ("DeleteMessage", &expired, EXPIRED),
+    ] {
+        let alone = queue.refused(action, entry.clone()).await;
+        assert!(
+            alone.starts_with("InvalidParameterValue: ") && alone.ends_with(&format!("{reason}.")),
+            "{alone}"
+        );
+        let in_batch = failure(&queue, &format!("{action}Batch"), entry.clone(), live.clone()).await;
+        assert_eq!(in_batch, format!("ReceiptHandleIsInvalid: {reason}"), "{action}");
+    }
+}
+
+#[tokio::test]
+async fn a_fault_of_one_entry_spares_the_others() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({"VisibilityTimeout": "600"})).await;
+    queue.send("m").await;
+    let handle = queue.next().await["ReceiptHandle"].clone();
+    let good = json!({"MessageBody": "m", "ReceiptHandle": handle, "VisibilityTimeout": 600});
+    let text = json!({"DataType": "String", "StringValue": "v"});
+    let eleven = Value::from_iter((0..11).map(|number| (format!("a{number}"), text.clone())));
+    for (action, member, value, code) in [
+        ("SendMessage", "MessageBody", json!("\u{0}"), "InvalidMessageContents"),
+        ("SendMessage", "DelaySeconds", json!(901), "InvalidParameterValue"),
+        ("SendMessage", "MessageAttributes", eleven, "InvalidParameterValue"),
+        ("SendMessage", "MessageAttributes", json!({"AWS.a": text}), "InvalidParameterValue"),
+        ("SendMessage", "MessageSystemAttributes", json!({"a": text}), "InvalidParameterValue"),
+        ("SendMessage", "MessageDeduplicationId", json!("d"), "InvalidParameterValue"),
+        ("SendMessage", "MessageGroupId", json!("a b"), "InvalidParameterValue"),
+        ("ChangeMessageVisibility", "ReceiptHandle", json!("h"), "ReceiptHandleIsInvalid"),
+        ("ChangeMessageVisibility", "VisibilityTimeout", json!(43_201), "InvalidParameterValue"),
+        ("ChangeMessageVisibility", "VisibilityTimeout", Value::Null, "MissingParameter"),
+        ("DeleteMessage", "ReceiptHandle", json!("h"), "ReceiptHandleIsInvalid"),
+        ("DeleteMessage", "ReceiptHandle", Value::Null, "MissingParameter"),
+    ] {
+        let mut bad = good.clone();
+        bad[member] = value;
+        let said = failure(&queue, &format!("{action}Batch"), bad, good.clone()).await;
+        assert!(said.starts_with(&format!("{code}: ")), "{action} {member}: {said}");
+    }
+}
+
+#[tokio::test]
+async fn a_fault_of_the_list_or_the_queue_fails_each_batch_call() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q.fifo", json!({"FifoQueue": "true"})).await;
+    let entries = |ids: &[&str]| Value::from_iter(ids.iter().map(|id| json!({"Id": id})));
+    for action in ["SendMessageBatch", "DeleteMessageBatch", "ChangeMessageVisibilityBatch"] {
+        for (name, entries, code) in [
+            ("q.fifo", entries(&[]), "EmptyBatchRequest"),
+            ("q.fifo", entries(&["a"; 11]), "TooManyEntriesInBatchRequest"),
+            ("q.fifo", entries(&["a", "b c"]), "InvalidBatchEntryId"),
+            ("q.fifo", entries(&["a", "a"]), "BatchEntryIdsNotDistinct"),
+            ("other", entries(&["a"]), "NonExistentQueue"),
+        ] {
+            let refused =
+                broker.sqs(action, json!({"QueueUrl": name, "Entries": entries})).await.unwrap_err();
+            assert!(refused.starts_with(&format!("AWS.SimpleQueueService.{code}: ")), "{action}: {refused}");
+        }
+    }
+    let good = json!({"Id": "a", "MessageBody": "m", "MessageGroupId": "g", "MessageDeduplicationId": "d"});
+    for lacking in ["MessageGroupId", "MessageDeduplicationId"] {
+        let mut bad = good.clone();
+        (bad["Id"], bad[lacking]) = ("b".into(), Value::Null);
+        let refused = queue.refused("SendMessageBatch", json!({"Entries": [good, bad]})).await;
+        assert!(refused.starts_with("InvalidParameterValue: ") && refused.contains(lacking), "{refused}");
+    }
+    assert!(queue.receive().await.is_empty());
+}
+
 /// JavaScript and Python write such JSON for a text that was cut inside of a character.
 #[tokio::test]
 async fn half_a_surrogate_pair_fails_only_its_entry() {
