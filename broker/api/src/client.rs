@@ -5,6 +5,7 @@ mod early;
 mod health;
 mod refusal;
 mod scaler;
+mod unserved;
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -40,6 +41,7 @@ use super::{sns, sqs};
 use audit::Audited;
 use refusal::Refusal;
 use scaler::Scaler;
+use unserved::OtherService;
 
 pub use early::put_off;
 
@@ -119,6 +121,7 @@ impl Handler for Port {
             // One connection of HTTP/2 may leave many answers unread.
             let is_http2 = head.version == Version::HTTP_2;
             let counted_from = if is_http2 { ANSWER_ALWAYS_BYTES_MAX + 1 } else { ANSWER_COUNTED_BYTES_MIN };
+            let other_service = OtherService::of(&head);
             // A long poll keeps nothing of its request.
             drop((head, body));
             let mut share = caller.answer_share();
@@ -146,8 +149,14 @@ impl Handler for Port {
                 Read::Sns(request, _in_use) => Answer::Sns(Box::pin(request.serve(service)).await),
                 Read::Answered(answer) => answer,
                 Read::Certificate(pem) => return text(StatusCode::OK, pem),
-                Read::Nowhere => return text(StatusCode::NOT_FOUND, NOWHERE),
+                Read::Nowhere => match &other_service {
+                    Some(other) => other.refuse(self.0.ids.next()),
+                    None => return text(StatusCode::NOT_FOUND, NOWHERE),
+                },
             };
+            if let Some(other) = other_service.filter(|_| OtherService::explains(&answer)) {
+                answer = other.refuse(self.0.ids.next());
+            }
             if let Some(mut audited) = audited {
                 audited.finish(&answer);
             }
@@ -308,7 +317,14 @@ impl Port {
     }
 
     async fn read(&self, head: &Parts, body: &mut Incoming, by: Instant, caller: &Caller) -> Read {
-        let Some(protocol) = route::by_head(&head.headers, &head.uri) else {
+        let protocol = route::by_head(&head.headers, &head.uri);
+        if let Some(reason) = unserved::emulator_path(head) {
+            body::drain(head, body, by, caller).await;
+            let form = if let Some(Protocol::Sqs(form)) = protocol { form } else { sqs::Form::Query };
+            let asked = sqs::Asked { form, id: self.0.ids.next() };
+            return Read::Answered(Answer::Sqs(sqs::refuse(asked, sqs::Error::not_served(reason))));
+        }
+        let Some(protocol) = protocol else {
             body::drain(head, body, by, caller).await;
             let certificate = self.0.service.signer().certificate(head.uri.path());
             return certificate.map_or(Read::Nowhere, Read::Certificate);

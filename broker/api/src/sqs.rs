@@ -184,6 +184,11 @@ impl Request {
         let name = action.as_ref().and_then(Value::as_str).unwrap_or_else(|| form::action_in_head(head));
         // Metrics count a call under its action even when it is not allowed.
         self.action = Action::named(name);
+        let scope = signature::service(&head.headers, head.uri.query().unwrap_or_default());
+        if scope == Some(identity::SERVICE) && name != identity::ACTION && self.action.is_none() {
+            let served = [identity::ACTION, assume_role::ACTION].join(" and ");
+            return Err(Error::not_served(format!("Of STS, this broker serves only {served}.")));
+        }
         if let Some((keys, policy)) = access.keys() {
             let signed = signature::Head {
                 method: head.method.as_str(),
@@ -307,6 +312,11 @@ impl Asked {
 impl Answer {
     pub(crate) fn form(&self) -> Form {
         self.asked.form
+    }
+
+    /// Whether it blames the caller for a request that names no action of the protocol.
+    pub(crate) fn is_refusal_of_no_action(&self) -> bool {
+        self.action.is_none() && self.error.as_ref().is_some_and(Error::is_callers)
     }
 
     pub(crate) fn error_code(&self) -> Option<&'static str> {

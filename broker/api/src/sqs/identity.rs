@@ -10,7 +10,7 @@ use super::{Asked, Context, Form, number_as_uuid, query};
 
 pub(crate) const ACTION: &str = "GetCallerIdentity";
 /// The service in the scope of its signatures.
-pub(super) const SERVICE: &str = "sts";
+pub(crate) const SERVICE: &str = "sts";
 pub(super) const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 
 /// Names the broker's account, and as the user the identity or the access key; without keys, the caller is the account's root.

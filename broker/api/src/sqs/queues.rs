@@ -89,6 +89,10 @@ impl CreateQueue {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Url, Error> {
         let name = self.queue_name.ok_or_else(|| Error::lacking("QueueName"))?;
         let mut given = self.attributes.map_or(Ok(Texts::new()), GivenAttributes::of_queue)?;
+        // serverless-offline-sqs sends all CloudFormation properties as attributes, and its tags as the text "[object Object]".
+        if given.get("QueueName") == Some(&name) {
+            given.retain(|attribute, _| !matches!(attribute.as_str(), "QueueName" | "Tags"));
+        }
         let is_fifo = given.get("FifoQueue").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         // The qualified name of a declared queue may be longer than a client could choose.
         let short = split(&name).filter(|_| context.service.naming() == Naming::PerNamespace);

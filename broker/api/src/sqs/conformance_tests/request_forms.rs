@@ -110,3 +110,98 @@ async fn the_caller_identity_needs_a_signature_and_health_does_not() {
     check(&signed, "POST /", &[FORM], identity, 403, "MissingAuthenticationToken").await;
     check(&signed, "GET /health", &[], "", 200, "\r\n\r\nOK").await;
 }
+
+fn signed_for(service: &str) -> String {
+    let credential = format!("Credential=AKIDtest/20300101/us-east-1/{service}/aws4_request");
+    format!(
+        "authorization: AWS4-HMAC-SHA256 {credential}, SignedHeaders=host, Signature={}\r\n",
+        "0".repeat(64)
+    )
+}
+
+#[tokio::test]
+async fn a_call_for_another_service_is_told_so_in_its_own_form() {
+    let said = "This broker serves SQS and SNS, and not the service";
+    let s3 = format!("\r\n\r\n<Error><Code>InvalidAction</Code><Message>{said} s3.");
+    for keys in [None, Some(ONE_KEY)] {
+        let broker = Broker::start(Setup { keys, ..Setup::default() }).await;
+        for (line, body) in
+            [("GET /", ""), ("PUT /files/report", "text"), ("POST /files?delete", "<Delete/>")]
+        {
+            check(&broker, line, &[&signed_for("s3")], body, 400, &s3).await;
+        }
+        let presigned = "GET /files/report?X-Amz-Credential=k%2F20300101%2Fr%2Fs3%2Faws4_request";
+        check(&broker, presigned, &[], "", 400, &s3).await;
+        let (target, json) =
+            ("x-amz-target: DynamoDB_20120810.ListTables\r\n", format!("\"message\":\"{said}"));
+        check(
+            &broker,
+            "POST /",
+            &[JSON, target, &signed_for("dynamodb")],
+            "{}",
+            400,
+            &format!("{json} dynamodb."),
+        )
+        .await;
+        check(
+            &broker,
+            "GET /2015-03-31/functions/",
+            &[&signed_for("lambda")],
+            "",
+            400,
+            &format!("{json} lambda."),
+        )
+        .await;
+        let xml = format!("<Message>{said} iam.");
+        check(&broker, "POST /", &[FORM, &signed_for("iam")], "Action=ListRoles", 400, &xml).await;
+        check(
+            &broker,
+            "POST /",
+            &[FORM, &signed_for("sts")],
+            "Action=AssumeRole",
+            400,
+            "Of STS, this broker",
+        )
+        .await;
+    }
+    let sqs_call = "Action=SendMessage&MessageBody=m&QueueUrl=q";
+    check(&with_queue().await, "POST /", &[FORM, &signed_for("execute-api")], sqs_call, 200, "<MessageId>")
+        .await;
+}
+
+#[tokio::test]
+async fn the_paths_of_localstack_report_health_and_change_nothing() {
+    let broker = Broker::open().await;
+    let queue = Queue::create(&broker, "q", json!({})).await;
+    queue.send("m").await;
+    let (receive, said) =
+        ("x-amz-target: AmazonSQS.ReceiveMessage\r\n", "This path of LocalStack is not served");
+    check(&broker, "POST /_aws/sqs/messages", &[JSON, receive], r#"{"QueueUrl":"q"}"#, 400, said).await;
+    check(&broker, "POST /_aws/sqs/messages", &[FORM], "Action=ReceiveMessage&QueueUrl=q", 400, said).await;
+    check(
+        &broker,
+        "GET /_aws/sqs/messages/us-east-1/000000000000/q?Action=ReceiveMessage",
+        &[],
+        "",
+        400,
+        said,
+    )
+    .await;
+    check(&broker, "GET /_aws/sqs/messages?QueueUrl=q", &[], "", 400, said).await;
+    check(&broker, "POST /_localstack/state/reset", &[], "", 400, said).await;
+    assert_eq!(queue.next().await["Attributes"]["ApproximateReceiveCount"], "1");
+    check(&broker, "GET /_localstack/health", &[], "", 200, r#""sns": "available", "sqs": "available""#)
+        .await;
+}
+
+#[tokio::test]
+async fn the_properties_of_cloudformation_pass_for_attributes() {
+    let broker = Broker::open().await;
+    let properties = json!({"QueueName": "q", "Tags": "[object Object]", "VisibilityTimeout": "5"});
+    for _ in 0..2 {
+        let queue = Queue::create(&broker, "q", properties.clone()).await;
+        assert_eq!(queue.attribute("VisibilityTimeout").await, "5");
+    }
+    let refused = broker.sqs("CreateQueue", json!({"QueueName": "other", "Attributes": properties})).await;
+    assert_eq!(refused.unwrap_err(), "InvalidAttributeName: Unknown Attribute QueueName.");
+}
