@@ -401,6 +401,28 @@ def test_awkward_attributes_can_be_applied(broker):
     assert (back["t"], back["t-to-a"]["filterPolicy"]) == (specs["t"], policy)
 
 
+def test_whatever_is_dropped_or_would_be_refused_has_a_warning(broker):
+    def filtered(policy, scope="MessageAttributes"):
+        return {"FilterPolicy": json.dumps(policy), "FilterPolicyScope": scope}
+
+    filters = {
+        "hosted": filtered({"k": [{"prefix": {"equals-ignore-case": "a"}}, {"anything-but": {"suffix": ["a", "b"]}}]}),
+        "unknown": filtered({"k": [{"regex": "a"}]}),
+        "nested": filtered({"k": {"j": [1]}}),
+        "large": filtered({"k": ["a" * 50_000]}),
+        "list": filtered(["k"]),
+        "scope": filtered({"k": [1]}, "Subject"),
+    }
+    queues = {name: {"SqsManagedSseEnabled": "true", "CreatedTimestamp": "1"} for name in filters}
+    topics = {"t": {"SignatureVersion": "2", "Invented": "on", "TracingConfig": "PassThrough", "DisplayName": ""}}
+    imported = import_from(broker, queues, topics, {("t", name): each for name, each in filters.items()})
+    assert imported.stderr.count("is skipped: its FilterPolicy is refused") == 5
+    dropped = [line.split()[-1] for line in imported.stderr.split(" is not imported")[:-1]]
+    assert dropped == ["SqsManagedSseEnabled", "Invented", "SignatureVersion"]
+    assert [each["metadata"]["name"] for each in imported.objects if each["kind"] == "Subscription"] == ["t-to-hosted"]
+    broker.cmq("apply", "-f", "-", stdin=imported.stdout)
+
+
 def test_foreign_and_vanished_objects_are_skipped(broker):
     queues, topics = {"a": {}, "gone": "QueueDoesNotExist"}, {"t": {}, "gone": "NotFound"}
     subscriptions = {("t", "a"): "NotFound", ("t", "foreign"): "AuthorizationError"}

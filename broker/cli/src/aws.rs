@@ -27,6 +27,11 @@ impl Attributes {
         self.0.get(name)?.as_deref().filter(|value| !value.is_empty())
     }
 
+    /// Those that have a value.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.keys().filter_map(|name| Some((name.as_str(), self.get(name)?)))
+    }
+
     pub(crate) fn is_true(&self, name: &str) -> bool {
         self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }

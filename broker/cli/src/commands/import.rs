@@ -1,5 +1,6 @@
 //! `cmq import`. It only reads the source, and prints nothing until it has read everything.
 
+mod dropped;
 mod earlier;
 mod manifests;
 mod names;
@@ -91,7 +92,7 @@ impl Import {
         }
         terminal.show_all(&objects, lines)?;
         remarks.iter().for_each(note);
-        note(format_args!("Imported {}.", count(objects.len() as u64, "object")));
+        note(format_args!("Imported {}. Tags are not imported.", count(objects.len() as u64, "object")));
         Ok(Outcome::success_if(!objects.is_empty() && !source.lacks_rights()))
     }
 

@@ -3,12 +3,15 @@
 use std::collections::HashMap;
 use std::iter::successors;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use cmq_base::filter_policy::Policy;
 use cmq_crds::bounds::{self, Bounds};
 use cmq_crds::{GROUP, VERSION};
+use cmq_engine::limits::LABELS_BYTES_MAX;
 use http::Uri;
 use serde_json::{Value, json};
 
+use super::dropped;
 use super::names::{Identity, Names};
 use super::source::{self, Topic};
 use crate::aws::Attributes;
@@ -25,14 +28,8 @@ const QUEUE_NUMBERS: [Number; 5] = [
     ("ReceiveMessageWaitTimeSeconds", "pollingWaitSeconds", bounds::POLLING_WAIT_SECONDS),
     ("VisibilityTimeout", "visibilityTimeoutSeconds", bounds::VISIBILITY_TIMEOUT_SECONDS),
 ];
-/// Attributes without a field, and what to do about them.
-const UNSUPPORTED: [(&str, &str); 5] = [
-    ("ArchivePolicy", "set rewindSeconds on a standard queue instead"),
-    ("DeliveryPolicy", "check the retry of the subscriptions"),
-    ("KmsMasterKeyId", "encrypt the volumes instead"),
-    ("Policy", "add grants instead"),
-    ("RedriveAllowPolicy", "every Queue of the namespace may use this one"),
-];
+/// What a subscription stores beside its filter policy and its endpoint, at most.
+const OTHER_SETTINGS_BYTES: usize = 1_024;
 /// What SQS assumes for a `RedrivePolicy` without one.
 const DEFAULT_MAX_RECEIVE_COUNT: u64 = 10;
 
@@ -84,7 +81,7 @@ impl Manifests {
             "whenBacklogFull": topic.attributes.get("WhenBacklogFull"),
         });
         self.set_numbers(&label, &mut spec, &topic.attributes, &[MESSAGE_SIZE])?;
-        self.warn_of_unsupported(&label, &topic.attributes);
+        self.warn_of_dropped(&label, &topic.attributes);
         self.push(&identity, spec);
         for same_endpoint in topic.subscriptions.chunk_by(|(one, _), (next, _)| one.endpoint == next.endpoint)
         {
@@ -143,7 +140,7 @@ impl Manifests {
                 self.clamp(&label, "maxReceiveCount", receives, bounds::MAX_RECEIVE_COUNT);
             self.dead_letter_queues.insert(name.into(), queue);
         }
-        self.warn_of_unsupported(&label, attributes);
+        self.warn_of_dropped(&label, attributes);
         self.push(&identity, spec);
         Ok(())
     }
@@ -172,9 +169,13 @@ impl Manifests {
         spec["topicRef"] = json!({ "name": self.names.of(&Identity::Topic(topic.into())) });
         spec["format"] = json!(if attributes.is_true("RawMessageDelivery") { "Raw" } else { "Sns" });
         let filter = attributes.json("FilterPolicy")?;
-        if filter.as_object().is_some_and(|filter| !filter.is_empty()) {
+        let scope = attributes.get("FilterPolicyScope");
+        // Without its filter, the subscription would get everybody's messages.
+        if !filter.is_null()
+            && has_conditions(&filter, scope, &target).context("its FilterPolicy is refused")?
+        {
             spec["filterPolicy"] = filter;
-            spec["filterPolicyScope"] = json!(attributes.get("FilterPolicyScope"));
+            spec["filterPolicyScope"] = json!(scope);
         }
         let dead_letter_queue =
             self.dead_letter_queue(label, &attributes.json("RedrivePolicy")?, |_, queue| {
@@ -182,7 +183,7 @@ impl Manifests {
                 check_kind(queue)
             });
         spec["deadLetter"] = json!(dead_letter_queue.map(|queue| self.queue_ref(&queue)));
-        self.warn_of_unsupported(label, attributes);
+        self.warn_of_dropped(label, attributes);
         Ok((target, spec))
     }
 
@@ -240,10 +241,15 @@ impl Manifests {
         allowed.into()
     }
 
-    fn warn_of_unsupported(&mut self, label: &str, attributes: &Attributes) {
-        for (attribute, remedy) in UNSUPPORTED {
-            if attributes.get(attribute).is_some_and(|value| !is_default_policy(value)) {
-                self.warnings.push(format!("{label}: {attribute} is not imported; {remedy}"));
+    fn warn_of_dropped(&mut self, label: &str, attributes: &Attributes) {
+        for (attribute, remedy) in dropped::attributes(attributes) {
+            let is_common = attribute == dropped::MANAGED_ENCRYPTION;
+            let warning = format!(
+                "{}: {attribute} is not imported; {remedy}",
+                if is_common { "queues" } else { label }
+            );
+            if !is_common || !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
             }
         }
     }
@@ -257,6 +263,19 @@ impl Manifests {
             "spec": without_nulls(spec),
         }));
     }
+}
+
+/// Fails for a policy that the broker would refuse.
+fn has_conditions(policy: &Value, scope: Option<&str>, target: &str) -> Result<bool> {
+    let json = policy.to_string();
+    let bytes_max = LABELS_BYTES_MAX - OTHER_SETTINGS_BYTES - target.len();
+    ensure!(json.len() <= bytes_max, "it has more than {bytes_max} bytes");
+    let parsed = match scope {
+        None | Some("MessageAttributes") => Policy::on_attributes(&json),
+        Some("MessageBody") => Policy::on_body(&json),
+        Some(other) => bail!("the scope {other} is unknown"),
+    };
+    Ok(parsed?.is_some())
 }
 
 fn check_url(url: &str) -> Result<()> {
@@ -292,14 +311,6 @@ fn fifo(name: &str, attributes: &Attributes, scope: &str) -> Option<Value> {
             "deduplicationScope": if is_per_group { "MessageGroup" } else { "Queue" },
         })
     })
-}
-
-/// SNS gives every topic a policy that admits only its owner.
-fn is_default_policy(text: &str) -> bool {
-    let policy: Value = serde_json::from_str(text).unwrap_or_default();
-    policy["Statement"]
-        .as_array()
-        .is_some_and(|all| all.iter().all(|statement| statement["Sid"] == "__default_statement_ID"))
 }
 
 /// Only at the top level: in a filter policy, null is a value.
