@@ -13,7 +13,7 @@ use cmq_replication::driver::Driver;
 use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
 use cmq_replication::upgrade::EngineWait;
 use cmq_replication::{Reply, Request};
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use crate::directory::Directory;
 use crate::handle::Handles;
@@ -46,8 +46,8 @@ pub(crate) struct Core {
     pub(crate) dispatchers: topics::Dispatchers,
     /// Held during a clean-up of backlogs, because two at once would dead-letter the same copies.
     pub(crate) cleaning: Mutex<()>,
-    /// Held during an advance of the manual clock.
-    pub(crate) advancing: Mutex<()>,
+    /// Written during an advance of the manual clock, which alone decides at which of its stops ticks are sent.
+    pub(crate) advancing: RwLock<()>,
     pub(crate) schedules: schedules::Shared,
     pub(crate) problems: problems::Shared,
     pub(crate) recorder: Arc<trace::Recorder>,
@@ -73,7 +73,7 @@ impl Core {
             topics: topics::Shared::default(),
             dispatchers: topics::Dispatchers::default(),
             cleaning: Mutex::default(),
-            advancing: Mutex::default(),
+            advancing: RwLock::default(),
             schedules: schedules::Shared::default(),
             problems: problems::Shared::default(),
         }

@@ -16,11 +16,19 @@ use crate::{Core, Service, dispatch, schedules};
 /// Beyond it: the broker logs a warning, and the clock jumps over the remaining timers.
 const TIMER_STOPS_MAX: usize = 2_000;
 
+/// Why the clock stops. No ticks are sent at a timer, so that the ticks of a frequent schedule do not depend on other queues.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stop {
+    Tick,
+    Timer,
+}
+
 /// Returns the new time when all that became due is done.
 pub(crate) async fn advance(service: &Service, by_ms: u64) -> Result<u64, AdvanceError> {
     let core = &service.core;
-    let _alone = core.advancing.lock().await;
-    let (now_ms, true) = core.clock() else { return Err(AdvanceError::NotManual) };
+    let (_, true) = core.clock() else { return Err(AdvanceError::NotManual) };
+    let _alone = core.advancing.write().await;
+    let now_ms = core.clock().0;
     let end_ms = now_ms.saturating_add(by_ms);
     if let Err(error) = walk(service, now_ms, end_ms).await {
         // The caller counts on the new time, and can wait for the rest with an advance of zero.
@@ -33,7 +41,7 @@ pub(crate) async fn advance(service: &Service, by_ms: u64) -> Result<u64, Advanc
 async fn walk(service: &Service, mut now_ms: u64, end_ms: u64) -> Result<(), AdvanceError> {
     let (mut ticks, mut timer_stops) = (schedules::stops(service, now_ms, end_ms), 0);
     // A push that is under way must end first, or it would lose its lease and be repeated.
-    let mut timer_ms = step(service, 0).await?;
+    let mut timer_ms = step(service, 0, Stop::Tick).await?;
     while now_ms < end_ms {
         let mut stop_ms = ticks.first().copied().unwrap_or(end_ms);
         if let Some(timer_ms) = timer_ms.filter(|timer_ms| *timer_ms < stop_ms) {
@@ -46,8 +54,8 @@ async fn walk(service: &Service, mut now_ms: u64, end_ms: u64) -> Result<(), Adv
             }
             timer_stops += 1;
         }
-        ticks.remove(&stop_ms);
-        timer_ms = step(service, stop_ms - now_ms).await?;
+        let stop = if ticks.remove(&stop_ms) || stop_ms == end_ms { Stop::Tick } else { Stop::Timer };
+        timer_ms = step(service, stop_ms - now_ms, stop).await?;
         now_ms = stop_ms;
     }
     service.core.report_health().await;
@@ -55,11 +63,13 @@ async fn walk(service: &Service, mut now_ms: u64, end_ms: u64) -> Result<(), Adv
 }
 
 /// Moves the clock, does what is due then, and returns the time of the next timer.
-async fn step(service: &Service, by_ms: u64) -> Result<Option<u64>, AdvanceError> {
+async fn step(service: &Service, by_ms: u64, stop: Stop) -> Result<Option<u64>, AdvanceError> {
     let core = &service.core;
     let now_ms = core.node.advance(by_ms).await?;
     let work = async {
-        schedules::send_due_ticks(service).await;
+        if stop == Stop::Tick {
+            schedules::send_due_ticks(service).await;
+        }
         let pause = core.let_dispatchers_catch_up().await?;
         dispatch::catch_up(core).await;
         next_timer_ms(core, now_ms, pause).await

@@ -62,7 +62,11 @@ async fn announce(service: &Service, minute: &watch::Sender<u64>) -> Duration {
 async fn follow(service: Service, queue: QueueId, mut minute: watch::Receiver<u64>) {
     let mut pause = PAUSE_MIN;
     loop {
-        match service.core.propose_ticks(&service.directory, queue).await {
+        let attempt = {
+            let _no_advance = service.core.advancing.read().await;
+            service.core.propose_ticks(&service.directory, queue).await
+        };
+        match attempt {
             Ok(Attempt::Moved) => pause = PAUSE_MIN,
             Ok(Attempt::WaitsFor(tick_ms)) if tick_ms > *minute.borrow() => {
                 pause = PAUSE_MIN;
