@@ -86,7 +86,7 @@ func main() {
 	fmt.Printf("# Written by e2e/clients/cronjob: an expression, and its ticks number 1 and %d after 2030 began.\n", ticks)
 	for _, text := range []string{
 		"@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly",
-		"0 9 1 * */1", "0 0 */1 * MON", "0 0 1 * */01", "0 0 1, * ,MON,,TUE", "0 0 *-5 * MON", "0 0 * * 0-SUN",
+		"0 9 1 * */1", "0 0 */1 * MON", "0 0 1 * */01", "0 0 1, * ,MON,,TUE", "0 0 *-5 * MON", "0 0 * * 00-SUN",
 	} {
 		printRow(text)
 	}

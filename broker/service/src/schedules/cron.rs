@@ -163,7 +163,9 @@ fn list_entry(entry: &str) -> String {
         ("*" | "?", _) if step.get(1..).is_none_or(|step| step.parse() == Ok(1_u8)) => "*".into(),
         ("*" | "?", _) => format!("*{step}"),
         // `croner` takes this Sunday for the one at the end of the week.
-        ("0", end) if end.eq_ignore_ascii_case("SUN") => format!("SUN-SUN{step}"),
+        (start, end) if start.parse() == Ok(0_u8) && end.eq_ignore_ascii_case("SUN") => {
+            format!("SUN-SUN{step}")
+        }
         _ => entry.into(),
     }
 }
