@@ -186,7 +186,8 @@ def test_imported_manifests_behave_like_the_source(broker, moto):
     assert interrupt(moto, broker.command(*command), "after GetQueueAttributes") == (-signal.SIGKILL, b"")
     imported = broker.cmq(*command)
     assert "KmsMasterKeyId is not imported" in imported.stderr and "email subscription" in imported.stderr
-    assert imported.stderr.count("warning") == 2
+    assert "queues: SqsManagedSseEnabled is not imported" in imported.stderr
+    assert imported.stderr.count("warning") == 3
     objects = list(yaml.safe_load_all(imported.stdout))
     assert objects == broker.json(*command)
     assert [each["kind"] for each in objects].count("Subscription") == 4
