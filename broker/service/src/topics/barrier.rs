@@ -28,11 +28,15 @@ const BARRIER_LOST: ServiceError = ServiceError::Busy("its shards could not be c
 
 /// Measures the age of a barrier by this broker's monotonic clock, so that clock skew between brokers lifts none early.
 #[derive(Debug, Default)]
-pub(super) struct BarrierTimer(Mutex<Option<(QueueId, Instant)>>);
+pub(super) struct BarrierTimer {
+    seen: Mutex<Option<(QueueId, Instant)>>,
+    /// Each backup that this broker is capturing holds a clone.
+    captures: Arc<()>,
+}
 
 impl BarrierTimer {
     fn first_seen(&self, barrier: QueueId) -> Instant {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         seen.take_if(|(id, _)| *id != barrier);
         seen.get_or_insert_with(|| (barrier, Instant::now())).1
     }
@@ -48,6 +52,7 @@ impl Core {
         if self.directory.shards() == 1 || !self.index().subscriptions().iter().any(|it| it.has_relays()) {
             return capture.await;
         }
+        let _capturing = self.index().barrier_timer().captures.clone();
         let barrier = self.raise_barrier().await?;
         let captured = capture.await;
         if self.lift_barrier(&barrier).await? { captured } else { Err(BARRIER_LOST) }
@@ -57,7 +62,11 @@ impl Core {
     pub(super) async fn pass_barrier(&self) -> Result<(), ServiceError> {
         self.refresh().await?;
         let Some(barrier) = self.index().barrier() else { return Ok(()) };
-        let deadline = self.index().barrier_timer().first_seen(barrier.id) + BARRIER_AGE_MAX;
+        let timer = self.index().barrier_timer();
+        // A broker with a manual clock runs alone, so it knows a barrier that a restore has left. An advance would time out behind it.
+        let is_left_over = self.clock().1 && Arc::strong_count(&timer.captures) == 1;
+        let deadline =
+            timer.first_seen(barrier.id) + if is_left_over { Duration::ZERO } else { BARRIER_AGE_MAX };
         let mut changes = self.index().changes();
         let lifted = async { while self.index().has(barrier.id) && changes.changed().await.is_ok() {} };
         if timeout_at(deadline, lifted).await.is_err() {
