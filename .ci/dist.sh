@@ -3,6 +3,15 @@
 
 ACTIONLINT_VERSION=1.7.12
 
+# The wheel and the npm packages, of the debug programs. `packaging` includes this.
+step_packages() {
+    local work="$SCRATCH/packages"
+    build_tests
+    install -D --strip --target-directory "$work" target/debug/{cmq-broker,cmq}
+    packages/build --level 0 "$work" "$work/dist"
+    packages/test "$work/dist"
+}
+
 # Packages the programs that the other steps have built.
 step_packaging() {
     local programs="$SCRATCH/programs"
@@ -15,7 +24,7 @@ step_packaging() {
     mkdir "$programs"
     ln -sr "$BROKER_PROGRAM" "$OPERATOR_PROGRAM" target/debug/cmq "$programs"
     build_on_stand_in --programs "$programs" --output "$SCRATCH/dist"
-    DIST="$SCRATCH/dist" .ci/release/verify
+    DIST="$SCRATCH/dist" HELM="$HELM" .ci/release/verify
 }
 
 # A whole release in dist/, for a machine that reaches no registry. PROGRAMS names a directory of programs that are built already.
@@ -26,7 +35,8 @@ step_release() {
 
 step_dist() {
     need_containers
-    .ci/release/verify
+    need_helm
+    HELM="$HELM" .ci/release/verify
     with_cluster install_release
     .ci/release/verify cargo_install
 }

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
-# Validates each manifest in examples/. Objects of other API groups are only parsed.
+# The manifests in examples/, and the tests for Go and JUnit there. `packages/test` runs the one for pytest.
 
+# Objects of other API groups are only parsed.
 step_examples() {
     local example
     need_broker
@@ -8,4 +9,21 @@ step_examples() {
         # These are no manifests; monitoring.sh and containers.sh check them.
         [[ $example == examples/@(prometheus|compose).yaml ]] || "$BROKER_PROGRAM" check "$example"
     done
+}
+
+step_fixtures() {
+    local work="$SCRATCH/fixtures"
+    need_broker
+    command -v mvn >/dev/null || install_packages maven default-jdk-headless
+    # Maven writes beside the sources.
+    cp --recursive examples/tests "$work"
+    ln -sr "$BROKER_PROGRAM" "$work/cmq-broker"
+    local -x PATH="$work:$PATH" CMQ_PUSH_LOOPBACK_ONLY=true
+    mvn --quiet --batch-mode --file "$work/junit" test
+    if command -v go >/dev/null; then
+        go -C examples/tests/go vet
+        go -C examples/tests/go test -count=1
+    else
+        leave_out "the example for Go, because go is not installed"
+    fi
 }

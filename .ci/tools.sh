@@ -28,6 +28,14 @@ need_venv() {
     [[ -x .venv/bin/pip ]] || python3 -m venv .venv
 }
 
+# need_package_tools DIR: installs the linters and the SDK for the npm package, unless they are up to date.
+need_package_tools() {
+    command -v npm >/dev/null || fail "the npm package's checks need npm and Node.js 20.19 or later"
+    cmp -s "$1"/{package-lock.json,node_modules/.installed} && return
+    npm --prefix "$1" ci --ignore-scripts --no-audit --no-fund --loglevel=error
+    cp "$1"/{package-lock.json,node_modules/.installed}
+}
+
 # Sets CARGO_DENY. The package holds the program ready-made; building it takes minutes.
 need_cargo_deny() {
     CARGO_DENY="$(command -v cargo-deny || true)"

@@ -30,7 +30,9 @@ jobs:
         env:
           # The job `kind` covers the step `smoke`.
           CMQ_TEST_CLUSTER: none
-      - run: .ci/run workflows
+      - run: .ci/run fixtures workflows
+        env:
+          BROKER_PROGRAM: target/debug/cmq-broker
 
   kind:
     runs-on: ubuntu-24.04
