@@ -31,6 +31,9 @@ jobs:
       - uses: azure/setup-helm@v4
         with:
           version: v4.3.0
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
       - name: Install the tools
         run: |
           git config --global --add safe.directory "$PWD"
@@ -45,9 +48,31 @@ jobs:
           name: ${{ matrix.runner }}
           path: dist
 
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 90
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+      PROTOC: ${{ github.workspace }}/.cargo/protoc
+      # The wheel's tag follows from this.
+      MACOSX_DEPLOYMENT_TARGET: "11.0"
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: brew install protobuf
+      - run: cargo build --locked --release -p cmq-broker -p cmq-cli
+      - run: packages/build target/release dist
+      - run: packages/test dist
+      - run: shasum --algorithm 256 -- * >../SHA256SUMS && mv ../SHA256SUMS .
+        working-directory: dist
+      - uses: actions/upload-artifact@v6
+        with:
+          name: macos
+          path: dist
+
   draft:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [build, macos]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -59,7 +84,11 @@ jobs:
           GH_REPO: ${{ github.repository }}
         working-directory: ubuntu-24.04
         run: |
-          mv ../ubuntu-24.04-arm/*-arm64.* .
-          grep -F -e -arm64. ../ubuntu-24.04-arm/SHA256SUMS >>SHA256SUMS
+          # Several builds make the chart and the npm module. The files of this directory win.
+          awk '!seen[$2]++' SHA256SUMS ../{ubuntu-24.04-arm,macos}/SHA256SUMS >../SHA256SUMS
+          for file in ../{ubuntu-24.04-arm,macos}/*; do
+            [[ -e ${file##*/} ]] || mv "$file" .
+          done
+          mv ../SHA256SUMS .
           sha256sum --check SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." ./*
