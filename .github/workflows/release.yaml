@@ -50,6 +50,8 @@ jobs:
 
   macos:
     runs-on: macos-15
+    # A release for Linux does not wait for a fix of this platform.
+    continue-on-error: true
     timeout-minutes: 90
     env:
       RUSTUP_TOOLCHAIN: "1.95"
@@ -84,6 +86,7 @@ jobs:
           GH_REPO: ${{ github.repository }}
         working-directory: ubuntu-24.04
         run: |
+          mkdir -p ../macos && touch ../macos/SHA256SUMS
           # Several builds make the chart and the npm module. The files of this directory win.
           awk '!seen[$2]++' SHA256SUMS ../{ubuntu-24.04-arm,macos}/SHA256SUMS >../SHA256SUMS
           for file in ../{ubuntu-24.04-arm,macos}/*; do

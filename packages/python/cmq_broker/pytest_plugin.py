@@ -1,5 +1,8 @@
 """The fixture `cmq`. A test that does not ask for it notices nothing of this plugin."""
 
+# pytest 6 lacks the types of the annotations, and loads this plugin too.
+from __future__ import annotations
+
 import os
 from collections.abc import Iterator
 from importlib.metadata import PackageNotFoundError, version
@@ -43,6 +46,13 @@ def cmq(request: pytest.FixtureRequest) -> Iterator[Broker]:
         yield broker
     # pytest shows this section only for a test that has failed.
     request.node.add_report_section("teardown", "cmq-broker log", broker.log())
+
+
+@pytest.fixture(autouse=True)
+def _cmq_first(request: pytest.FixtureRequest) -> None:
+    """Starts the broker before a test's other fixtures create their clients, and also for a test that has only the marker."""
+    if "cmq" in request.fixturenames or request.node.get_closest_marker("cmq"):
+        request.getfixturevalue("cmq")
 
 
 def _options(request: pytest.FixtureRequest) -> dict[str, Any]:

@@ -57,6 +57,25 @@ def test_a_killed_run_leaves_nothing(pytester, pytestconfig, broker_tmp, kill):
     assert list(broker_tmp.iterdir()) == []
 
 
+def test_the_marker_alone_and_earlier_fixtures_get_the_broker_too(pytester, monkeypatch, listener):
+    monkeypatch.setenv("AWS_ENDPOINT_URL_SQS", listener.url)
+    pytester.makepyfile(f"""
+        import os, pytest
+
+        @pytest.fixture
+        def endpoint():
+            return os.environ["AWS_ENDPOINT_URL_SQS"]
+
+        def test_order(endpoint, cmq):
+            assert endpoint == cmq.url
+
+        @pytest.mark.cmq(clock="system")
+        def test_marker(endpoint):
+            assert endpoint != "{listener.url}"
+    """)
+    pytester.runpytest_subprocess().assert_outcomes(passed=2)
+
+
 def test_no_call_follows_the_developers_settings_and_they_are_restored(pytester, monkeypatch, listener):
     profile = f"endpoint_url = {listener.url}\nregion = eu-west-3\n"
     config = pytester.makefile(".ini", aws=f"[default]\n{profile}[profile real]\n{profile}")
