@@ -24,6 +24,7 @@ pub mod quotas;
 pub mod removals;
 pub mod schedules;
 pub mod settings;
+mod shortening;
 mod size;
 mod stats;
 pub mod topics;
@@ -55,6 +56,7 @@ pub use queues::{
     QueuePage, QueueRow, QueueSummary, Realm, ShardCounts,
 };
 pub use settings::QueueSettings;
+pub use shortening::Shortening;
 pub use size::byte_size;
 pub use stats::{Counters, History, Totals};
 pub use traffic::{

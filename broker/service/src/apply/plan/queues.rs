@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use cmq_admin::{ApplyAction, DeadLetterPolicy};
+use cmq_admin::{ApplyAction, DeadLetterPolicy, Shortening};
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry};
 use serde_json::{Value, json};
@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
 use crate::declare::{DeclaredLabels, QueueDeclaration, WantedQueue, differences};
-use crate::types::stored;
 use crate::{grants, view};
 
 impl Planner<'_> {
@@ -77,14 +76,14 @@ impl Planner<'_> {
     /// Keeps the old times where shorter ones are not accepted.
     fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueAttributes) {
         let (counts, old) = (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes);
-        let mut is_held = |field: &str, old: u32, new: u32, messages| {
-            new < old && !self.may_drop(step, format!("lowers {field} from {old} to {new}"), messages)
+        let counts = view::counts(&counts, 0);
+        let mut is_held = |change: Option<Shortening>| {
+            change.is_some_and(|change| !self.may_drop(step, change.to_string(), change.messages))
         };
-        // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
-        if is_held("retentionSeconds", old.retention_seconds, new.retention_seconds, stored(&counts)) {
+        if is_held(Shortening::of_retention(old.retention_seconds, new.retention_seconds, &counts)) {
             new.retention_seconds = old.retention_seconds;
         }
-        if is_held("rewindSeconds", old.rewind_seconds, new.rewind_seconds, counts.rewindable) {
+        if is_held(Shortening::of_rewind(old.rewind_seconds, new.rewind_seconds, &counts)) {
             // A rewind window must fit into the retention, and excludes limits for message groups.
             new.rewind_seconds = old.rewind_seconds;
             new.retention_seconds = new.retention_seconds.max(old.rewind_seconds);

@@ -1,0 +1,39 @@
+//! The rule for what a shorter retention or rewind window would drop. The planner of manifests and the operator share it.
+
+use std::fmt;
+
+use crate::MessageCounts;
+
+/// A change that makes a queue keep messages for a shorter time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Shortening {
+    /// The field of the Queue's spec.
+    pub field: &'static str,
+    /// Seconds before the change.
+    pub from: u32,
+    /// Seconds after it.
+    pub to: u32,
+    /// The most messages that it drops.
+    pub messages: u64,
+}
+
+impl Shortening {
+    /// A change of `retentionSeconds`, if it lowers the value.
+    pub fn of_retention(from: u32, to: u32, counts: &MessageCounts) -> Option<Self> {
+        // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
+        let messages = counts.ready.saturating_add(counts.in_flight).saturating_add(counts.delayed);
+        (to < from).then_some(Self { field: "retentionSeconds", from, to, messages })
+    }
+
+    /// A change of `rewindSeconds`, if it lowers the value.
+    pub fn of_rewind(from: u32, to: u32, counts: &MessageCounts) -> Option<Self> {
+        (to < from).then_some(Self { field: "rewindSeconds", from, to, messages: counts.rewindable })
+    }
+}
+
+impl fmt::Display for Shortening {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "lowers {} from {} to {}", self.field, self.from, self.to)
+    }
+}
