@@ -55,7 +55,7 @@ spec:
 
           cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a name that another namespace has given up.
 
-          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect at once that leaves out or lowers these fields; each consent counts once.
         properties:
           metadata:
             properties:
@@ -326,6 +326,11 @@ spec:
                 description: The `metadata.generation` that this status is about; -1 at first.
                 format: int64
                 type: integer
+              renaming:
+                description: >-
+                  True while this object takes part in a rename that is not finished. A deletion
+                  then waits for a successor.
+                type: boolean
               subscriptions:
                 description: >-
                   Number of subscriptions. Those that clients create are counted within ten

@@ -47,7 +47,7 @@ pub fn all() -> impl Iterator<Item = Annotation> {
             name: ALLOW_REMOVAL,
             kinds: &["Broker", "Queue", "Topic", "Subscription"],
             value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
-            effect: "lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force",
+            effect: "lets a spec take effect at once that leaves out or lowers these fields; each consent counts once",
         },
         Annotation {
             name: BROKER_NAME,

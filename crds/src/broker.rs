@@ -64,8 +64,8 @@ pub use status::BrokerStatus;
     printcolumn(
         name = "Replicas",
         type_ = "integer",
-        json_path = ".spec.replicas",
-        description = "Pods that there should be"
+        json_path = ".status.replicas",
+        description = "Pods that exist"
     ),
     printcolumn(
         name = "Serving",

@@ -4,6 +4,7 @@
 //! type here flattens one of them, and dereferences to it. A new field goes here. [`manifest`](crate::manifest) has the
 //! whole definitions; `crd()` of these types lacks short names, columns and the rules about `metadata`.
 
+use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
 use cmq_admin::schedules::SCHEDULES_MAX;
@@ -87,9 +88,26 @@ pub struct OwnBrokerSpec {
     /// Services of their own namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub push: Option<Push>,
+    /// Labels and annotations for all that the operator creates for this Broker, including pods, claims and Secrets. A change
+    /// restarts the pods.
+    #[serde(default, rename = "commonMetadata", skip_serializing_if = "Option::is_none")]
+    pub common_metadata: Option<CommonMetadata>,
 }
 
-extends!(OwnBrokerSpec, broker::BrokerSpec, [], replaces [backup, restore, push]);
+extends!(OwnBrokerSpec, broker::BrokerSpec, [common_metadata], replaces [backup, restore, push]);
+
+/// Labels and annotations of a Broker's objects. Those of the operator and of more specific fields take precedence.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct CommonMetadata {
+    /// More labels. No key may begin with `cmq.dev/`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// More annotations. No key may begin with `cmq.dev/`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
+}
 
 /// Settings for delivery to HTTP endpoints.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -139,9 +157,12 @@ pub struct QueueStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = SCHEDULES_MAX))]
     pub schedules: Vec<ScheduleStatus>,
+    /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renaming: bool,
 }
 
-extends!(QueueStatus, queue::QueueStatus, [schedules]);
+extends!(QueueStatus, queue::QueueStatus, [schedules, renaming]);
 
 impl Queue {
     /// The name by which clients call this queue: `spec.queueName`, else `metadata.name`, else nothing.
@@ -207,9 +228,12 @@ pub struct TopicStatus {
     /// The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
+    /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renaming: bool,
 }
 
-extends!(TopicStatus, topic::TopicStatus, [binding]);
+extends!(TopicStatus, topic::TopicStatus, [binding, renaming]);
 
 impl Topic {
     /// The name by which clients call this topic.
@@ -259,6 +283,13 @@ pub struct SubscriptionStatus {
     /// True if the target has been missing or failing for a day. A full backlog then suspends the subscription.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub abandoned: Option<bool>,
+    /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renaming: bool,
 }
 
-extends!(SubscriptionStatus, subscription::SubscriptionStatus, [parked, suspended_since, missed, abandoned]);
+extends!(
+    SubscriptionStatus,
+    subscription::SubscriptionStatus,
+    [parked, suspended_since, missed, abandoned, renaming]
+);

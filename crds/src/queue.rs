@@ -70,8 +70,8 @@ pub use status::QueueStatus;
     printcolumn(
         name = "Replicas",
         type_ = "integer",
-        json_path = ".spec.broker.replicas",
-        description = "Pods that the queue's own Broker should have"
+        json_path = ".status.replicas",
+        description = "Pods of the queue's own Broker"
     ),
     printcolumn(
         name = "Serving",

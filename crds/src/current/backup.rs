@@ -56,9 +56,13 @@ pub struct Restore {
     /// A file of `age-keygen` with one or more private keys. With it, a backup that is not encrypted is refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decryption_key_secret_ref: Option<SecretKeyRef>,
+    /// Gives each message a full retention, counted from the restore. Default: messages that are past their retention are deleted
+    /// when the broker starts. Needs a broker of 0.4.0 or later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_expired: bool,
 }
 
-extends!(Restore, backup::Restore, [store, decryption_key_secret_ref]);
+extends!(Restore, backup::Restore, [store, decryption_key_secret_ref, keep_expired]);
 
 /// The object stores other than S3, and how a pod reaches any of them.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

@@ -22,8 +22,8 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
-    - description: Pods that there should be
-      jsonPath: .spec.replicas
+    - description: Pods that exist
+      jsonPath: .status.replicas
       name: Replicas
       type: integer
     - description: Pods that serve
@@ -83,7 +83,7 @@ spec:
 
           cmq.dev/force-new-cluster (a volume id from the message of QuorumLost): founds a new cluster on that volume, once, after most volumes were lost; what only the lost ones had is gone.
 
-          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect at once that leaves out or lowers these fields; each consent counts once.
         properties:
           metadata:
             properties:
@@ -460,6 +460,27 @@ spec:
                 - message: encryptTo has at least one key; for plain backups, leave it out
                   reason: FieldValueInvalid
                   rule: "!has(self.encryptTo) || self.encryptTo.size() > 0"
+              commonMetadata:
+                description: >-
+                  Labels and annotations for all that the operator creates for this Broker,
+                  including pods, claims and Secrets. A change restarts the pods.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      maxLength: 1024
+                      type: string
+                    description: More annotations. No key may begin with `cmq.dev/`.
+                    maxProperties: 64
+                    type: object
+                  labels:
+                    additionalProperties:
+                      maxLength: 1024
+                      type: string
+                    description: More labels. No key may begin with `cmq.dev/`.
+                    maxProperties: 64
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
               disruptionBudget:
                 default: OneAtATime
                 description: "Whether a drain of a node may stop a pod. `OneAtATime`: one pod at a time. `Block`: the drain waits until a person deletes the pod."
@@ -2096,6 +2117,9 @@ spec:
                     type: object
                   instanceMetadata:
                     description: Lets the pod get credentials from the instance metadata service.
+                    type: boolean
+                  keepExpired:
+                    description: "Gives each message a full retention, counted from the restore. Default: messages that are past their retention are deleted when the broker starts. Needs a broker of 0.4.0 or later."
                     type: boolean
                   name:
                     description: "Name of the backup in the folder. Default: the newest, of whichever Broker."

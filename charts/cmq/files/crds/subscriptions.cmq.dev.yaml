@@ -66,7 +66,7 @@ spec:
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
-          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect that leaves out these fields, once; without it, the previous spec stays in force.
+          cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect at once that leaves out or lowers these fields; each consent counts once.
         properties:
           metadata:
             properties:
@@ -427,6 +427,11 @@ spec:
                   down to two digits. Up to a minute old. Left out if there are none.
                 format: int64
                 type: integer
+              renaming:
+                description: >-
+                  True while this object takes part in a rename that is not finished. A deletion
+                  then waits for a successor.
+                type: boolean
               suspendedSince:
                 description: >-
                   Since when the subscription gets no new messages, because its backlog is full.
