@@ -21,6 +21,7 @@ use crate::reason::Reason;
 use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
 use crate::reconcile::{self, Declarable, Line, is_deleting};
 use crate::retry::{self, Failures};
+use crate::succession::Renamable;
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
 use crate::watch::Feed;
@@ -179,10 +180,13 @@ impl Declarable for Queue {
             return report(queue, context, &verdict, broker.as_deref(), Standing::noted(queue), name).await;
         }
         finalizer::take_from_foreground(&api(queue, context), queue).await?;
-        match own_broker::apply(context, queue).await {
-            Ok(_) => {}
-            Err(ChildError::Verdict(refused)) => verdict = refused,
-            Err(ChildError::Api(error)) => return Err(error),
+        // A successor that was deleted before its spec took effect must neither create a Broker, nor change the inherited one.
+        if was_declared(queue) || !queue.is_renaming() {
+            match own_broker::apply(context, queue).await {
+                Ok(_) => {}
+                Err(ChildError::Verdict(refused)) => verdict = refused,
+                Err(ChildError::Api(error)) => return Err(error),
+            }
         }
         declare::enforce_grants(context, queue, &mut verdict).await;
         // Its consumers have yet to empty it.
@@ -220,7 +224,7 @@ async fn advance(
     context: &Context,
     stored_name: &mut String,
 ) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
-    if let Some(verdict) = inheritance::wait(context, queue) {
+    if let Some(verdict) = successor::wait(context, queue) {
         return Ok((verdict, None));
     }
     let world = dereference::dereference(context, queue).await?;

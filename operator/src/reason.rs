@@ -153,7 +153,7 @@ reasons! {
     DataDamaged: "A broker has found damaged data on its volume. It still serves, but may exit when it needs that data."
         => "Follow the steps in the message soon.",
     NameConflict: "The operator must create an object whose name is in use."
-        => "Delete the object that the message names, or choose another name. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
+        => "Choose another name. If the object in the way is a leftover and no Broker, you can delete it instead. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
     Invalid: "The spec is invalid."
         => "Correct the field that the message names.",
     SecretMissing: "A Secret that the spec names does not exist, or does not have the key."
@@ -306,8 +306,8 @@ reasons! {
         => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
         => "Nothing to do.",
-    RenameWaits: "The object was renamed, and others still refer to its old name. It serves as before."
-        => "Update these objects to refer to the new name.",
+    RenameWaits: "The object was renamed, but others still refer to its old name, or the rename was taken back. It serves as before."
+        => "Finish the rename: create the new object, and point all references at it. See docs/gitops.md#take-a-rename-back.",
     RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
         => "Upgrade the Broker to 0.3.0 or later.",
     RenameMissed: "A Queue was replaced by one with the same queueName on another Broker, which did not get its messages."

@@ -20,10 +20,11 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::retry::{self, Failures};
+use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
-use crate::watch::{self, Feed, Watchable};
-use crate::{apply, labels};
+use crate::watch::{self, Feed};
+use crate::{apply, finalizer, labels};
 use deletion::{Cleanup, Rules};
 
 pub(crate) mod deletion;
@@ -37,7 +38,7 @@ pub(crate) trait Step<T>: Future<Output = kube::Result<T>> + Send {}
 impl<T, F: Future<Output = kube::Result<T>> + Send> Step<T> for F {}
 
 /// A kind whose objects are declared on a broker. A step that returns a `Duration` says when the next reconcile is due.
-pub(crate) trait Declarable: Watchable {
+pub(crate) trait Declarable: Renamable {
     /// The kind in metrics and logs.
     const LABEL: &str;
     /// Time limit of a reconcile.
@@ -202,12 +203,39 @@ async fn try_reconcile<K: Declarable>(
         true => watch::current::<K>(&context.client, cached).await?,
         false => Some(cached.clone()),
     };
-    match object {
-        None => Ok(None),
-        Some(mut object) if is_deleting(&object) => deletion::finalize(&mut object, context).await,
-        Some(object) if labels::is_paused(&object) => K::pause(&object, context).await.map(Some),
-        Some(mut object) => K::declare(&mut object, context).await.map(Some),
+    let Some(mut object) = object else { return Ok(None) };
+    if is_deleting(&object) && !finalizer::is_set(&object) {
+        K::failures(context).forget(&Key::of(&object));
+        return Ok(None);
     }
+    record_rename(&mut object, context).await?;
+    if is_deleting(&object) {
+        deletion::finalize(&mut object, context).await
+    } else if labels::is_paused(&object) {
+        K::pause(&object, context).await.map(Some)
+    } else {
+        K::declare(&mut object, context).await.map(Some)
+    }
+}
+
+/// Writes `status.renaming` before any step that relies on it, and wakes the predecessor that waits for it.
+async fn record_rename<K: Declarable>(object: &mut InForce<K>, context: &Context) -> kube::Result<()> {
+    let predecessor = succession::predecessor::<K>(object, context);
+    let is_renaming = succession::is_renaming::<K>(object, predecessor.as_deref(), context);
+    if is_renaming == object.is_renaming() {
+        return Ok(());
+    }
+    let mut recorded = object.clone();
+    recorded.set_renaming(is_renaming, predecessor.as_deref());
+    match apply::write_status(&context.client, &recorded, &recorded.stored_status()).await {
+        // Under the CRDs of an earlier release a rename still works, but cannot be taken back.
+        Err(kube::Error::Api(status)) if status.message.contains(".renaming: field not declared") => {}
+        written => *object = written.map(|()| recorded)?,
+    }
+    if let Some(predecessor) = predecessor {
+        context.wake(K::wakes(context), Key::of(&predecessor));
+    }
+    Ok(())
 }
 
 /// Writes a status unless the object has it already, and tells of the change in the log and in Events.

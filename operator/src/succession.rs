@@ -1,6 +1,9 @@
 //! Renames. Kubernetes has none: one object is deleted, and another is created that declares the same thing.
 //!
 //! Instead of withdrawing, the predecessor then hands over what it declared. The successor's next reconcile finds it as its own.
+//!
+//! A rename can be taken back, but a deletion cannot. So both objects record `status.renaming` before the handover, and the successor
+//! keeps it until it is declared. An object that is deleted with this record serves on until it has a successor.
 
 use std::time::Duration;
 
@@ -16,11 +19,34 @@ use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::Watchable;
-use crate::{finalizer, naming};
+use crate::{broker_state, finalizer, naming};
 
 /// How long a deletion waits for the other changes of its sync. Some tools prune before they apply, and `kubectl delete -f` goes in
 /// the order of the file.
 const SAME_SYNC: Duration = Duration::from_secs(5);
+
+/// A kind whose objects can be renamed.
+pub(crate) trait Renamable: Watchable + Serialize {
+    /// Whether a broker has ever accepted the object.
+    fn is_declared(&self) -> bool;
+
+    /// `status.renaming`.
+    fn is_renaming(&self) -> bool;
+
+    /// Sets `status.renaming`, and copies from the predecessor what a later handover needs.
+    fn set_renaming(&mut self, is_renaming: bool, predecessor: Option<&Self>);
+
+    /// The Broker that has what the object declares.
+    fn declared_on(&self) -> Option<Key>;
+
+    /// The other objects of its namespace that declare the same thing.
+    fn namesakes(&self, context: &Context) -> Vec<InForce<Self>>;
+
+    /// Whether what the object declares can pass to one of its namesakes.
+    fn can_pass_to(&self, _: &Self, _: &Context) -> bool {
+        true
+    }
+}
 
 /// How much longer a deleted object waits for the other changes of its sync.
 pub(crate) fn rest_of_sync(object: &impl Resource, now: Timestamp) -> Option<Duration> {
@@ -28,34 +54,82 @@ pub(crate) fn rest_of_sync(object: &impl Resource, now: Timestamp) -> Option<Dur
     SAME_SYNC.checked_sub(age).filter(|rest| !rest.is_zero())
 }
 
-/// Whether the sync that created an object may still delete another.
-pub(crate) fn is_new(object: &impl Resource, now: Timestamp) -> bool {
-    object
-        .creation_timestamp()
-        .is_some_and(|created| now.duration_since(created.0).unsigned_abs() < SAME_SYNC)
+/// Whether `holder` has on its broker what `other` waits for. Of two namesakes, at most one precedes the other.
+pub(crate) fn precedes<K: Renamable>(holder: &K, other: &K) -> bool {
+    // A successor gets the finalizer when its handover begins, and may hold the queue before its status says so.
+    let has_taken_over =
+        || holder.is_renaming() && (!finalizer::is_set(other) || (is_deleted(holder) && !is_deleted(other)));
+    finalizer::is_set(holder) && !other.is_declared() && (holder.is_declared() || has_taken_over())
 }
 
-/// The successor among undeclared objects that want what `predecessor` has: the oldest one that stays in its namespace.
-pub(crate) fn choose<K: Watchable>(
-    predecessor: &K,
-    candidates: impl IntoIterator<Item = InForce<K>>,
-) -> Option<InForce<K>> {
-    let stays = |found: &InForce<K>| {
-        found.meta().deletion_timestamp.is_none() && found.namespace() == predecessor.namespace()
+/// The object that `object` takes over from, once that is deleted.
+pub(crate) fn predecessor<K: Renamable>(object: &K, context: &Context) -> Option<InForce<K>> {
+    if object.is_declared() {
+        return None;
+    }
+    let holds = |found: &InForce<K>| precedes::<K>(found, object) && found.can_pass_to(object, context);
+    object.namesakes(context).into_iter().filter(holds).min_by_key(|found| found.name_any())
+}
+
+/// The object that takes over from `object`: one whose handover has begun, even if it was deleted since, or else the oldest.
+pub(crate) fn successor<K: Renamable>(object: &K, context: &Context) -> Option<InForce<K>> {
+    let has_begun = |found: &K| found.is_renaming() && finalizer::is_set(found);
+    let follows = |found: &InForce<K>| {
+        precedes::<K>(object, found)
+            && object.can_pass_to(found, context)
+            && (!is_deleted::<K>(found) || has_begun(found))
     };
-    candidates.into_iter().filter(stays).min_by_key(|found| (found.creation_timestamp(), found.name_any()))
+    let candidates = object.namesakes(context).into_iter().filter(follows);
+    candidates.min_by_key(|found| (!has_begun(found), found.creation_timestamp(), found.name_any()))
+}
+
+/// What `status.renaming` of an object should be, given its predecessor.
+pub(crate) fn is_renaming<K: Renamable>(object: &K, predecessor: Option<&K>, context: &Context) -> bool {
+    let can_hand_over = |holder: &K| {
+        let broker = holder.declared_on().and_then(|broker| context.brokers().get(&broker));
+        broker.is_some_and(|broker| broker_state::supports_handover(&broker))
+    };
+    match (is_deleted(object), object.is_declared()) {
+        (false, true) => false,
+        (false, false) => {
+            predecessor.is_some_and(can_hand_over) || (object.is_renaming() && finalizer::is_set(object))
+        }
+        (true, true) => {
+            object.is_renaming() || (can_hand_over(object) && successor(object, context).is_some())
+        }
+        // Nothing was handed over by a predecessor that stays.
+        (true, false) => object.is_renaming() && predecessor.is_none_or(is_deleted),
+    }
+}
+
+/// Why an object stays that was deleted in a rename, and has no successor any more.
+pub(crate) fn taken_back<K: Renamable>() -> Verdict {
+    let kind = K::kind(&());
+    let detail = format!("the rename was taken back, so this {kind} serves on until another one takes over");
+    Verdict::waiting(AnyReason::RenameWaits, detail)
+}
+
+fn is_deleted<K: Resource>(object: &K) -> bool {
+    object.meta().deletion_timestamp.is_some()
 }
 
 /// Makes `successor` the owner on a Broker, and returns the note for an event.
-pub(crate) async fn hand_over<K: Watchable + Serialize>(
+pub(crate) async fn hand_over<K: Renamable>(
     context: &Context,
     broker: &Key,
     kind: HandoverKind,
     predecessor: &InForce<K>,
     successor: &InForce<K>,
 ) -> Result<String, Verdict> {
-    consent::check_successor(predecessor, successor)
-        .map_err(|detail| Verdict::waiting(AnyReason::ConsentRequired, detail))?;
+    let (from, to) = (Key::of(predecessor), Key::of(successor));
+    if predecessor.is_renaming() && !successor.is_renaming() {
+        return Err(Verdict::waiting(AnyReason::Deleting, format!("{kind:?} {to} is about to take over")));
+    }
+    // The spec of a deleted successor never takes effect.
+    if !is_deleted(successor) {
+        consent::check_successor(predecessor, successor)
+            .map_err(|detail| Verdict::waiting(AnyReason::ConsentRequired, detail))?;
+    }
     // A successor that has to wait would leave programs without their binding.
     if matches!(kind, HandoverKind::Queue | HandoverKind::Topic)
         && let Some(broker) = context.brokers().get(broker)
@@ -63,7 +137,6 @@ pub(crate) async fn hand_over<K: Watchable + Serialize>(
     {
         return Err(verdict);
     }
-    let (from, to) = (Key::of(predecessor), Key::of(successor));
     finalizer::put(&context.api::<K>(&to.namespace), successor).await?;
     let request = HandoverRequest::new(kind, &from.namespace, &from.name, &to.name);
     let mut verdict = Verdict::waiting(AnyReason::BrokerNotReady, "");

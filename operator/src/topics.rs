@@ -19,6 +19,7 @@ use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reconcile::is_deleting;
+use crate::succession::Renamable;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::{Scope, Watchable};
@@ -103,6 +104,12 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
     /// Whether a broker has ever accepted the object. Unlike a condition, this outlasts an outage.
     fn was_declared(&self) -> bool;
 
+    /// `status.renaming`.
+    fn renaming(&self) -> bool;
+
+    /// See [`Renamable::set_renaming`].
+    fn record_renaming(&mut self, is_renaming: bool, predecessor: Option<&Self>);
+
     /// The Broker that the object has to be withdrawn from.
     fn bound_broker(&self) -> Option<Key>;
 
@@ -148,6 +155,15 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
         future::ok(Standing::default())
     }
 
+    /// Gives the binding Secret to a successor, if the kind has one.
+    fn hand_over_binding(
+        _: &InForce<Self>,
+        _: &InForce<Self>,
+        _: &Context,
+    ) -> impl Future<Output = kube::Result<()>> + Send {
+        future::ok(())
+    }
+
     /// The status that describes the outcome of a reconcile.
     fn next_status(
         &self,
@@ -157,16 +173,31 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
     ) -> Self::Status;
 }
 
-/// The other objects of a namespace that declare the same as `object`, and were or were not declared.
-fn twins<K: PubSubKind>(context: &Context, object: &K, were_declared: bool) -> Vec<InForce<K>> {
-    let meta = object.meta();
-    let mut others = K::tracked(context).view().filter(|other| {
-        other.meta().namespace == meta.namespace
-            && other.meta().name != meta.name
-            && other.was_declared() == were_declared
-    });
-    others.retain(|other| object.is_twin(other, context));
-    others
+impl<K: PubSubKind> Renamable for K {
+    fn is_declared(&self) -> bool {
+        self.was_declared()
+    }
+
+    fn is_renaming(&self) -> bool {
+        self.renaming()
+    }
+
+    fn set_renaming(&mut self, is_renaming: bool, predecessor: Option<&Self>) {
+        self.record_renaming(is_renaming, predecessor);
+    }
+
+    fn declared_on(&self) -> Option<Key> {
+        self.bound_broker()
+    }
+
+    fn namesakes(&self, context: &Context) -> Vec<InForce<Self>> {
+        let meta = self.meta();
+        let is_other =
+            |other: &Self| other.meta().namespace == meta.namespace && other.meta().name != meta.name;
+        let mut others = K::tracked(context).view().filter(is_other);
+        others.retain(|other| self.is_twin(other, context));
+        others
+    }
 }
 
 fn object_name(key: &Key) -> ObjectName {

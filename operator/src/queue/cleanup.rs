@@ -17,6 +17,8 @@ use crate::namespaces::is_shut_out;
 use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
+use crate::reconcile::is_deleting;
+use crate::succession::{self, Renamable};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{binding, broker_state, finalizer, labels, namespaces, topics};
@@ -104,8 +106,17 @@ enum Step {
 /// # Errors
 /// When the API server fails or refuses.
 pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube::Result<Cleanup> {
-    let next = successor::find(context, queue);
+    let next = succession::successor::<Queue>(queue, context);
     let mut facts = facts(context, queue, next.is_some()).await?;
+    match &next {
+        None if queue.is_renaming() && can_serve_on(context, &facts) => {
+            context.silences.forget(&facts.key);
+            return Ok(Cleanup::Blocked(succession::taken_back::<Queue>()));
+        }
+        // Nobody will point these at a successor that is deleted already.
+        Some(next) if is_deleting(next) => (facts.sources, facts.draining) = (Vec::new(), None),
+        _ => {}
+    }
     let hold = missed_rename::hold(context, queue).filter(|_| !facts.is_renamed && !facts.namespace_goes);
     if hold.is_some() {
         facts.policy = DeletionPolicy::DeleteIfEmpty;
@@ -151,6 +162,14 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
         ) => Cleanup::Blocked(hold),
         (cleanup, _) => cleanup,
     })
+}
+
+/// Whether nothing else ends the queue, or lets its object go: an order, or the deletion of its namespace or of its shared Broker.
+fn can_serve_on(context: &Context, facts: &Facts) -> bool {
+    let broker_goes =
+        !facts.own_broker && context.brokers().get(&facts.broker).is_some_and(|it| is_deleting(&it));
+    matches!(facts.state, BrokerState::There | BrokerState::Stopped)
+        && !(facts.forced || facts.namespace_goes || facts.orphans_broker || broker_goes)
 }
 
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.

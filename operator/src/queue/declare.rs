@@ -6,14 +6,15 @@ use cmq_crds::queue::DeadLetter;
 use cmq_crds::reference::{BrokerRef, QueueRef};
 use kube::ResourceExt;
 
+use super::status;
 use super::validate::DeadLetters;
-use super::{status, successor};
 use crate::admin::{CallError, Change, Declared, PodAddress, Problem, ProblemCode};
 use crate::broker_state::{is_stopped, lacks_shards, serves};
 use crate::context::Context;
 use crate::naming::Claim;
 use crate::queue_state::{broker_of, has_schedules, was_declared};
 use crate::reason::{AnyReason, Reason};
+use crate::succession::{self, Renamable};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{finalizer, grants, labels};
@@ -73,7 +74,9 @@ pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict
 pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &mut Verdict) {
     let (key, broker) = (Key::of(queue), broker_of(queue));
     // The successor of a renamed Queue carries its schedules on.
-    let is_ending = queue.metadata.deletion_timestamp.is_some() && successor::find(context, queue).is_none();
+    let is_ending = queue.metadata.deletion_timestamp.is_some()
+        && !queue.is_renaming()
+        && succession::successor(queue, context).is_none();
     let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
     if was_declared(queue)
         && (end_schedules

@@ -6,14 +6,13 @@ use kube::ResourceExt;
 use serde_json::json;
 
 use super::own_broker::is_own;
-use super::successor;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, broker_state, finalizer, succession};
+use crate::{apply, broker_state, finalizer};
 
 /// Whether a Queue's own Broker can pass to another. Without the chart's admission policies, a foreground deletion reaches the Broker.
 /// That still serves for the handover, and then leaves its volumes to the heir, which creates it again.
@@ -25,11 +24,14 @@ pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     })
 }
 
-/// The Queues that want the same queue on a Broker of their own, and have no other Broker.
-pub(super) fn heirs(context: &Context, queue: &Queue) -> Vec<InForce<Queue>> {
-    let mut heirs = namesakes(context, queue);
-    heirs.retain(|heir| broker_of(heir) == broker_of(queue) || is_unassigned(context, heir));
-    heirs
+/// Whether a namesake of a Queue wants a Broker of its own too, and has no other one.
+pub(super) fn is_heir(context: &Context, heir: &Queue, queue: &Queue) -> bool {
+    heir.has_own_broker() && (broker_of(heir) == broker_of(queue) || is_unassigned(context, heir))
+}
+
+/// Whether this Broker exists, and belongs to the Queue.
+pub(super) fn owns(context: &Context, queue: &Queue, broker: &Key) -> bool {
+    context.brokers().get(broker).is_some_and(|broker| is_own(queue, &broker))
 }
 
 /// Reports an annotation that cannot name a Broker.
@@ -45,23 +47,6 @@ pub(super) fn invalid_name(queue: &Queue) -> Option<Verdict> {
     (!is_valid).then(|| Verdict::user_error(AnyReason::Invalid, detail))
 }
 
-/// Keeps a new Queue from creating a Broker while it may inherit one.
-pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
-    if let Some(invalid) = invalid_name(queue) {
-        return (!finalizer::is_set(queue)).then_some(invalid);
-    }
-    if !queue.has_own_broker() || !is_unassigned(context, queue) {
-        return None;
-    }
-    let is_new = succession::is_new(queue, context.clock.now());
-    let predecessor = namesakes(context, queue).into_iter().find(|other| {
-        (is_new || other.metadata.deletion_timestamp.is_some())
-            && successor::find(context, other).is_some_and(|next| next.uid() == queue.uid())
-    })?;
-    let detail = format!("it may take over the Broker of Queue {}", Key::of(&*predecessor));
-    Some(Verdict::waiting(AnyReason::BrokerNotReady, detail))
-}
-
 /// Makes `heir` the owner of a Queue's own Broker.
 pub(super) async fn transfer(context: &Context, queue: &Queue, heir: &Queue) -> kube::Result<()> {
     let broker = broker_of(queue);
@@ -73,9 +58,7 @@ pub(super) async fn transfer(context: &Context, queue: &Queue, heir: &Queue) -> 
 /// Points the annotation at the Broker that a Queue owns, because losing or changing it would abandon the messages there. Returns whether
 /// that was needed.
 pub(super) async fn restore_name(context: &Context, queue: &Queue) -> kube::Result<bool> {
-    if !queue.has_own_broker()
-        || context.brokers().get(&broker_of(queue)).is_some_and(|it| is_own(queue, &it))
-    {
+    if !queue.has_own_broker() || owns(context, queue, &broker_of(queue)) {
         return Ok(false);
     }
     let is_other = |broker: &Broker| is_own(queue, broker) && broker.name_any() != queue.own_broker_name();

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_crds::annotation::BROKER_NAME;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::{Broker, OwnBrokerSpec, Queue};
 use kube::api::{Patch, PatchParams};
@@ -58,6 +59,7 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
     share_spec(context, queue).await?;
     let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
     let present = brokers.get_opt(&queue.own_broker_name()).await?;
+    let is_leaving = present.as_ref().is_some_and(|broker| broker.metadata.deletion_timestamp.is_some());
     let present = present.filter(|broker| is_own(queue, broker));
     let desired = build(queue, wanted, present.as_ref());
     if present.as_ref().is_some_and(|present| shards::count(present) < desired.spec.shards) {
@@ -73,8 +75,13 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
         Err(error @ ApplyError::Leaving { .. }) => {
             Err(ChildError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
         }
+        Err(error @ ApplyError::NotOurs { .. }) if is_leaving => {
+            Err(ChildError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
+        }
         Err(error @ ApplyError::NotOurs { .. }) => {
-            Err(ChildError::Verdict(Verdict::user_error(Reason::NameConflict, error.to_string())))
+            let detail =
+                format!("{error}; the annotation {BROKER_NAME} gives this Queue's Broker another name");
+            Err(ChildError::Verdict(Verdict::user_error(Reason::NameConflict, detail)))
         }
         Err(ApplyError::Api(error)) => Err(ChildError::of_write(error)),
     }

@@ -15,6 +15,7 @@ use crate::coarse::Coarse;
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
+use crate::succession::Renamable;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 
 /// [`FORCE`] for a Queue whose Broker goes with it.
@@ -72,7 +73,7 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     if let Some(pending) = &found.pending_consent {
         pending.stall(&mut findings);
     }
-    QueueStatus::from(cmq_crds::queue::QueueStatus {
+    let mut status = QueueStatus::from(cmq_crds::queue::QueueStatus {
         observed_generation: Some(generation),
         conditions: condition::merge_any(&before.conditions, findings, generation, now),
         broker: broker.map(|_| broker_of(queue).to_string()),
@@ -85,7 +86,9 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
         replicas: own.and_then(|status| status.replicas),
         ready_replicas: own.and_then(|status| status.ready_replicas),
         selector: own.and_then(|status| status.selector.clone()),
-    })
+    });
+    status.renaming = queue.is_renaming() && (found.deleting || status.attributes.is_none());
+    status
 }
 
 /// What to say of consumers that need longer than the visibility timeout; nothing where they do not.

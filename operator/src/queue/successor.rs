@@ -1,6 +1,7 @@
 //! Which Queue takes over from a deleted one, and when.
 
 use cmq_admin::HandoverKind;
+use cmq_crds::annotation::BROKER_NAME;
 use cmq_crds::current::Queue;
 
 use super::inheritance;
@@ -8,26 +9,79 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
+use crate::reconcile::is_deleting;
+use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{succession, topics};
+use crate::{finalizer, topics};
+
+impl Renamable for Queue {
+    fn is_declared(&self) -> bool {
+        was_declared(self)
+    }
+
+    fn is_renaming(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.renaming)
+    }
+
+    fn set_renaming(&mut self, is_renaming: bool, _: Option<&Self>) {
+        self.status.get_or_insert_default().renaming = is_renaming;
+    }
+
+    fn declared_on(&self) -> Option<Key> {
+        Some(broker_of(self))
+    }
+
+    fn namesakes(&self, context: &Context) -> Vec<InForce<Self>> {
+        let key = Key::of(self);
+        let rivals = context.neighbours.of_wire_name(&broker_of(self), self.wire_name());
+        let rivals = rivals.iter().filter(|(rival, _)| rival.namespace == key.namespace && *rival != key);
+        let mut all = Vec::from_iter(rivals.filter_map(|(rival, _)| context.queues().get(rival)));
+        if self.has_own_broker() {
+            all.extend(inheritance::namesakes(context, self));
+        }
+        all
+    }
+
+    fn can_pass_to(&self, other: &Self, context: &Context) -> bool {
+        // A Queue that differs in what cannot change is meant to replace the queue.
+        let scope = |queue: &Queue| queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
+        scope(self) == scope(other)
+            && match self.has_own_broker() {
+                true => inheritance::is_possible(context, self) && inheritance::is_heir(context, other, self),
+                false => !other.has_own_broker() || inheritance::owns(context, other, &broker_of(self)),
+            }
+    }
+}
 
 /// Whether a Queue can have a successor.
 pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     was_declared(queue) && (!queue.has_own_broker() || inheritance::is_possible(context, queue))
 }
 
-pub(super) fn find(context: &Context, queue: &Queue) -> Option<InForce<Queue>> {
-    let rivals = if queue.has_own_broker() {
-        inheritance::heirs(context, queue)
-    } else {
-        let rivals = context.neighbours.of_wire_name(&broker_of(queue), queue.wire_name());
-        rivals.iter().filter_map(|(key, _)| context.queues().get(key)).collect()
+/// Keeps a new Queue from declaring, and from creating a Broker, for as long as another Queue of its namespace has what it wants.
+pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
+    if let Some(invalid) = inheritance::invalid_name(queue) {
+        return (!finalizer::is_set(queue)).then_some(invalid);
+    }
+    if was_declared(queue) {
+        return None;
+    }
+    let has_broker = |other: &InForce<Queue>| {
+        queue.has_own_broker() && inheritance::owns(context, other, &broker_of(queue))
     };
-    // A Queue that differs in what cannot change is meant to replace the queue.
-    let scope = |queue: &Queue| queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
-    let fits = |rival: &InForce<Queue>| !was_declared(rival) && scope(rival) == scope(queue);
-    succession::choose(queue, rivals.into_iter().filter(fits)).filter(|_| is_possible(context, queue))
+    let holder = succession::predecessor(queue, context)
+        .or_else(|| queue.namesakes(context).into_iter().find(has_broker))?;
+    let mut detail = format!(
+        "Queue {} has the name {} on Broker {}, and this Queue takes over when that one is deleted",
+        Key::of(&holder),
+        queue.wire_name(),
+        broker_of(&holder)
+    );
+    if queue.has_own_broker() {
+        detail += &format!("; for a separate Broker, set the annotation {BROKER_NAME} to a free name");
+    }
+    Some(Verdict::waiting(AnyReason::OtherQueueDeclares, detail))
 }
 
 /// Hands the queue over as soon as no reference breaks by it. Until then the queue serves as it is.
@@ -36,6 +90,14 @@ pub(super) async fn hand_over(
     queue: &InForce<Queue>,
     successor: &InForce<Queue>,
 ) -> Result<String, Verdict> {
+    // A successor that is deleted already waits for the end of its handover, and no reference follows it any more.
+    if !is_deleting(successor) {
+        check_references(context, queue, successor)?;
+    }
+    succession::hand_over(context, &broker_of(queue), HandoverKind::Queue, queue, successor).await
+}
+
+fn check_references(context: &Context, queue: &Queue, successor: &Queue) -> Result<(), Verdict> {
     let next = Key::of(successor);
     if let Some(subscription) = topics::delivering_to(context, &Key::of(queue)) {
         let detail = format!("Queue {next} waits for Subscription {subscription}");
@@ -49,5 +111,5 @@ pub(super) async fn hand_over(
             return Err(Verdict::waiting(AnyReason::DeadLetterQueueMissing, detail));
         }
     }
-    succession::hand_over(context, &broker_of(queue), HandoverKind::Queue, queue, successor).await
+    Ok(())
 }

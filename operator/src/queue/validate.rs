@@ -6,7 +6,7 @@ use cmq_crds::current::Queue;
 use super::dereference::World;
 use crate::finalizer;
 use crate::neighbours::Facts;
-use crate::queue_state::{broker_of, is_on_broker};
+use crate::queue_state::{broker_of, is_on_broker, was_declared};
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -69,21 +69,20 @@ fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
     }
     let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), Key::of(queue));
     let declared = is_on_broker(queue);
-    let first = |(key, rival): &&(Key, Facts)| {
-        !rival.deleting && (rival.declared || (!rival.stalled && (rival.created, key) < (own.0, &own.1)))
+    let first = |(key, rival): &&(Key, Facts)| match rival.deleting {
+        true => rival.bound && key.namespace == own.1.namespace && !was_declared(queue),
+        false => rival.declared || (!rival.stalled && (rival.created, key) < (own.0, &own.1)),
     };
-    match world.rivals.iter().find(first) {
-        Some((rival, _)) if !declared => {
-            // What other teams have is not told.
-            let rival = match rival.namespace == own.1.namespace {
-                true => format!("Queue {rival}"),
-                false => "a Queue of another namespace".to_owned(),
-            };
-            let detail = format!("{rival} has the name {} on Broker {}", queue.wire_name(), broker_of(queue));
-            Err(Verdict::user_error(Reason::OtherQueueDeclares, detail))
-        }
-        _ => Ok(()),
-    }
+    let Some((rival, _)) = world.rivals.iter().find(first).filter(|_| !declared) else { return Ok(()) };
+    let has_name = format!("has the name {} on Broker {}", queue.wire_name(), broker_of(queue));
+    // In one namespace this may be the first half of a correct change. What other teams have is not told.
+    Err(match rival.namespace == own.1.namespace {
+        true => Verdict::waiting(Reason::OtherQueueDeclares, format!("Queue {rival} {has_name}")),
+        false => Verdict::user_error(
+            Reason::OtherQueueDeclares,
+            format!("a Queue of another namespace {has_name}"),
+        ),
+    })
 }
 
 fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
@@ -95,6 +94,10 @@ fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
     let broker = broker_of(queue);
     if target.broker != broker {
         let detail = format!("Queue {name} is on Broker {}, this one on {broker}", target.broker);
+        // A new Queue with a Broker of its own may yet inherit this one.
+        if target.own_broker && !target.declared {
+            return Err(Verdict::waiting(Reason::DeadLetterOnOtherBroker, detail));
+        }
         return refuse(Reason::DeadLetterOnOtherBroker, detail);
     }
     if world.is_in_cycle {

@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{finalizer, succession};
+use crate::{finalizer, labels, succession};
 
 /// How long a deletion waits for a broker that does not answer, where giving up loses nothing.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
@@ -47,12 +47,16 @@ pub(super) async fn finalize<K: Declarable>(
     object: &mut InForce<K>,
     context: &Context,
 ) -> kube::Result<Option<Duration>> {
-    let key = &Key::of(object);
-    if !finalizer::is_set(object) {
-        K::failures(context).forget(key);
-        return Ok(None);
+    // Both objects of a handover must stay until it is complete, or the garbage collector could take what is passed on.
+    if let Some(predecessor) = succession::predecessor::<K>(object, context)
+        && object.is_renaming()
+        && !labels::is_on(object, labels::FORCE_DELETE)
+    {
+        let detail = format!("{} {} first completes its handover", K::kind(&()), Key::of(&predecessor));
+        return K::hold(object, context, Verdict::waiting(AnyReason::Deleting, detail)).await.map(Some);
     }
     if let Some(rest) = succession::rest_of_sync(object, context.clock.now())
+        && succession::successor::<K>(object, context).is_none()
         && object.may_be_renamed(context).await?
     {
         return Ok(Some(rest));

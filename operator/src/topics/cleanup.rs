@@ -9,7 +9,7 @@
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::SubscriptionDeletion;
 
-use super::{PubSubKind, calls, is_deleting, references, twins};
+use super::{PubSubKind, calls, is_deleting, references};
 use crate::broker_state::is_stopped;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -44,16 +44,22 @@ pub(super) async fn withdraw<K: PubSubKind>(
     }
     let mut dependents = object.dependents(context);
     dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
-    let may_be_renamed = is_deleting(object) && object.was_declared() && !namespace_ends;
-    let successor =
-        succession::choose::<K>(object, twins::<K>(context, object, false)).filter(|_| may_be_renamed);
-    check_unused(dependents, successor.as_deref().map(Key::of))?;
-    if let Some(successor) = successor {
-        references::check_serving(&broker)?;
-        return Ok((
-            AnyReason::HandedOver,
-            succession::hand_over(context, &key, K::KIND, object, &successor).await?,
-        ));
+    let may_be_renamed = is_deleting(object) && !namespace_ends;
+    match may_be_renamed.then(|| succession::successor::<K>(object, context)).flatten() {
+        Some(successor) => {
+            // Nobody will point a reference at a successor that is deleted already.
+            if !is_deleting(&successor) {
+                check_unused(dependents, Some(Key::of(&successor)))?;
+            }
+            references::check_serving(&broker)?;
+            let note = succession::hand_over(context, &key, K::KIND, object, &successor).await?;
+            K::hand_over_binding(object, &successor, context).await?;
+            return Ok((AnyReason::HandedOver, note));
+        }
+        None if may_be_renamed && object.renaming() && !is_deleting(&broker) => {
+            return Err(succession::taken_back::<K>());
+        }
+        None => check_unused(dependents, None)?,
     }
     let policy = object.deletion_policy(namespace_ends);
     let withdrawn = match references::check_serving(&broker) {

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use kube::runtime::watcher::Event;
 
-use super::{PubSubKind, twins};
+use super::PubSubKind;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::retry::Failures;
+use crate::succession::Renamable;
 use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
 use crate::watch::{Cache, Objects, Scope};
@@ -76,7 +77,7 @@ pub(super) async fn run<K: PubSubKind>(
             if let Event::Delete(object) = event {
                 // Their deletion may have waited for this object.
                 object.queues().into_iter().for_each(|queue| context.wake_queue(queue));
-                for successor in twins::<K>(&context, object, false) {
+                for successor in K::namesakes(object, &context) {
                     requeue::<K>(&context, Key::of(&successor));
                 }
             }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_admin::HandoverKind;
 use futures_util::future;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -90,7 +91,9 @@ impl<K: PubSubKind> Declarable for K {
         mut verdict: Verdict,
     ) -> kube::Result<Duration> {
         // An object that is still in use follows its spec, so its owner can revoke access or correct the target meanwhile.
+        // In a rename only a declared Topic does: a Subscription would begin to drain.
         if cleanup::is_in_use(&verdict)
+            && (!object.renaming() || (K::KIND == HandoverKind::Topic && object.was_declared()))
             && !labels::is_paused(object)
             && let Err(refused) = K::put_in_force(object, context).await
             && verdict.reason == AnyReason::Draining

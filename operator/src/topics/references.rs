@@ -108,7 +108,11 @@ pub(super) fn queue_name(
         None => missing(not_found(context, "Queue", &key)),
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));
-            Err(Verdict::user_error(AnyReason::QueueOnOtherBroker, detail))
+            // A new Queue with a Broker of its own may yet inherit that of the Topic.
+            match queue.has_own_broker() && !queue_state::was_declared(&queue) {
+                true => Err(Verdict::waiting(AnyReason::QueueOnOtherBroker, detail)),
+                false => Err(Verdict::user_error(AnyReason::QueueOnOtherBroker, detail)),
+            }
         }
         // Its wire name may belong to another Queue.
         Some(queue) if !queue_state::was_declared(&queue) => missing(format!("Queue {key} is not ready")),

@@ -51,6 +51,7 @@ pub(super) fn of_topic(
         Err(verdict) => blocked(topic, verdict, failing_for),
     };
     binding.amend(outcome.as_ref().err().map_or(Kind::Settled, |verdict| verdict.kind), &mut findings);
+    status.renaming &= is_deleting(topic) || status.arn.is_none();
     status.binding = binding.name.clone().map(|name| Binding { name });
     let generation = topic.metadata.generation.unwrap_or_default();
     status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
@@ -98,6 +99,7 @@ pub(super) fn of_subscription(
     }
     let generation = subscription.metadata.generation.unwrap_or_default();
     let mut status = with_figures(before, report);
+    status.renaming &= is_deleting(subscription) || status.arn.is_none();
     status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
     status.observed_generation = Some(generation);
     status

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 use super::controller::Tracked;
 use super::references::{self, broker_key, secret, stored_name, topic_key};
-use super::{PubSubKind, calls, cleanup, is_deleting, object_name, status, twins};
+use super::{PubSubKind, calls, cleanup, is_deleting, object_name, status};
 use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -44,6 +44,19 @@ impl PubSubKind for Subscription {
 
     fn was_declared(&self) -> bool {
         self.status.as_ref().is_some_and(|status| status.arn.is_some())
+    }
+
+    fn renaming(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.renaming)
+    }
+
+    /// The Broker is recorded too, because a successor may have to hand back before it has resolved its Topic.
+    fn record_renaming(&mut self, is_renaming: bool, predecessor: Option<&Self>) {
+        let status = self.status.get_or_insert_default();
+        status.renaming = is_renaming;
+        if let Some(broker) = predecessor.and_then(Self::bound_broker) {
+            status.broker = Some(broker.to_string());
+        }
     }
 
     fn bound_broker(&self) -> Option<Key> {
@@ -105,14 +118,13 @@ impl PubSubKind for Subscription {
         // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
         let mut wanted = SubscriptionDeclaration::from(declaration(context, object, &broker).await?);
         wanted.draining = is_deleting(object);
-        bind(context, object, &key).await?;
-        if !object.was_declared()
-            && broker_state::supports_handover(&broker)
-            && let Some(twin) = twins::<Self>(context, object, true).iter().map(|twin| Key::of(&**twin)).min()
+        if broker_state::supports_handover(&broker)
+            && let Some(twin) = succession::predecessor::<Self>(object, context)
         {
-            let detail = format!("Subscription {twin} delivers the same messages to this target");
-            return Err(Verdict::user_error(AnyReason::OtherSubscriptionDeclares, detail));
+            let detail = format!("Subscription {} delivers the same messages to this target", Key::of(&twin));
+            return Err(Verdict::waiting(AnyReason::OtherSubscriptionDeclares, detail));
         }
+        bind(context, object, &key).await?;
         let mut request = Declarations::default();
         request.subscriptions.push(wanted);
         calls::declare(context, &key, &request, |response| response.subscriptions).await
@@ -180,13 +192,12 @@ fn subscribed_topic(subscription: &Subscription) -> Option<&str> {
     subscription.status.as_ref()?.arn.as_deref()?.rsplit(':').nth(1)
 }
 
-/// A declared Subscription that refers to this Queue.
+/// A Subscription that refers to this Queue, and is declared or has just taken over.
 pub(crate) fn delivering_to(context: &Context, queue: &Key) -> Option<Key> {
-    let found = context
-        .pubsub
-        .subscriptions
-        .view()
-        .filter(|found| found.was_declared() && found.queues().contains(queue));
+    let delivers =
+        |found: &Subscription| found.was_declared() || (found.renaming() && finalizer::is_set(found));
+    let view = context.pubsub.subscriptions.view();
+    let found = view.filter(|found| delivers(found) && found.queues().contains(queue));
     found.iter().map(|found| Key::of(&**found)).min()
 }
 

@@ -25,7 +25,7 @@ use crate::naming::{self, Claim};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{finalizer, grants, labels, watch};
+use crate::{finalizer, grants, labels, succession, watch};
 
 impl PubSubKind for Topic {
     const LABEL: &str = "topic";
@@ -47,6 +47,14 @@ impl PubSubKind for Topic {
 
     fn was_declared(&self) -> bool {
         self.status.as_ref().is_some_and(|status| status.arn.is_some())
+    }
+
+    fn renaming(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.renaming)
+    }
+
+    fn record_renaming(&mut self, is_renaming: bool, _: Option<&Self>) {
+        self.status.get_or_insert_default().renaming = is_renaming;
     }
 
     fn bound_broker(&self) -> Option<Key> {
@@ -104,6 +112,14 @@ impl PubSubKind for Topic {
         binding::keep(context, topic, row).await
     }
 
+    async fn hand_over_binding(
+        topic: &InForce<Self>,
+        successor: &InForce<Self>,
+        context: &Context,
+    ) -> kube::Result<()> {
+        crate::binding::hand_over(context, topic, successor).await
+    }
+
     fn next_status(
         &self,
         context: &Context,
@@ -134,6 +150,7 @@ async fn declare_whole(context: &Context, topic: &Topic) -> Result<TopicRow, Ver
     let key = broker_key(topic);
     if !topic.was_declared() {
         claim_name(context, topic).await?;
+        wait_for_name(context, topic)?;
     }
     let broker = references::broker(context, &key, topic).await?;
     // Message groups stay on the shards that exist when the topic is created.
@@ -171,6 +188,20 @@ async fn claim_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
     };
     let conditions = topic.status.as_ref().map(Topic::conditions).unwrap_or_default();
     Claim { name, broker, is_taken, conditions, reason: Reason::OtherTopicDeclares }.check(context, topic)
+}
+
+/// Has a new Topic wait while another one of its namespace has the name, which may be the first half of a correct change.
+fn wait_for_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
+    let holders = context.pubsub.topics.view().filter(|other| {
+        other.wire_name() == topic.wire_name()
+            && other.metadata.namespace == topic.metadata.namespace
+            && other.metadata.name != topic.metadata.name
+            && broker_key(other) == broker_key(topic)
+            && succession::precedes(other, topic)
+    });
+    let Some(holder) = holders.iter().map(Key::of).min() else { return Ok(()) };
+    let detail = format!("Topic {holder} has the name {} on Broker {}", topic.wire_name(), broker_key(topic));
+    Err(Verdict::waiting(Reason::OtherTopicDeclares, detail))
 }
 
 fn grants_request(topic: &Topic) -> GrantsRequest {

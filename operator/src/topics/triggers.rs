@@ -3,7 +3,7 @@
 //! Each tick compares a fingerprint of the dependencies, taken from the caches without any I/O. Unlike a mapping of watch events,
 //! this needs no reverse indexes, and also notices deletions that happened while a watch was disconnected.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
@@ -15,9 +15,11 @@ use super::references::{self, broker_key, topic_key};
 use super::{PubSubKind, controller, is_deleting};
 use crate::broker_state::is_open;
 use crate::condition::{self, ConditionType};
+use crate::consent::InForce;
 use crate::context::Context;
+use crate::succession::Renamable;
 use crate::wakes::Key;
-use crate::{broker_state, queue_state};
+use crate::{broker_state, finalizer, queue_state};
 
 const TICK: Duration = Duration::from_secs(2);
 
@@ -53,6 +55,9 @@ fn requeue_changed<K: PubSubKind>(
     for object in objects {
         let (key, mut hasher) = (Key::of(&*object), DefaultHasher::new());
         hash(&object, &mut hasher);
+        if object.renaming() {
+            hash_namesakes::<K>(context, &object, &mut hasher);
+        }
         if before.get(&key) != Some(&hasher.finish()) {
             controller::requeue::<K>(context, key.clone());
         }
@@ -71,6 +76,13 @@ fn subscriber_counts(context: &Context) -> HashMap<Key, (usize, usize)> {
         *declared += usize::from(subscription.was_declared());
     }
     counts
+}
+
+/// Each object of a rename waits for the record or the finalizer of the other.
+fn hash_namesakes<K: PubSubKind>(context: &Context, object: &K, hasher: &mut DefaultHasher) {
+    let state =
+        |other: &InForce<K>| (Key::of(other), other.renaming(), finalizer::is_set(other), is_deleting(other));
+    BTreeSet::from_iter(object.namesakes(context).iter().map(state)).hash(hasher);
 }
 
 fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {

@@ -99,7 +99,7 @@ fn of_two_objects_with_one_name_the_older_has_it_unless_the_other_has_it_already
     let refused = check(&[named("b", 2), named("a", 1)]).unwrap_err();
     assert_eq!(
         (refused.reason, refused.kind),
-        (Reason::OtherQueueDeclares.into(), crate::verdict::Kind::UserError)
+        (Reason::OtherQueueDeclares.into(), crate::verdict::Kind::Waiting)
     );
     assert!(refused.detail.contains("shop/a"), "{}", refused.detail);
     assert_eq!(reason(check(&[named("a", 1), declared(named("b", 2))])), "OtherQueueDeclares");
