@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use cmq_admin::names::DeclareReport;
 use cmq_admin::schedules::SchedulePage;
-use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, topics};
+use cmq_admin::{DeclaredBy, GrantsRequest, HandoverRequest, HandoverResponse, topics};
 use cmq_crds::current;
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::names;
 use crate::wakes::Key;
@@ -35,6 +35,23 @@ pub type QueueDeclarations = cmq_admin::DeclareRequest<current::QueueSpec>;
 
 /// One Queue object to declare.
 pub type DeclaredQueue = cmq_admin::DeclaredQueue<QueueSpec>;
+
+/// The part of a queue's description that says what a change would drop. Every release of the broker responds with it.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct QueueStock {
+    pub(crate) declared_by: Option<DeclaredBy>,
+    pub(crate) attributes: KeptFor,
+    pub(crate) counts: MessageCounts,
+}
+
+/// How long a queue keeps its messages.
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct KeptFor {
+    pub(crate) retention_seconds: u32,
+    pub(crate) rewind_seconds: u32,
+}
 
 /// The calls that the operator makes to one broker pod. An implementation bounds each call in time.
 pub trait BrokerConnector: Send + Sync {
@@ -75,6 +92,15 @@ pub trait BrokerConnector: Send + Sync {
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
     ) -> BoxFuture<'a, Result<QueuePage, CallError>>;
+
+    /// `GET /api/v1/queues/NAME`: what one queue holds, and for how long. By default it is refused, as for a queue that does not exist.
+    fn queue<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        _name: &'a str,
+    ) -> BoxFuture<'a, Result<QueueStock, CallError>> {
+        Box::pin(async { Err(pod.unknown_call("no such call")) })
+    }
 
     /// `GET /api/v1/schedules`: one page of the queues that have schedules. By default it is refused, as by a broker of 0.2.0.
     fn schedules<'a>(

@@ -48,6 +48,8 @@ pub(crate) struct Review {
     is_unrecorded: bool,
     /// What waits for consent.
     held: Option<String>,
+    /// The fields that the annotation names, and whose consent was not used before.
+    consents: BTreeSet<String>,
     /// The blocks of [`KEPT_AS_WRITTEN`] that the spec has.
     written: Vec<(&'static str, Value)>,
     /// The hash of the spec in force. The rollback of a CRD prunes fields without a new generation.
@@ -75,6 +77,9 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     let mut used: BTreeSet<_> = recorded.iter().flat_map(|it| it.used_consents.clone()).collect();
     used.retain(|field| named.contains(field));
     let previous = recorded.as_ref().filter(|_| is_live(kind, object));
+    // An object that has not been declared has had no change that could use a consent up.
+    let is_declared = object["status"]["attributes"].is_object();
+    let consents = named.iter().filter(|field| !is_declared || !used.contains(*field)).cloned().collect();
     let mut held = None;
     if let Some(previous) = previous.and_then(|it| serde_json::from_str(&it.spec).ok()) {
         let authorship = Authorship::new(&object["metadata"], managed_fields);
@@ -89,13 +94,25 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     used.extend(
         guards::absent(kind, &object["spec"]).filter(|field| named.contains(*field)).map(str::to_owned),
     );
+    let is_lowered = |field: &&String| {
+        let values = object["spec"][*field].as_u64().zip(object["status"]["attributes"][*field].as_u64());
+        values.is_some_and(|(wanted, in_force)| wanted < in_force)
+    };
+    used.extend(named.iter().filter(is_lowered).cloned());
     let needs_record =
         !is_own_broker(kind, object) && (guards::protects(kind, &object["spec"]) || !used.is_empty());
     let accepted = needs_record.then(|| Accepted::new(object["spec"].to_string(), Vec::from_iter(used)));
     let written =
         KEPT_AS_WRITTEN.into_iter().filter_map(|at| Some((at, object["spec"].pointer(at)?.clone())));
     let spec_hash = hash(&object["spec"]);
-    Review { is_unrecorded: accepted != recorded, accepted, held, written: written.collect(), spec_hash }
+    Review {
+        is_unrecorded: accepted != recorded,
+        accepted,
+        held,
+        consents,
+        written: written.collect(),
+        spec_hash,
+    }
 }
 
 /// Fails if a renamed object leaves out protective fields of its predecessor without consent.
@@ -138,6 +155,14 @@ fn is_live(kind: &str, object: &Value) -> bool {
 fn is_own_broker(kind: &str, object: &Value) -> bool {
     let mut owners = object["metadata"]["ownerReferences"].as_array().into_iter().flatten();
     kind == "Broker" && owners.any(|owner| owner["kind"] == "Queue" && owner["controller"] == true)
+}
+
+/// Whether the annotation of an object names a field, used or not.
+pub(crate) fn is_named(object: &impl ResourceExt, field: &str) -> bool {
+    object
+        .annotations()
+        .get(ALLOW_REMOVAL)
+        .is_some_and(|list| list.split(',').any(|name| name.trim() == field))
 }
 
 /// The fields that the annotation names.

@@ -21,6 +21,7 @@ use crate::metrics::Metrics;
 use crate::neighbours::{Concerned, Neighbours};
 use crate::pki::{IdentityError, Source};
 use crate::queue::counts::Counts;
+use crate::queue::grace::Deadlines;
 use crate::retry::Failures;
 use crate::topics::PubSub;
 use crate::wakes::{Key, Wakes};
@@ -117,6 +118,8 @@ pub struct Context {
     pub queue_failures: Failures,
     /// Queues that are being deleted, and whose broker does not answer.
     pub(crate) silences: Failures,
+    /// When the changes that drop messages take effect.
+    pub(crate) deadlines: Deadlines,
     /// Tells users about changes.
     pub events: Events,
     /// What is counted.
@@ -175,6 +178,7 @@ impl Context {
             without_roles: Failures::default(),
             queue_failures: Failures::default(),
             silences: Failures::default(),
+            deadlines: Deadlines::default(),
             client,
             settings,
             options,

@@ -17,7 +17,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::neighbours::Part;
 use crate::queue_state::{broker_of, schedule_statuses, was_declared};
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
 use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
 use crate::reconcile::{self, Declarable, Line, is_deleting};
 use crate::retry::{self, Failures};
@@ -35,6 +35,7 @@ pub mod counts;
 mod declare;
 mod dereference;
 mod drift;
+pub(crate) mod grace;
 mod inheritance;
 mod log;
 mod missed_rename;
@@ -53,7 +54,7 @@ const CONCURRENCY: u16 = 256;
 const CONCURRENCY_MIN: u16 = 4;
 /// Wait at most before a broker that does not answer is asked about a queue again.
 const BROKER_WAIT_MAX: Duration = Duration::from_secs(60);
-/// Wait before a queue that is not empty is withdrawn again.
+/// Wait before the messages that hold up a deletion or a change are counted again.
 const NOT_EMPTY_WAIT: Duration = Duration::from_secs(30);
 
 /// Runs until `stop`, then ends once running reconciles have ended.
@@ -70,6 +71,7 @@ pub(crate) async fn run(
         move |event: &Event<InForce<Queue>>| {
             if let Event::Delete(queue) = event {
                 context.silences.forget(&Key::of(queue));
+                context.deadlines.forget(&Key::of(queue));
             }
             context.tell(context.neighbours.note_queue(&mut listed, event));
         }
@@ -220,7 +222,7 @@ impl Declarable for Queue {
 
 /// Does what can be done now, and says how far the queue is.
 async fn advance(
-    queue: &Queue,
+    queue: &mut InForce<Queue>,
     context: &Context,
     stored_name: &mut String,
 ) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
@@ -237,7 +239,7 @@ async fn advance(
     // Without the finalizer, a deletion would take the volumes and ask nobody.
     let has_data = own_broker::may_have_data(queue, world.broker.as_deref());
     if has_data {
-        finalizer::put(&api(queue, context), queue).await?;
+        finalizer::put::<Queue>(&api(queue, context), queue).await?;
     }
     let checked = match validate::validate(queue, &world) {
         // Pods that have messages still follow their part of the spec.
@@ -265,12 +267,23 @@ async fn advance(
         return Ok((verdict, Some(broker)));
     }
     if !has_data {
-        finalizer::put(&api(queue, context), queue).await?;
+        finalizer::put::<Queue>(&api(queue, context), queue).await?;
     }
+    let held = match grace::hold(context, queue, &broker).await {
+        Ok(held) => held,
+        Err(error) => return Ok((error.into(), Some(broker))),
+    };
     let outcome = declare::declare(context, queue, &broker, &dead_letters, stored_name).await;
     if let Some((reason, note)) = outcome.news {
         tracing::info!(queue = %Key::of(queue), %reason, "{note}");
-        context.events.normal(queue, reason, "Declare", note).await;
+        context.events.normal(&*queue, reason, "Declare", note).await;
+    }
+    if declare::is_applied(&outcome.verdict) {
+        return Ok((held.unwrap_or(outcome.verdict), Some(broker)));
+    }
+    // A grace period runs only while the status announces it.
+    if held.is_some() {
+        context.deadlines.forget(&Key::of(queue));
     }
     Ok((outcome.verdict, Some(broker)))
 }
@@ -309,6 +322,9 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
     let for_queue = match (verdict.kind, failing) {
         // The batcher bounds what a broker that does not answer costs; the queues should be back soon when it is.
         (Kind::Failing, Some(failing)) => failing.backoff().min(BROKER_WAIT_MAX),
+        (Kind::Waiting, _) if verdict.reason == AnyReason::ConsentRequired && !found.deleting => {
+            NOT_EMPTY_WAIT
+        }
         _ if declare::is_applied(verdict) => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) if verdict.ends_unseen() => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) => retry::jittered(retry::USER_ERROR),

@@ -298,11 +298,11 @@ reasons! {
         => "Repair the target, or delete the Subscription with spec.deletionPolicy: Delete.",
     Draining: "The subscription will be deleted when no message waits or is parked."
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
-    MessagesDropped: "A deletion dropped messages that a subscription had not delivered. The event says how many."
-        => "Publish them again if the subscriber needs them.",
+    MessagesDropped: "A deletion dropped messages that a subscription had not delivered, or a shorter retention took effect. The event says how many."
+        => "Send them again if they are needed.",
     BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."
         => "Upgrade the Broker, or remove the field.",
-    ConsentRequired: "A spec leaves out fields that protect access or messages. The previous spec stays in force."
+    ConsentRequired: "A change would drop messages or copies, or remove a protection. It waits for consent, or for the grace period that the message names."
         => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
         => "Nothing to do.",

@@ -26,7 +26,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, Identity,
-    MembersAnswer, MembersRequest, PodAddress, QueueDeclarations, QueuePage, transcode,
+    MembersAnswer, MembersRequest, PodAddress, QueueDeclarations, QueuePage, QueueStock, transcode,
 };
 use crate::metrics::Metrics;
 use crate::names;
@@ -205,6 +205,15 @@ where
     ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("queues", format!("/api/v1/queues?limit={QUEUES_PAGE_MAX}{cursor}"));
+        self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
+    }
+
+    fn queue<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<QueueStock, CallError>> {
+        let call = read("queue", format!("/api/v1/queues/{name}"));
         self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
     }
 

@@ -1,5 +1,6 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
+use cmq_crds::annotation::ALLOW_REMOVAL;
 use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -18,10 +19,11 @@ use super::{
     Error, backup, certificates, console, members, quorum, rollback_guard, self_service, set, upgrade,
 };
 use crate::apply::{self, ApplyError};
-use crate::consent::InForce;
+use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
+use crate::verdict::Verdict;
 use crate::{broker_state, names};
 use decide::Progress;
 
@@ -44,7 +46,7 @@ pub(super) async fn advance(
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {
-        Ok(()) => claims_are_ours(context, broker, &model, &observed.claims).await?,
+        Ok(()) => claims_are_ours(context, broker, &model, &observed.claims, outcome).await?,
         Err(refusal) => Some(refusal),
     };
     if let Some(refusal) = refusal {
@@ -176,10 +178,23 @@ async fn claims_are_ours(
     broker: &Broker,
     model: &Model<'_>,
     claims: &[ClaimView],
+    outcome: &mut Outcome<'_>,
 ) -> Result<Option<Refusal>, Error> {
-    let adopt = is_on(broker, ADOPT);
     let queue = broker.owner_references().iter().find(|owner| owner.controller == Some(true));
-    match volumes::ownership(claims, model.uid, queue.map(|queue| queue.uid.as_str()), adopt) {
+    let ownership =
+        |adopt| volumes::ownership(claims, model.uid, queue.map(|queue| queue.uid.as_str()), adopt);
+    let is_ordered = is_on(broker, ADOPT);
+    let surplus =
+        volumes::surplus(claims, model.spec.replicas).filter(|_| !consent::is_named(broker, "replicas"));
+    if let (Ownership::Retained(mut refusal), Some(surplus)) = (ownership(false), surplus) {
+        if is_ordered {
+            let detail = format!("{surplus}, or consent by the annotation {ALLOW_REMOVAL}=\"replicas\"");
+            outcome.pending_consent = Some(Verdict::user_error(AnyReason::ConsentRequired, detail));
+        }
+        refusal.message += &format!("; {surplus}");
+        return Ok(Some(refusal));
+    }
+    match ownership(is_ordered) {
         Ownership::Ours => Ok(None),
         Ownership::Retained(refusal) => Ok(Some(refusal)),
         Ownership::Adopt(names) => {

@@ -113,6 +113,14 @@ pub(super) fn ownership(claims: &[ClaimView], uid: &str, queue_uid: Option<&str>
     Ownership::Retained(Refusal::waiting(Reason::VolumesRetained, message))
 }
 
+/// What adopting these claims would delete, if there are more of them than pods, and what prevents that.
+pub(super) fn surplus(claims: &[ClaimView], replicas: i32) -> Option<String> {
+    let beyond = Vec::from_iter(claims.iter().filter(|claim| claim.ordinal >= replicas && !claim.ending));
+    let needed = beyond.iter().map(|claim| claim.ordinal + 1).max()?;
+    let names = Vec::from_iter(beyond.iter().map(|claim| claim.name.as_str())).join(", ");
+    Some(format!("with replicas: {replicas} the adoption would delete {names}, so set replicas to {needed}"))
+}
+
 /// What the volumes should be.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wanted<'a> {

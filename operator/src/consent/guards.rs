@@ -20,6 +20,8 @@ const BROKER: &[Guard] = &[
     guard("networkPolicy.clients.selector.matchExpressions", MORE_NAMESPACES).within_parent(),
     guard("networkPolicy.monitoring.selector.matchLabels", MORE_NAMESPACES).within_parent().by_entry(),
     guard("networkPolicy.monitoring.selector.matchExpressions", MORE_NAMESPACES).within_parent(),
+    guard("allowedNamespaces", "the objects of other namespaces are refused")
+        .when(|old, _| old["allowedNamespaces"] != json!({})),
     guard("allowedNamespaces.selector.matchLabels", MORE_NAMESPACES).within_parent().by_entry(),
     guard("allowedNamespaces.selector.matchExpressions", MORE_NAMESPACES).within_parent(),
     guard("service.loadBalancerSourceRanges", "any address may connect").when(has_load_balancer),
@@ -33,6 +35,7 @@ const BROKER: &[Guard] = &[
     guard("replicationFactor", "fewer copies").when(has_fewer_copies),
     guard("maxVoters", "fewer copies").when(has_fewer_copies),
     guard("storage.size", "smaller volumes"),
+    guard("storage.storageClassName", "new volumes get the default class"),
     guard("placement.spread", "replicas may share a node"),
     guard(
         "placement.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution",

@@ -37,6 +37,11 @@ impl<K> InForce<K> {
         self.review.held.as_deref()
     }
 
+    /// Whether the annotation gives a consent for this field that no earlier change has used.
+    pub(crate) fn consents_to(&self, field: &str) -> bool {
+        self.review.consents.contains(field)
+    }
+
     /// The `status.accepted` that every write of the status must include.
     pub(crate) fn accepted(&self) -> Option<&Accepted> {
         self.review.accepted.as_ref()

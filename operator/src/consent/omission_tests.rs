@@ -10,7 +10,7 @@ use super::*;
 const HARMLESS: &[(&str, &str)] = &[
     (
         "fewer callers get in, and a revocation must never wait",
-        "access/keysSecretRef access/serviceAccounts/* allowedNamespaces allowedNamespaces/names allowedNamespaces/selector \
+        "access/keysSecretRef access/serviceAccounts/* allowedNamespaces/names allowedNamespaces/selector \
          networkPolicy/clients networkPolicy/clients/names networkPolicy/clients/selector networkPolicy/monitoring \
          networkPolicy/monitoring/names networkPolicy/monitoring/selector service push/allowedNetworks push/allowedNamespaces \
          push/clusterDomain grants publishers subscribers bindingCredentials selfService",
@@ -21,7 +21,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     (
         "the default keeps volumes, backups and messages",
-        "deletionPolicy storage/deletionPolicy storage/storageClassName restore/* backup/keep backup/suspend backup/folder retry",
+        "deletionPolicy storage/deletionPolicy restore/* backup/keep backup/suspend backup/folder retry",
     ),
     (
         "backups fail and alert, and the earlier ones stay",

@@ -91,7 +91,7 @@ pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &m
 
 /// Whether a Queue may take over what exists on a Broker. In another namespace that can be what another team kept there, so the
 /// Broker's owner has a say. It names the queue on the wire: an object can come again with another `queueName`. Pure.
-fn may_adopt(queue: &Queue, broker: &Broker) -> bool {
+pub(super) fn may_adopt(queue: &Queue, broker: &Broker) -> bool {
     let key = Key::of(queue);
     let allowed = || broker.annotations().get(labels::MAY_ADOPT).map(String::as_str).unwrap_or_default();
     broker.metadata.namespace.as_deref() == Some(&*key.namespace)
@@ -187,11 +187,12 @@ async fn declare_supported(
     context.batcher.declare_named(pods, request).await
 }
 
-/// Whether the broker has taken the spec, at most without the fields that wait for its upgrade.
+/// Whether the broker has taken the spec, at most without the fields that wait for its upgrade or for a grace period.
 pub(super) fn is_applied(verdict: &Verdict) -> bool {
     matches!(
         (verdict.kind, verdict.reason),
-        (Kind::Settled, _) | (Kind::Waiting, AnyReason::BrokerTooOld | AnyReason::EngineWaits)
+        (Kind::Settled, _)
+            | (Kind::Waiting, AnyReason::BrokerTooOld | AnyReason::EngineWaits | AnyReason::ConsentRequired)
     ) && verdict.reachable == Some(true)
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_crds::annotation::BROKER_NAME;
+use cmq_crds::annotation::{ALLOW_REMOVAL, BROKER_NAME};
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::{Broker, OwnBrokerSpec, Queue};
 use kube::api::{Patch, PatchParams};
@@ -44,7 +44,9 @@ fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Bro
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&broker.name_any()));
     // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
-    for (name, value) in PASSED_ON.iter().filter_map(|name| queue.annotations().get_key_value(*name)) {
+    // The Broker asks for consent only when it adopts volumes. Its spec is reviewed as a part of the Queue.
+    let passed_on = PASSED_ON.into_iter().chain(is_on(queue, ADOPT).then_some(ALLOW_REMOVAL));
+    for (name, value) in passed_on.filter_map(|name| queue.annotations().get_key_value(name)) {
         broker.annotations_mut().insert(name.clone(), value.clone());
     }
     broker
