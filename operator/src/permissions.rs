@@ -59,7 +59,7 @@ pub const PERMISSIONS: &[Permission] = &[
     watched("", "secrets", CHILD),
     watched("", "pods", &["get", "list", "watch", "delete"]),
     watched("", "pods/eviction", &["create"]),
-    watched("", "persistentvolumeclaims", &["get", "list", "watch", "patch", "delete"]),
+    watched("", "persistentvolumeclaims", WATCHED_CHILD),
     watched("events.k8s.io", "events", &["create", "patch"]),
     watched("", "namespaces", &["get"]),
     cluster("", "nodes", &["get"]),

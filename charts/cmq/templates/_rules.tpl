@@ -53,10 +53,10 @@
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]
-# Volumes grow, are labelled when they are kept, and are deleted where the Broker says so.
+# Volumes grow, are labelled when they are kept, and are deleted where the Broker says so. A replacement is created as a dry run first.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]

@@ -151,7 +151,10 @@ async fn pods_and_volumes(
     if let Growth::Replace(claim) = growth
         && decide::may_replace(claim, progress, observed)
     {
-        evict::replace(context, broker, model, observed, claim).await?;
+        match evict::refusal_of_replacement(context, model, claim).await? {
+            Some(refusal) => *growth = Growth::Refused(refusal),
+            None => evict::replace(context, broker, model, observed, claim).await?,
+        }
     }
     // Until the spec is in force, a rollback may need the old Secrets and the old engine version.
     if progress.in_force {

@@ -20,9 +20,10 @@ use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
-use cmq_crds::current::Broker;
+use cmq_crds::current::{Broker, BrokerSpec};
 use lost::InUse;
 
+pub(super) mod kept;
 mod lost;
 
 /// On a Secret that cert-manager made: the Certificate that it is of.
@@ -84,7 +85,7 @@ pub(super) async fn ensure(
     let tls = &model.spec.tls;
     let own_pods = tls.internal_issuer_ref.is_none();
     let client = tls.client.as_ref();
-    let own_client = client.is_some_and(|client| client.secret_ref.is_none() && client.issuer_ref.is_none());
+    let own_client = signs_for_clients(model.spec);
     let (pods_secret, client_secret) = (names::tls_secret(model.name), names::client_tls_secret(model.name));
 
     // Where cert-manager makes the pods' certificates, those of clients may still need an authority, which no pod has to trust.
@@ -132,6 +133,11 @@ pub(super) async fn ensure(
         (None, _) => None,
     };
     Ok(Standing { expire: ends.into_iter().flatten().min(), client_expires, ..keeper.standing })
+}
+
+/// Whether the Broker's own CA signs the certificate that clients see.
+fn signs_for_clients(spec: &BrokerSpec) -> bool {
+    spec.tls.client.as_ref().is_some_and(|client| client.secret_ref.is_none() && client.issuer_ref.is_none())
 }
 
 /// One look at the certificates of a Broker.
@@ -238,23 +244,24 @@ impl Keeper<'_> {
         }
     }
 
-    /// The Secret of the authorities. One that was restored without its owner is adopted, if it fits the certificates in use.
+    /// The Secret of the authorities. One that was kept with the volumes is adopted, and so is one that was restored without its owner
+    /// and fits the certificates in use.
     async fn authority_secret(&self, name: &str, in_use: Option<&InUse>) -> Result<Option<Secret>, Error> {
         let error = match store::get(&self.secrets, self.broker, name).await {
-            Err(error @ ApplyError::NotOurs { .. }) if in_use.is_some() => error,
+            Err(error @ ApplyError::NotOurs { .. }) => error,
             result => return Ok(result?),
         };
-        let restored = self.secrets.get(name).await?;
-        if !restored.owner_references().is_empty() || self.read(&restored, in_use).is_err() {
-            return Err(error.into());
-        }
+        let Some(found) = self.secrets.get_opt(name).await? else { return Ok(None) };
         let owners = [apply::owner_reference(self.broker)];
-        let metadata = json!({
-            "resourceVersion": restored.resource_version(),
-            "ownerReferences": owners,
+        let mut metadata = json!({ "resourceVersion": found.resource_version(), "ownerReferences": owners });
+        if !kept::is_left_to_claims(&found, self.model.name) {
+            if in_use.is_none() || !found.owner_references().is_empty() || self.read(&found, in_use).is_err()
+            {
+                return Err(error.into());
+            }
             // An order that was followed must not start another rotation.
-            "annotations": { ROTATE_CERTIFICATES: in_use.and_then(InUse::order) },
-        });
+            metadata["annotations"] = json!({ ROTATE_CERTIFICATES: in_use.and_then(InUse::order) });
+        }
         apply::merge(&self.secrets, name, json!({ "metadata": metadata })).await?;
         Ok(store::get(&self.secrets, self.broker, name).await?)
     }

@@ -8,6 +8,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use serde_json::json;
 
+use super::certificates::kept;
 use super::observe::Observed;
 use super::refusal::Refusal;
 use crate::context::Context;
@@ -159,6 +160,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
             // People delete unused volumes by this label.
             if !leaving.orphans {
                 labels[VOLUME] = KEPT.into();
+                kept::leave_to_claims(&context.api(&namespace), broker, &leaving.claims).await?;
             }
             for (name, _) in &leaving.claims {
                 match apply::merge(&claims, name, json!({ "metadata": { "labels": labels } })).await {

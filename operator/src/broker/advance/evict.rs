@@ -13,9 +13,11 @@ use tokio::time::{sleep, timeout};
 use crate::broker::Error;
 use crate::broker::observe::Observed;
 use crate::broker::pods::PodView;
-use crate::broker::render::Model;
+use crate::broker::refusal::Refusal;
+use crate::broker::render::{Model, stateful_set};
 use crate::broker::volumes::ClaimView;
 use crate::context::Context;
+use crate::labels::FIELD_MANAGER;
 use crate::reason::Reason;
 use crate::{apply, names};
 
@@ -40,6 +42,32 @@ pub(in crate::broker) async fn restart_pods(
         apply::delete(&api, name, uid).await?;
     }
     Ok(())
+}
+
+/// Why the cluster would refuse the claim that is to replace one with data. A dry run meets quotas, LimitRanges and policies, and
+/// counts the old claim too.
+pub(super) async fn refusal_of_replacement(
+    context: &Context,
+    model: &Model<'_>,
+    claim: &ClaimView,
+) -> kube::Result<Option<Refusal>> {
+    if claim.is_new || claim.ending {
+        return Ok(None);
+    }
+    let mut replacement = stateful_set::claim(model);
+    replacement.metadata.name = Some(claim.name.clone());
+    let dry_run = PostParams { dry_run: true, field_manager: Some(FIELD_MANAGER.into()) };
+    match context.api::<PersistentVolumeClaim>(model.namespace).create(&dry_run, &replacement).await {
+        // Admission comes before the check of the name.
+        Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(None),
+        Ok(_) => Ok(None),
+        Err(error) => {
+            let refusal = Refusal::of_api(&error).ok_or(error)?;
+            let message =
+                format!("{} stays, because its replacement is refused: {}", claim.name, refusal.message);
+            Ok(Some(Refusal { message, ..refusal }))
+        }
+    }
 }
 
 /// Gives a pod a new volume. The claim goes when the pod has ended, and the StatefulSet makes both anew. If only the pod ends, it comes
