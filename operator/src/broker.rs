@@ -34,6 +34,7 @@ use observe::Observed;
 use refusal::Refusal;
 use status::Outcome;
 
+mod absence;
 pub(crate) mod access;
 mod advance;
 mod backup;
@@ -309,6 +310,7 @@ fn seen<'a>(broker: &InForce<Broker>, observed: &'a Observed) -> Outcome<'a> {
         pods: &observed.pods,
         claims: &observed.claims,
         infos: &observed.infos,
+        lacks_copies: observed.lacks_copies(),
         backups: observed.backups.clone(),
         lacks_policy: served::lacks_policy(broker, observed),
         set: observed.set.as_ref().map(roll::SetView::of),

@@ -60,7 +60,7 @@ pub const PERMISSIONS: &[Permission] = &[
     watched("", "pods", &["get", "list", "watch", "delete"]),
     watched("", "pods/eviction", &["create"]),
     watched("", "persistentvolumeclaims", WATCHED_CHILD),
-    watched("events.k8s.io", "events", &["create", "patch"]),
+    watched("events.k8s.io", "events", &["list", "create", "patch"]),
     watched("", "namespaces", &["get"]),
     cluster("", "nodes", &["get"]),
     cluster("storage.k8s.io", "storageclasses", &["get"]),

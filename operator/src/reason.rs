@@ -191,7 +191,7 @@ reasons! {
     QuotaExceeded: "A quota of the namespace is used up."
         => "Delete what nobody needs, or raise the quota that the message names: a ResourceQuota, or one in the quotas of the Broker.",
     Refused: "The API server refused an object that the spec needs."
-        => "Correct the spec, or the admission policy that the message names.",
+        => "Correct the spec, or the LimitRange or admission policy that the message names. spec.commonMetadata adds labels and annotations.",
     ForceDeleted: "The annotation cmq.dev/force-delete deleted the object. A Queue's own Broker is deleted too, and so are its volumes if storage.deletionPolicy is Delete."
         => "Nothing to do.",
 

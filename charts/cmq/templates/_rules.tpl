@@ -57,9 +57,10 @@
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, create, patch, delete]
+# The events of a StatefulSet say why a pod is not created.
 - apiGroups: [events.k8s.io]
   resources: [events]
-  verbs: [create, patch]
+  verbs: [list, create, patch]
 {{- if .Values.rbac.selfService }}
 # A Role lets teams forward a port to the pods of a Broker. Kubernetes lets the operator give only rights that it has.
 - apiGroups: [rbac.authorization.k8s.io]

@@ -16,7 +16,6 @@ use kube::ResourceExt;
 use super::pods::{PodView, Trouble};
 use super::render::pod;
 use super::render::stateful_set::ON_DELETE;
-use crate::names;
 use crate::reason::Reason;
 
 /// Time that a pod of a new revision has to serve.
@@ -208,12 +207,6 @@ pub(super) enum Step {
 /// The first wanted pod that is not there. The cluster creates pods at once, unless a quota or a policy is against it.
 pub(super) fn absent(pods: &[PodView], replicas: i32) -> Option<i32> {
     (0..replicas).find(|ordinal| !pods.iter().any(|pod| pod.ordinal == *ordinal))
-}
-
-/// What to say of a pod that the cluster does not create.
-pub(super) fn not_created(broker: &str, ordinal: i32) -> String {
-    let (pod, set) = (names::pod(broker, ordinal), names::child(broker));
-    format!("the cluster does not create {pod}; `kubectl describe statefulset {set}` says why")
 }
 
 /// What to do next, for so many wanted pods and the wanted template's hash. `absence` is what to say of a pod that was not created for

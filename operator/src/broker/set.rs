@@ -13,6 +13,7 @@ use kube::core::PartialObjectMeta;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::absence::{self, Absence};
 use super::advance::{end_pod, restart_pods};
 use super::backup::permitted_restore;
 use super::observe::Observed;
@@ -41,9 +42,6 @@ const IMAGES: &str = "images-";
 /// Bytes of what a pod said that are remembered.
 const WORDS_MAX: usize = 400;
 
-/// Time that a pod may lack before that is shown: it is created at once, unless something is against it.
-const ABSENCE_UNTOLD: Duration = Duration::from_secs(30);
-
 /// Time that a pod of a new revision may lack, of one or two. The old one is gone by then, and no other serves in its place.
 const ABSENCE_OF_NEW_MAX: Duration = Duration::from_secs(60);
 
@@ -56,7 +54,7 @@ pub(super) struct Done {
     /// What the wanted template waits for.
     pub(super) waits: Option<Refusal>,
     /// What to say of a pod that the cluster does not create.
-    pub(super) absence: Option<String>,
+    pub(super) absence: Option<Refusal>,
 }
 
 impl Done {
@@ -142,7 +140,7 @@ pub(super) async fn ensure(
     // Of pods that are equally broken, the roll takes the first.
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
     time_held_back(context, model, &view.update, &mut staying);
-    let absence = absence(context, model, &staying, pods);
+    let absence = absence::find(context, model, set, &staying, &observed.claims, pods).await;
     let roller = Roller {
         context,
         broker,
@@ -170,24 +168,6 @@ fn time_held_back(context: &Context, model: &Model<'_>, revision: &str, pods: &m
     }
     let since = context.clock.now() - context.held_back.waits(&model.key()).since.elapsed();
     held_back.into_iter().for_each(|pod| pod.since = pod.since.max(since));
-}
-
-/// A pod that the cluster does not create.
-struct Absence {
-    /// What to say of it.
-    message: String,
-    /// For how long a pod has lacked.
-    time: Duration,
-}
-
-/// Notes whether a pod lacks, and tells of it once that lasts.
-fn absence(context: &Context, model: &Model<'_>, staying: &[PodView], pods: i32) -> Option<Absence> {
-    let Some(ordinal) = roll::absent(staying, pods) else {
-        context.absences.forget(&model.key());
-        return None;
-    };
-    let time = context.absences.waits(&model.key()).since.elapsed();
-    (time > ABSENCE_UNTOLD).then(|| Absence { message: roll::not_created(model.name, ordinal), time })
 }
 
 /// One look at a StatefulSet that is there and stays.
@@ -257,7 +237,7 @@ impl Roller<'_> {
             end_turn(context, &model.key()).await;
         }
         applied?;
-        let absence = self.absence.as_ref().map(|absence| absence.message.clone());
+        let absence = self.absence.as_ref().map(|absence| absence.cause.clone());
         Ok(Done { step, given_up: memory.refused.map(|refused| refused.why), waits, absence })
     }
 
@@ -281,7 +261,7 @@ impl Roller<'_> {
         let patience =
             if self.view.open && self.pods < REPLACING_PODS { ABSENCE_OF_NEW_MAX } else { roll::PATIENCE };
         let given_up = self.absence.as_ref().filter(|absence| absence.time > patience);
-        let given_up = given_up.map(|absence| absence.message.as_str());
+        let given_up = given_up.map(|absence| absence.cause.message.as_str());
         match roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now()) {
             Step::Wait => self.make_room(view).unwrap_or(Step::Wait),
             step => step,

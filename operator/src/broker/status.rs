@@ -38,6 +38,8 @@ pub(super) struct Outcome<'a> {
     pub(super) claims: &'a [ClaimView],
     /// What pods that serve say.
     pub(super) infos: &'a [(i32, Result<BrokerInfo, String>)],
+    /// Whether a new volume does not vote yet in the place of a lost one.
+    pub(super) lacks_copies: bool,
     /// The StatefulSet, where there is one.
     pub(super) set: Option<roll::SetView>,
     /// The step towards the wanted members that was taken.
@@ -53,7 +55,7 @@ pub(super) struct Outcome<'a> {
     /// Why the wanted template was given up.
     pub(super) given_up: Option<String>,
     /// What to say of a pod that the cluster does not create.
-    pub(super) absence: Option<String>,
+    pub(super) absence: Option<Refusal>,
     /// The step of a growth that was taken.
     pub(super) growth: Option<Growth>,
     /// The certificates.
@@ -217,7 +219,8 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
         found[1..].iter().filter(|finding| finding.state == State::False || finding.reason == Reason::Paused);
     let problem = progress.iter().chain(failing).find(|finding| finding.reason.needs_a_person());
     // Of the topology's warnings only a shared node shows in `Ready`: many clusters have one zone, or none, by design.
-    let topology = topology::finding(broker, outcome.pods).map(AnyFinding::from);
+    let topology =
+        topology::finding(broker, outcome.pods, missing_copy(name, spec, outcome)).map(AnyFinding::from);
     let problem = problem.or(topology.as_ref().filter(|found| found.reason == Reason::MajorityOnOneNode));
     if let Some(problem) = problem.filter(|_| found[0].state == State::True) {
         found[0] = AnyFinding { condition: ConditionType::Ready, state: State::True, ..problem.clone() };
@@ -226,6 +229,19 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
     found.extend(topology);
     found.extend(shards::finding(broker).map(AnyFinding::from));
     found
+}
+
+/// Why the messages are on fewer pods than the spec asks for.
+fn missing_copy(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<(Reason, String)> {
+    let serves = |ordinal: &i32| outcome.pods.iter().any(|pod| pod.ordinal == *ordinal && pod.ready);
+    let away = Vec::from_iter((0..spec.replicas).filter(|n| !serves(n)).map(|n| names::pod(name, n)));
+    if !away.is_empty() {
+        let message = format!("copies are missing, because these pods do not serve: {}", away.join(", "));
+        return Some((waiting(name, spec, outcome).0, message));
+    }
+    outcome
+        .lacks_copies
+        .then(|| (Reason::Scaling, "a copy is missing until a new volume is backfilled".into()))
 }
 
 /// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
@@ -287,7 +303,7 @@ fn progress(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<Find
         );
     }
     if let Some(absence) = &outcome.absence {
-        return reconciling(Reason::PodsNotReady, absence.clone());
+        return reconciling(absence.reason, absence.message.clone());
     }
     if let Some(refusal) = problems().next() {
         return reconciling(refusal.reason, refusal.message.clone());
@@ -446,7 +462,7 @@ fn waiting(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> (Reason, Str
         return (refusal.reason, bounded(&refusal.message));
     }
     if let Some(absence) = &outcome.absence {
-        return (Reason::PodsNotReady, absence.clone());
+        return (absence.reason, absence.message.clone());
     }
     let troubled = outcome.pods.iter().filter_map(|pod| Some((pod, pod.trouble.as_ref()?)));
     let weight = |trouble: &Trouble| (trouble.hard, trouble.reason != Reason::Starting);
@@ -568,6 +584,11 @@ fn storage(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Finding {
     }
     if used().next().is_none() {
         return finding(State::False, Reason::VolumePending, "there are no claims yet".into());
+    }
+    let is_missing = |ordinal: &i32| !spec.stopped && used().all(|claim| claim.ordinal != *ordinal);
+    if let Some(ordinal) = (0..spec.replicas).find(is_missing) {
+        let message = format!("{} does not exist yet", names::claim(name, ordinal));
+        return finding(State::False, Reason::VolumePending, message);
     }
     finding(State::True, Reason::StorageReady, Reason::StorageReady.meaning().into())
 }

@@ -24,8 +24,12 @@ pub(super) async fn resolve_zones(client: &Client, pods: &mut [PodView]) -> kube
     Ok(())
 }
 
-/// The condition, for a running Broker with more than one replica.
-pub(super) fn finding(broker: &Broker, pods: &[PodView]) -> Option<Finding> {
+/// The condition, for a running Broker with more than one replica. `missing` says why it lacks a copy now.
+pub(super) fn finding(
+    broker: &Broker,
+    pods: &[PodView],
+    missing: Option<(Reason, String)>,
+) -> Option<Finding> {
     let spec = &broker.spec;
     if spec.stopped || spec.replicas < 2 {
         return None;
@@ -37,11 +41,18 @@ pub(super) fn finding(broker: &Broker, pods: &[PodView]) -> Option<Finding> {
         let pod = pods.iter().find(|pod| pod.ordinal == ordinal)?;
         Some(Location { node: pod.node.as_deref()?, zone: pod.zone.as_deref() })
     };
-    match (0..spec.replicas).map(location).collect::<Option<Vec<_>>>() {
+    let placement = match (0..spec.replicas).map(location).collect::<Option<Vec<_>>>() {
         Some(locations) => Some(assess(&locations, spec.effective_replication_factor() as usize)),
-        // The last result stands while a pod is rescheduled, or each restart would repeat the warning event.
-        None => condition::recorded(&broker.status.as_ref()?.conditions, ConditionType::FaultTolerant)
-            .filter(|last| last.reason != Reason::TwoReplicas),
+        // A bad placement stands while a pod is rescheduled, or each restart would repeat the warning event.
+        None => (broker.status.as_ref())
+            .and_then(|status| condition::recorded(&status.conditions, ConditionType::FaultTolerant))
+            .filter(|last| matches!(last.reason, Reason::MajorityOnOneNode | Reason::MajorityInOneZone)),
+    };
+    match missing {
+        Some((reason, message)) if placement.as_ref().is_none_or(|found| found.state != State::False) => {
+            Some(Finding::new(ConditionType::FaultTolerant, State::False, reason, message))
+        }
+        _ => placement,
     }
 }
 
@@ -126,7 +137,7 @@ mod tests {
         let reasons = [1, 2, 3].map(|replicas| {
             let mut broker = Broker::new("bus", BrokerSpec::default());
             broker.spec.replicas = replicas;
-            finding(&broker, &[]).map(|found| found.reason)
+            finding(&broker, &[], None).map(|found| found.reason)
         });
         assert_eq!(reasons, [None, Some(Reason::TwoReplicas), None]);
     }
