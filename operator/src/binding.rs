@@ -166,9 +166,7 @@ async fn write(
     };
     let wanted =
         Wanted { name: name.to_owned(), kind: target.secret_type(), data, annotations: BTreeMap::new() };
-    store::write(secrets, object, &broker.name_any(), existing, wanted)
-        .await
-        .map_err(ChildError::of_write)?;
+    store::write_for(secrets, object, broker, existing, wanted).await.map_err(ChildError::of_write)?;
     if uses_token || key.is_some() || trouble.is_some() {
         return Ok(trouble);
     }

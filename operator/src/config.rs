@@ -128,6 +128,9 @@ pub struct Options {
     /// Make brokers keep to the size of their claims, for storage classes that do not enforce it.
     #[arg(long, env = "CMQ_OPERATOR_CAP_VOLUMES")]
     pub cap_volumes: bool,
+    /// The DNS domain of the cluster, if it is not `cluster.local`. The process detects it.
+    #[arg(skip)]
+    pub(crate) cluster_domain: Option<&'static str>,
 }
 
 /// The command line of [`Cli`] and [`Options`].

@@ -6,7 +6,7 @@
 //!
 //! | Module | What |
 //! |---|---|
-//! | [`names`], [`labels`] | how children are called and found; every annotation and finalizer |
+//! | [`names`], [`labels`], `common_metadata` | how children are called, found and labelled; every annotation and finalizer |
 //! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
 //! | `binding`, `grants`, `naming` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name |
@@ -38,7 +38,9 @@ pub mod apply;
 mod binding;
 pub mod broker;
 mod broker_state;
+mod cluster_domain;
 mod coarse;
+mod common_metadata;
 mod compat;
 pub mod condition;
 pub mod config;

@@ -34,7 +34,8 @@ const CHILD: &[&str] = &["get", "create", "patch", "delete"];
 /// All of them. The Lease and the resource definitions are touched by name only. So is the binding of [`crate::rights`], which
 /// itself gives the right to that. The rights for `spec.selfService` are optional, and not listed.
 pub const PERMISSIONS: &[Permission] = &[
-    watched("cmq.dev", "brokers", LASTING_CHILD),
+    // Changing the owner of a Broker in a rename needs `delete`, where the API server checks owner references.
+    watched("cmq.dev", "brokers", WATCHED_CHILD),
     watched("cmq.dev", "queues", &["get", "list", "watch", "patch"]),
     watched("cmq.dev", "topics", &["get", "list", "watch", "patch"]),
     watched("cmq.dev", "subscriptions", &["get", "list", "watch", "patch"]),
@@ -50,7 +51,8 @@ pub const PERMISSIONS: &[Permission] = &[
     watched("batch", "cronjobs", WATCHED_CHILD),
     watched("batch", "jobs", &["list", "watch"]),
     watched("", "services", LASTING_CHILD),
-    watched("", "configmaps", LASTING_CHILD),
+    // The guard against a rollback changes the owner reference, which needs `delete` too.
+    watched("", "configmaps", WATCHED_CHILD),
     watched("", "serviceaccounts", LASTING_CHILD),
     watched("policy", "poddisruptionbudgets", LASTING_CHILD),
     watched("networking.k8s.io", "networkpolicies", WATCHED_CHILD),
@@ -133,7 +135,7 @@ mod tests {
         // These values let `helm uninstall` delete objects of all our kinds.
         let mut in_namespaces = used(&[Place::Watched]);
         in_namespaces.extend(
-            ["queues", "brokers", "topics", "subscriptions"]
+            ["queues", "topics", "subscriptions"]
                 .map(|kind| ("cmq.dev".into(), kind.into(), "delete".into())),
         );
         assert_eq!(given("watch-namespaces.yaml", "Role", "cmq-operator"), in_namespaces);

@@ -108,6 +108,7 @@ async fn work(config: &Config, options: Options) -> Result<(), ProcessError> {
     let stop = stop().map_err(ProcessError::Start)?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), %addr, namespace, "cmq-operator starts");
     let settings = settings(config, &namespace);
+    let options = Options { cluster_domain: crate::cluster_domain::detect(), ..options };
 
     if wait_for_kinds(&client, stop.clone()).await.is_none() {
         return Ok(());

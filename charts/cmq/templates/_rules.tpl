@@ -1,8 +1,9 @@
 {{/* What the operator does in the namespaces that it looks after; operator/src/permissions.rs is the same table. */}}
 {{- define "cmq.rules.watched" -}}
+# A renamed Queue becomes the owner of its predecessor's Broker. OpenShift lets only those change an owner who may delete the object.
 - apiGroups: [cmq.dev]
   resources: [brokers]
-  verbs: [get, list, watch, create, patch{{ if eq .Values.uninstall.policy "Delete" }}, delete{{ end }}]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [cmq.dev]
   resources: [queues, topics, subscriptions]
   verbs: [get, list, watch, patch{{ if eq .Values.uninstall.policy "Delete" }}, delete{{ end }}]
@@ -27,8 +28,12 @@
   resources: [jobs]
   verbs: [list, watch]
 - apiGroups: [""]
-  resources: [services, configmaps, serviceaccounts]
+  resources: [services, serviceaccounts]
   verbs: [get, list, watch, create, patch]
+# Some fields of a Broker change the owner reference of its ConfigMap, which on OpenShift needs delete.
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch]

@@ -106,6 +106,7 @@ rules:
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - cmq.dev
   resources:
@@ -172,7 +173,6 @@ rules:
   - ''
   resources:
   - services
-  - configmaps
   - serviceaccounts
   verbs:
   - get
@@ -180,6 +180,17 @@ rules:
   - watch
   - create
   - patch
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
 - apiGroups:
   - policy
   resources:
@@ -251,6 +262,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - patch
   - delete
 - apiGroups:
@@ -258,6 +270,7 @@ rules:
   resources:
   - events
   verbs:
+  - list
   - create
   - patch
 - apiGroups:

@@ -109,6 +109,7 @@ rules:
   - watch
   - create
   - patch
+  - delete
 - apiGroups:
   - cmq.dev
   resources:
@@ -175,7 +176,6 @@ rules:
   - ''
   resources:
   - services
-  - configmaps
   - serviceaccounts
   verbs:
   - get
@@ -183,6 +183,17 @@ rules:
   - watch
   - create
   - patch
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
 - apiGroups:
   - policy
   resources:
@@ -254,6 +265,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - patch
   - delete
 - apiGroups:
@@ -261,6 +273,7 @@ rules:
   resources:
   - events
   verbs:
+  - list
   - create
   - patch
 - apiGroups:

@@ -485,7 +485,6 @@ rules:
   - ''
   resources:
   - services
-  - configmaps
   - serviceaccounts
   verbs:
   - get
@@ -493,6 +492,17 @@ rules:
   - watch
   - create
   - patch
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
 - apiGroups:
   - policy
   resources:
@@ -564,6 +574,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - patch
   - delete
 - apiGroups:
@@ -571,6 +582,7 @@ rules:
   resources:
   - events
   verbs:
+  - list
   - create
   - patch
 - apiGroups:
@@ -826,7 +838,6 @@ rules:
   - ''
   resources:
   - services
-  - configmaps
   - serviceaccounts
   verbs:
   - get
@@ -834,6 +845,17 @@ rules:
   - watch
   - create
   - patch
+- apiGroups:
+  - ''
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
 - apiGroups:
   - policy
   resources:
@@ -905,6 +927,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - patch
   - delete
 - apiGroups:
@@ -912,6 +935,7 @@ rules:
   resources:
   - events
   verbs:
+  - list
   - create
   - patch
 - apiGroups:

@@ -24,7 +24,7 @@ use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
-use crate::{broker_state, names};
+use crate::{broker_state, common_metadata, names};
 use decide::Progress;
 
 mod decide;
@@ -43,6 +43,7 @@ pub(super) async fn advance(
 ) -> Result<(), Error> {
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
     model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.options.cap_volumes);
+    model.cluster_domain = context.options.cluster_domain;
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {
@@ -258,7 +259,8 @@ async fn children(
     Ok(())
 }
 
-/// Applies or removes the CronJob, the Role of teams, the PodMonitor and Certificates. What fails is noted, and holds up nothing else.
+/// Keeps up the CronJob, the Role of teams, the labels of claims, the PodMonitor and Certificates. What fails is noted, and holds up
+/// nothing else.
 async fn extras(
     context: &Context,
     broker: &Broker,
@@ -273,6 +275,9 @@ async fn extras(
         Err(error) => outcome.notes.push(note(error.into())),
     }
     self_service::ensure(context, broker, model, outcome).await;
+    if let Err(error) = label_claims(context, model, outcome.claims).await {
+        outcome.notes.push(note(error.into()));
+    }
     let secrets = vec![
         names::tls_secret(model.name),
         names::operator_tls_secret(model.name),
@@ -287,6 +292,20 @@ async fn extras(
             outcome.notes.push(note(error));
         }
     }
+}
+
+/// Gives `spec.commonMetadata` to the claims that were created without it.
+async fn label_claims(context: &Context, model: &Model<'_>, claims: &[ClaimView]) -> kube::Result<()> {
+    let (common, api) =
+        (common_metadata::of(model.spec), context.api::<PersistentVolumeClaim>(model.namespace));
+    let lacks = |claim: &&ClaimView| !claim.ending && !common_metadata::is_in(&common, &claim.metadata);
+    for claim in claims.iter().filter(lacks) {
+        match apply::merge(&api, &claim.name, json!({ "metadata": common })).await {
+            Err(error) if apply::is_absent(&error) => {}
+            result => result?,
+        }
+    }
+    Ok(())
 }
 
 /// Children of a kind that the cluster may not have: those that are wanted, of all that there may be.

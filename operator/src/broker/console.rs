@@ -9,8 +9,8 @@ use kube::api::PostParams;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
-use crate::apply;
 use crate::labels::{COMPONENT, FIELD_MANAGER, MANAGED_BY, MANAGED_BY_VALUE, PART_OF, PART_OF_VALUE};
+use crate::{apply, common_metadata};
 
 const LABELS: [(&str, &str); 3] =
     [(COMPONENT, "console"), (PART_OF, PART_OF_VALUE), (MANAGED_BY, MANAGED_BY_VALUE)];
@@ -21,7 +21,7 @@ pub(super) async fn ensure_key(secrets: &Api<Secret>, broker: &Broker) -> kube::
         OwnerReference { controller: None, block_owner_deletion: None, ..apply::owner_reference(broker) };
     let result = match apply::metadata(secrets, SECRET).await? {
         Some(secret) => add_owner(secrets, &secret, owner).await,
-        None => create(secrets, owner).await,
+        None => create(secrets, broker, owner).await,
     };
     match result {
         // Another Broker wrote at the same time, so the key exists. The next reconcile adds this owner.
@@ -30,8 +30,8 @@ pub(super) async fn ensure_key(secrets: &Api<Secret>, broker: &Broker) -> kube::
     }
 }
 
-async fn create(secrets: &Api<Secret>, owner: OwnerReference) -> kube::Result<()> {
-    let secret = Secret {
+async fn create(secrets: &Api<Secret>, broker: &Broker, owner: OwnerReference) -> kube::Result<()> {
+    let mut secret = Secret {
         metadata: ObjectMeta {
             name: Some(SECRET.into()),
             labels: Some(LABELS.map(|(key, value)| (key.to_owned(), value.to_owned())).into()),
@@ -41,6 +41,7 @@ async fn create(secrets: &Api<Secret>, owner: OwnerReference) -> kube::Result<()
         data: Some([(KEY.to_owned(), ByteString(random_key().into_bytes()))].into()),
         ..Secret::default()
     };
+    common_metadata::add(&broker.spec, &mut secret.metadata);
     let parameters = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
     secrets.create(&parameters, &secret).await.map(drop)
 }

@@ -6,7 +6,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::core::DynamicObject;
 
-use crate::{labels, names};
+use crate::{common_metadata, labels, names};
 pub(super) use model::Model;
 
 pub(super) mod backup;
@@ -66,15 +66,26 @@ pub(crate) fn children(model: &Model<'_>) -> Children {
 
 /// Metadata of a child.
 fn meta(model: &Model<'_>, name: String) -> ObjectMeta {
-    ObjectMeta {
+    let mut metadata = ObjectMeta {
         name: Some(name),
         namespace: Some(model.namespace.into()),
         labels: Some(labels::of_children(model.name)),
         ..ObjectMeta::default()
-    }
+    };
+    common_metadata::add(model.spec, &mut metadata);
+    metadata
 }
 
 /// Metadata of a child that bears the common name.
 fn common_meta(model: &Model<'_>) -> ObjectMeta {
     meta(model, names::child(model.name))
+}
+
+/// The same with further annotations, which take precedence.
+fn annotated_meta(model: &Model<'_>, annotations: impl IntoIterator<Item = (String, String)>) -> ObjectMeta {
+    let mut metadata = common_meta(model);
+    for (key, value) in annotations {
+        metadata.annotations.get_or_insert_default().insert(key, value);
+    }
+    metadata
 }

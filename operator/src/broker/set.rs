@@ -37,6 +37,8 @@ use crate::{labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+/// On a pod: the container that kubectl chooses.
+const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 /// Begins the hash of images, to tell it from that of a template.
 const IMAGES: &str = "images-";
 /// Bytes of what a pod said that are remembered.
@@ -136,6 +138,11 @@ pub(super) async fn ensure(
         }
     }
     keep_restarted_at(&mut template, set);
+    // The annotation is no part of the hash, and by itself it is not worth a restart: it comes with the next rollout.
+    let rolls_anyway = view.memory.template.as_ref().is_some_and(|known| *known != wanted);
+    if rolls_anyway || note(&live(set), DEFAULT_CONTAINER).is_some() {
+        name_default_container(&mut template);
+    }
     let mut staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();
     // Of pods that are equally broken, the roll takes the first.
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
@@ -567,9 +574,10 @@ async fn create(
     model: &Model<'_>,
     observed: &Observed,
     pods: i32,
-    template: PodTemplateSpec,
+    mut template: PodTemplateSpec,
     wanted: String,
 ) -> Result<Done, Error> {
+    name_default_container(&mut template);
     // Its revision becomes the one to go back to. A pod that tries another one is younger.
     let around = match observed.pods.iter().min_by_key(|pod| (!pod.ready, pod.created)) {
         Some(pod) => revision(context, model.namespace, &pod.revision).await?,
@@ -642,6 +650,12 @@ fn keep_broker_image(template: &mut PodTemplateSpec, of: &PodTemplateSpec) {
     if let Some((broker, kept)) = broker.zip(broker_image(of)) {
         broker.image = Some(kept.clone());
     }
+}
+
+/// Has `kubectl logs` and `kubectl exec` choose the broker, also if a sidecar is injected before it.
+fn name_default_container(template: &mut PodTemplateSpec) {
+    let annotations = template.metadata.get_or_insert_default().annotations.get_or_insert_default();
+    annotations.entry(DEFAULT_CONTAINER.into()).or_insert_with(|| names::CONTAINER.into());
 }
 
 fn keep_restarted_at(template: &mut PodTemplateSpec, set: &StatefulSet) {

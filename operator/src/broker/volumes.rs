@@ -5,6 +5,7 @@
 //! others. Each step is decided from what is there: a stop between two of them does no harm.
 
 use cmq_admin::byte_size;
+use cmq_crds::current::CommonMetadata;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 
@@ -46,6 +47,8 @@ pub(super) struct ClaimView {
     pub(super) capacity_text: String,
     /// Its storage class.
     pub(super) class: Option<String>,
+    /// Its labels and annotations.
+    pub(super) metadata: Box<CommonMetadata>,
 }
 
 /// What is seen of a claim; nothing for another Broker's, or one without an ordinal.
@@ -59,6 +62,8 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
     let bytes = |text: Option<&str>| text.and_then(byte_size).unwrap_or(0);
     let capacity_text = capacity.get("storage").map(|quantity| quantity.0.clone()).unwrap_or_default();
     let asked = Template::asked(claim);
+    let mut metadata = Box::<CommonMetadata>::default();
+    (metadata.labels, metadata.annotations) = (claim.labels().clone(), claim.annotations().clone());
     Some(ClaimView {
         ordinal,
         name,
@@ -78,6 +83,7 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
         capacity: bytes(Some(&capacity_text)),
         capacity_text,
         class: spec.storage_class_name,
+        metadata,
     })
 }
 

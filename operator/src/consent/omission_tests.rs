@@ -42,7 +42,7 @@ const HARMLESS: &[(&str, &str)] = &[
     ("future ticks end or move, as those of a CronJob do, and stored messages stay", "schedules/*"),
     (
         "no caller and no message is affected",
-        "podMonitor/* service/loadBalancerClass tls/internalIssuerRef/group tls/internalIssuerRef/kind trace",
+        "commonMetadata/* podMonitor/* service/loadBalancerClass tls/internalIssuerRef/group tls/internalIssuerRef/kind trace",
     ),
     (
         "the scheduler may ignore it anyway",

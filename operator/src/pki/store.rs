@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use cmq_crds::current::Broker;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -11,6 +12,7 @@ use kube::{Api, Resource, ResourceExt};
 use serde_json::{Value, json};
 
 use crate::apply::{self, ApplyError, owned, owner_reference};
+use crate::common_metadata;
 use crate::labels::{self, FIELD_MANAGER};
 
 /// A Secret as it should be.
@@ -55,13 +57,37 @@ pub async fn write<O>(
 where
     O: Resource<DynamicType = ()>,
 {
+    write_labelled(api, owner, labels::of_children(broker), read, wanted).await
+}
+
+/// [`write()`] for a Secret that belongs to `broker`, with its `spec.commonMetadata`.
+pub(crate) async fn write_for(
+    api: &Api<Secret>,
+    owner: &impl Resource<DynamicType = ()>,
+    broker: &Broker,
+    read: Option<&Secret>,
+    mut wanted: Wanted,
+) -> kube::Result<()> {
+    let mut common = common_metadata::of(&broker.spec);
+    common.labels.extend(labels::of_children(&broker.name_any()));
+    wanted.annotations.extend(common.annotations.into_iter().map(|(key, value)| (key, Some(value))));
+    write_labelled(api, owner, common.labels, read, wanted).await
+}
+
+async fn write_labelled(
+    api: &Api<Secret>,
+    owner: &impl Resource<DynamicType = ()>,
+    labels: BTreeMap<String, String>,
+    read: Option<&Secret>,
+    wanted: Wanted,
+) -> kube::Result<()> {
     let Some(read) = read else {
         let annotations =
             wanted.annotations.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
         let secret = Secret {
             metadata: ObjectMeta {
                 name: Some(wanted.name),
-                labels: Some(labels::of_children(broker)),
+                labels: Some(labels),
                 annotations: Some(annotations),
                 owner_references: Some(vec![owner_reference(owner)]),
                 ..ObjectMeta::default()
@@ -74,7 +100,7 @@ where
         api.create(&parameters, &secret).await?;
         return Ok(());
     };
-    let Some(patch) = difference(read, broker, &wanted) else { return Ok(()) };
+    let Some(patch) = difference(read, &labels, &wanted) else { return Ok(()) };
     apply::merge(api, &wanted.name, patch).await
 }
 
@@ -83,10 +109,9 @@ fn bytes(data: BTreeMap<String, String>) -> BTreeMap<String, ByteString> {
 }
 
 /// The merge patch that makes of a Secret what it should be, valid for the version that was read only.
-fn difference(read: &Secret, broker: &str, wanted: &Wanted) -> Option<Value> {
+fn difference(read: &Secret, labels: &BTreeMap<String, String>, wanted: &Wanted) -> Option<Value> {
     let data = bytes(wanted.data.clone());
     let before = read.data.clone().unwrap_or_default();
-    let labels = labels::of_children(broker);
     let same_labels = labels.iter().all(|(key, value)| read.labels().get(key) == Some(value));
     let same_notes =
         wanted.annotations.iter().all(|(key, value)| read.annotations().get(key) == value.as_ref());
@@ -127,14 +152,19 @@ mod tests {
             },
             ..Secret::default()
         };
-        assert_eq!(difference(&secret, "orders", &wanted(&[("a", "1"), ("b", "2")])), None);
+        assert_eq!(
+            difference(&secret, &labels::of_children("orders"), &wanted(&[("a", "1"), ("b", "2")])),
+            None
+        );
 
-        let patch = difference(&secret, "orders", &wanted(&[("a", "1"), ("c", "3")])).unwrap();
+        let patch =
+            difference(&secret, &labels::of_children("orders"), &wanted(&[("a", "1"), ("c", "3")])).unwrap();
         assert_eq!(patch["metadata"]["resourceVersion"], "7");
         assert_eq!(patch["data"], json!({"a": "MQ==", "b": null, "c": "Mw=="}));
 
         secret.annotations_mut().insert("gone".into(), "x".into());
-        let patch = difference(&secret, "orders", &wanted(&[("a", "1"), ("b", "2")])).unwrap();
+        let patch =
+            difference(&secret, &labels::of_children("orders"), &wanted(&[("a", "1"), ("b", "2")])).unwrap();
         assert_eq!(patch["metadata"]["annotations"], json!({"note": "1", "gone": null}));
     }
 }

@@ -17,9 +17,9 @@ use crate::labels::{
     ADOPT, FIELD_MANAGER, FINISH_UPGRADE, FORCE_NEW_CLUSTER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT,
     REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES, is_on, is_paused,
 };
-use crate::namespaces;
 use crate::reason::Reason;
 use crate::verdict::{ChildError, Verdict};
+use crate::{common_metadata, namespaces};
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
 const PASSED_ON: [&str; 8] = [
@@ -49,6 +49,7 @@ fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Bro
     for (name, value) in passed_on.filter_map(|name| queue.annotations().get_key_value(name)) {
         broker.annotations_mut().insert(name.clone(), value.clone());
     }
+    common_metadata::add(wanted, &mut broker.metadata);
     broker
 }
 

@@ -12,7 +12,7 @@ use serde_json::json;
 use crate::apply;
 use crate::broker::observe::Observed;
 use crate::broker::refusal::Refusal;
-use crate::broker::render::Model;
+use crate::broker::render::{Model, stateful_set};
 use crate::broker::volumes::{self, ClaimView, Growth, Template, Wanted};
 use crate::broker::{Error, set};
 use crate::context::Context;
@@ -48,7 +48,15 @@ pub(super) async fn grow(
     let template = observed.set.as_ref().and_then(set::claim).map(Template::asked);
     let classes = growing_classes(context, wanted.bytes, &observed.claims).await?;
     let grows = |claim: &ClaimView| classes.get(claim.class.as_ref()?).copied();
-    let growth = volumes::growth(&wanted, template, &observed.claims, grows);
+    let mut growth = volumes::growth(&wanted, template, &observed.claims, grows);
+    // Later claims need the labels too. As for a new size, nothing changes around a pod that may have the only copy.
+    let claim_template = observed.set.as_ref().and_then(set::claim);
+    if matches!(growth, Growth::Settled | Growth::Replace(_))
+        && claim_template.is_some_and(|claim| !stateful_set::has_common_metadata(model, claim))
+        && !observed.claims.iter().any(|claim| claim.ending)
+    {
+        growth = Growth::Recreate;
+    }
     match &growth {
         Growth::Claims(claims) => {
             let api = context.api::<PersistentVolumeClaim>(model.namespace);

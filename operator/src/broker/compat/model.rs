@@ -72,6 +72,7 @@ impl Model<'_> {
             is_at_risk: self.is_at_risk,
             lacks_copies: self.lacks_copies,
             volume_cap: None,
+            cluster_domain: None,
         })
     }
 }

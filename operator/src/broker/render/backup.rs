@@ -13,8 +13,8 @@ use super::Model;
 use super::common_meta;
 use super::pod::{self, CONFIG_DIR, TLS_VOLUME};
 use super::store::{Reach, assume_role, reach};
-use crate::labels;
 use crate::names::{self, ADMIN_PORT};
+use crate::{common_metadata, labels};
 
 /// Keys that the Secret of a bucket must have, and the variables that they become.
 pub const CREDENTIALS: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
@@ -37,7 +37,8 @@ pub(crate) fn cron_job(
     backup: &Backup,
     served: Option<&PodSpec>,
 ) -> Result<CronJob, String> {
-    let labels = Some(labels::of_backups(model.name));
+    let mut of_jobs = ObjectMeta { labels: Some(labels::of_backups(model.name)), ..ObjectMeta::default() };
+    common_metadata::add(model.spec, &mut of_jobs);
     // Each further pod would store one more backup, and delete none.
     let not_pruned = PodFailurePolicyRule {
         action: "FailJob".into(),
@@ -57,16 +58,13 @@ pub(crate) fn cron_job(
     };
     let on_demand = backup.schedule.is_empty();
     Ok(CronJob {
-        metadata: ObjectMeta { labels: labels.clone(), ..common_meta(model) },
+        metadata: ObjectMeta { labels: of_jobs.labels.clone(), ..common_meta(model) },
         spec: Some(CronJobSpec {
             schedule: if on_demand { PLACEHOLDER_SCHEDULE.into() } else { backup.schedule.clone() },
             time_zone: Some("Etc/UTC".into()),
             suspend: Some(on_demand || backup.suspend || model.replicas() == 0 || model.cluster_id.is_none()),
             concurrency_policy: Some("Forbid".into()),
-            job_template: JobTemplateSpec {
-                metadata: Some(ObjectMeta { labels, ..ObjectMeta::default() }),
-                spec: Some(job),
-            },
+            job_template: JobTemplateSpec { metadata: Some(of_jobs), spec: Some(job) },
             ..CronJobSpec::default()
         }),
         status: None,

@@ -6,8 +6,8 @@ use serde_json::json;
 
 use super::Model;
 use super::meta;
-use crate::names;
 use crate::pki::certificate::Usage;
+use crate::{common_metadata, names};
 
 /// Longest common name that X.509 allows, in bytes.
 const COMMON_NAME_BYTES_MAX: usize = 64;
@@ -62,6 +62,9 @@ fn certificate(
     if let Some(name) = dns_names.iter().find(fits) {
         object.data["spec"]["commonName"] = json!(name);
     }
+    if model.spec.common_metadata.is_some() {
+        object.data["spec"]["secretTemplate"] = json!(common_metadata::of(model.spec));
+    }
     object.metadata = meta(model, secret);
     object
 }
@@ -83,6 +86,9 @@ pub(crate) fn client_names(model: &Model<'_>) -> Vec<String> {
         format!("{host}.{namespace}.svc"),
         format!("{host}.{namespace}.svc.cluster.local"),
     ];
+    let domain =
+        model.spec.push.as_ref().and_then(|push| push.cluster_domain.as_deref()).or(model.cluster_domain);
+    all.extend(domain.map(|domain| format!("{host}.{namespace}.svc.{domain}")));
     if model.spec.tls.external_host().is_some() {
         all.clear();
     }

@@ -7,7 +7,7 @@ use cmq_crds::broker::ApiQueues;
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::Model;
-use super::{common_meta, console, push};
+use super::{annotated_meta, console, push};
 use crate::labels::REPLACE_VOLUME;
 
 /// The setting that says which cluster a volume must be of. It is in a ConfigMap, so that learning it restarts nothing.
@@ -17,11 +17,11 @@ pub const FORCED_VOLUME: &str = "CMQ_FORCE_NEW_CLUSTER";
 
 /// The ConfigMap with what volumes keep: pods that go back to an older revision must not ask for less.
 pub(crate) fn config_map(model: &Model<'_>) -> ConfigMap {
-    let mut metadata = common_meta(model);
     let followed = model.replaced_volume.clone();
-    metadata.annotations = followed.map(|order| [(REPLACE_VOLUME.to_owned(), order)].into());
+    let metadata = annotated_meta(model, followed.map(|order| (REPLACE_VOLUME.to_owned(), order)));
     let mut data = BTreeMap::from([("CMQ_SHARDS".to_owned(), model.spec.shards.to_string())]);
     data.insert(push::NAMESPACES.to_owned(), model.namespace.to_owned());
+    data.extend(model.cluster_domain.map(|domain| (push::CLUSTER_DOMAIN.to_owned(), domain.to_owned())));
     data.extend(console::defaults(model));
     data.extend(model.cluster_id.clone().map(|id| (CLUSTER_ID.to_owned(), id)));
     data.extend(model.force_new_cluster.map(|request| (FORCED_VOLUME.to_owned(), request.to_owned())));

@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use super::{overrides, pod};
 use crate::broker::cluster::Told;
 use crate::broker::refusal::Refusal;
+use crate::common_metadata;
 use crate::context::Settings;
 use crate::labels::RESTART_AT;
 use crate::reason::Reason;
@@ -47,6 +48,8 @@ pub(crate) struct Model<'a> {
     pub lacks_copies: bool,
     /// Bytes of its volume that a pod may use, if the operator has `--cap-volumes`.
     pub volume_cap: Option<u64>,
+    /// The DNS domain of the cluster, if the operator has detected another one than `cluster.local`.
+    pub cluster_domain: Option<&'a str>,
 }
 
 impl<'a> Model<'a> {
@@ -69,6 +72,7 @@ impl<'a> Model<'a> {
             is_at_risk: false,
             lacks_copies: false,
             volume_cap: None,
+            cluster_domain: None,
         }
     }
 
@@ -114,6 +118,7 @@ pub(crate) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
             return Err(invalid(format!("spec.memory is {text}; allowed is from 64Mi to {most}")));
         }
     }
+    common_metadata::check(spec).map_err(invalid)?;
     overrides::check(spec).map_err(invalid)
 }
 
@@ -196,6 +201,16 @@ mod tests {
         let context = template.spec.unwrap().security_context.unwrap();
         assert_eq!([context.run_as_user, context.run_as_group, context.fs_group], [None; 3]);
         assert_eq!(context.run_as_non_root, Some(true));
+    }
+
+    #[test]
+    fn the_domain_of_the_cluster_reaches_certificates_and_pushes() {
+        use crate::broker::render::{certificates, config};
+        let (broker, settings) = (crate::fixtures::broker("bus"), settings());
+        let model =
+            Model { cluster_domain: Some("corp"), ..Model::unchecked(&broker, &settings, Told::default()) };
+        assert!(certificates::client_names(&model).contains(&"bus-cmq.shop.svc.corp".to_owned()));
+        assert_eq!(config::config_map(&model).data.unwrap()["CMQ_PUSH_CLUSTER_DOMAIN"], "corp");
     }
 
     #[test]

@@ -34,7 +34,7 @@ pub(crate) fn pod_monitor(model: &Model<'_>) -> Option<DynamicObject> {
     let mut labels = wanted.labels.clone();
     // Ours win: by them the object is found again.
     labels.extend(labels::of_children(model.name));
-    meta.labels = Some(labels);
+    meta.labels.get_or_insert_default().extend(labels);
     object.metadata = meta;
     Some(object)
 }

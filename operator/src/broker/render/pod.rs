@@ -19,6 +19,7 @@ use super::Model;
 use super::{
     config, console, overrides, policy, push, region, restore, scheduling, self_service, store, volume_cap,
 };
+use crate::common_metadata;
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
     self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT, CONTAINER, DATA_VOLUME, PEER_PORT, PORTS,
@@ -113,7 +114,8 @@ pub(crate) fn inputs(model: &Model<'_>) -> Value {
             .into_iter()
             .chain(config::optional_settings(model))
             .chain(push::variables(model))
-            .chain(policy::flags(spec).into_iter().map(|flag| ("flag", Some(flag)))),
+            .chain(policy::flags(spec).into_iter().map(|flag| ("flag", Some(flag))))
+            .chain(spec.common_metadata.iter().map(|common| ("metadata", Some(json!(common).to_string())))),
     );
     json!([image, spec.resources, spec.placement, spec.pod_template, settings, secrets(model)])
 }
@@ -156,11 +158,13 @@ pub(super) fn metadata(model: &Model<'_>) -> ObjectMeta {
     let (mut labels, mut annotations) = (overrides.labels, overrides.annotations);
     labels.extend(labels::of_children(model.name));
     annotations.extend(model.restart_at.map(|order| (RESTART_AT.to_owned(), order.to_owned())));
-    ObjectMeta {
+    let mut metadata = ObjectMeta {
         labels: Some(labels),
         annotations: (!annotations.is_empty()).then_some(annotations),
         ..ObjectMeta::default()
-    }
+    };
+    common_metadata::add(model.spec, &mut metadata);
+    metadata
 }
 
 fn spec(model: &Model<'_>) -> PodSpec {

@@ -6,6 +6,8 @@ use super::pod::CONFIG_DIR;
 /// Namespaces whose Services SDK calls may subscribe. The ConfigMap holds the default, so a Broker without `spec.push` has
 /// the same pod template under every operator version.
 pub(super) const NAMESPACES: &str = "CMQ_PUSH_NAMESPACES";
+/// The DNS domain of the cluster. The ConfigMap holds the one that the operator has detected.
+pub(super) const CLUSTER_DOMAIN: &str = "CMQ_PUSH_CLUSTER_DOMAIN";
 /// Volume with the key and certificate that sign SNS messages.
 pub(super) const SIGNING_VOLUME: &str = "sns-signing";
 
@@ -22,7 +24,7 @@ pub(super) fn variables(model: &Model<'_>) -> impl Iterator<Item = (&'static str
     [
         ("CMQ_PUSH_ALLOWED_NETWORKS", list(&push.allowed_networks)),
         (NAMESPACES, namespaces),
-        ("CMQ_PUSH_CLUSTER_DOMAIN", push.cluster_domain),
+        (CLUSTER_DOMAIN, push.cluster_domain),
         ("CMQ_SNS_SIGNING_KEY", signing_file("tls.key")),
         ("CMQ_SNS_SIGNING_CERT", signing_file("tls.crt")),
     ]

@@ -2,11 +2,10 @@
 
 use cmq_crds::broker::network::ServiceType;
 use k8s_openapi::api::core::v1::{Service, ServiceAccount, ServicePort, ServiceSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::Model;
-use super::{common_meta, meta};
+use super::{annotated_meta, common_meta, meta};
 use crate::labels;
 use crate::names::{self, CLIENT_PORT, CLIENT_PORT_NAME, PORTS};
 
@@ -44,10 +43,7 @@ pub(crate) fn client(model: &Model<'_>) -> Service {
     };
     let (annotations, ranges) = (wanted.annotations, wanted.load_balancer_source_ranges);
     Service {
-        metadata: ObjectMeta {
-            annotations: (!annotations.is_empty()).then_some(annotations),
-            ..common_meta(model)
-        },
+        metadata: annotated_meta(model, annotations),
         spec: Some(ServiceSpec {
             type_: Some(kind.into()),
             load_balancer_class: wanted.load_balancer_class,

@@ -11,15 +11,20 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::ResourceExt;
+use serde_json::json;
 
 use super::Model;
 use super::common_meta;
-use crate::{labels, names};
+use crate::pki::certificate::sha256;
+use crate::{common_metadata, labels, names};
 
 /// Seconds that a pod must be ready before it counts.
 const READY_SECONDS: i32 = 5;
 /// Revisions that are kept, so that there is one to go back to.
 const REVISIONS: i32 = 5;
+/// On the claim template: hash of the `spec.commonMetadata` that it was built from.
+const ASKED_METADATA: &str = "cmq.dev/asked-metadata";
 /// The update strategy of a StatefulSet that is [open](Form::open).
 pub const ON_DELETE: &str = "OnDelete";
 
@@ -42,7 +47,7 @@ pub struct Form {
 pub(crate) fn stateful_set(model: &Model<'_>, form: Form) -> StatefulSet {
     let strategy = strategy(&form);
     let mut metadata = common_meta(model);
-    metadata.annotations = Some(form.annotations);
+    metadata.annotations.get_or_insert_default().extend(form.annotations);
     StatefulSet {
         metadata,
         spec: Some(StatefulSetSpec {
@@ -85,13 +90,16 @@ pub(crate) fn claim(model: &Model<'_>) -> PersistentVolumeClaim {
     let bytes = cmq_admin::byte_size(&size).unwrap_or_default();
     let mut asked = BTreeMap::from([(labels::ASKED_BYTES.to_owned(), bytes.to_string())]);
     asked.extend(class.clone().map(|class| (labels::ASKED_CLASS.to_owned(), class)));
+    asked.extend(asked_metadata(model).map(|hash| (ASKED_METADATA.to_owned(), hash)));
+    let mut metadata = ObjectMeta {
+        name: Some(names::DATA_VOLUME.into()),
+        labels: Some(labels),
+        annotations: Some(asked),
+        ..ObjectMeta::default()
+    };
+    common_metadata::add(model.spec, &mut metadata);
     PersistentVolumeClaim {
-        metadata: ObjectMeta {
-            name: Some(names::DATA_VOLUME.into()),
-            labels: Some(labels),
-            annotations: Some(asked),
-            ..ObjectMeta::default()
-        },
+        metadata,
         spec: Some(PersistentVolumeClaimSpec {
             access_modes: Some(vec!["ReadWriteOnce".into()]),
             resources: Some(VolumeResourceRequirements {
@@ -103,4 +111,14 @@ pub(crate) fn claim(model: &Model<'_>) -> PersistentVolumeClaim {
         }),
         status: None,
     }
+}
+
+/// Whether a claim template was built from the `spec.commonMetadata` of today. A policy may have changed the entries themselves.
+pub(crate) fn has_common_metadata(model: &Model<'_>, template: &PersistentVolumeClaim) -> bool {
+    template.annotations().get(ASKED_METADATA) == asked_metadata(model).as_ref()
+}
+
+fn asked_metadata(model: &Model<'_>) -> Option<String> {
+    let common = model.spec.common_metadata.as_ref()?;
+    Some(sha256(json!(common).to_string().as_bytes())[..16].to_owned())
 }
