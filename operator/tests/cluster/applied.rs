@@ -1,6 +1,6 @@
 //! What the running operator applies for a Broker, compared with `tests/golden/*.applied.yaml`. `CMQ_UPDATE=1` writes the files anew.
 //!
-//! The files hold what 0.3.0 applied. A difference in a pod template restarts users' pods at the next upgrade, and one in the hashes of a
+//! The files hold what 0.3.0 applied, and the default container, which joins no hash. A difference in a pod template restarts users' pods at the next upgrade, and one in the hashes of a
 //! StatefulSet restarts those of all Brokers at once.
 
 use std::fs;
@@ -31,6 +31,22 @@ fn region() {
 fn paused_pushes() {
     let push = json!({ "paused": true, "allowedNetworks": ["10.20.0.0/16"] });
     check("paused-pushes", json!({ "push": push }), Options::default());
+}
+
+#[test]
+fn common_metadata() {
+    let metadata = json!({ "labels": { "team": "a" }, "annotations": { "example.com/owner": "b" } });
+    check(
+        "common-metadata",
+        json!({ "commonMetadata": metadata, "backup": encrypted_backup() }),
+        Options::default(),
+    );
+}
+
+#[test]
+fn keep_expired() {
+    let restore = json!({ "volumeClaimName": "backups", "name": "missing", "keepExpired": true });
+    check("keep-expired", json!({ "restore": restore }), Options::default());
 }
 
 #[test]

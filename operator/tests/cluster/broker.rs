@@ -8,7 +8,7 @@ use cmq_admin::names::{DeclareReport, Naming};
 use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
 use cmq_broker::service::schedules::statuses_without_ticks;
-use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueuePage};
+use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueuePage, QueueStock};
 use serde_json::{Map, Value};
 
 mod contract;
@@ -358,6 +358,11 @@ impl Brokers {
         };
         self.revision += u64::from(changed);
         Ok(HandoverResponse::new(changed))
+    }
+
+    pub(crate) fn queue(&mut self, address: &PodAddress, name: &str) -> Result<QueueStock, CallError> {
+        let (process, id) = self.serving(address)?;
+        self.clusters[&id].queues.stock(name).ok_or_else(|| process.refuses(404, "no_such_queue"))
     }
 
     pub(crate) fn queues(

@@ -10,7 +10,7 @@ use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
 use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress,
-    QueueDeclarations, QueuePage,
+    QueueDeclarations, QueuePage, QueueStock,
 };
 use cmq_operator::config::Options;
 use cmq_operator::context::{Clock, Context, Settings, Writers};
@@ -361,6 +361,14 @@ impl BrokerConnector for Life {
             return tokio::time::sleep(Duration::from_secs(4)).map(|()| Ok(page)).boxed();
         }
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queues(pod, cursor)).boxed()
+    }
+
+    fn queue<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<QueueStock, CallError>> {
+        self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queue(pod, name)).boxed()
     }
 
     fn schedules<'a>(

@@ -5,8 +5,12 @@ use std::time::Duration;
 use crate::cluster::end::{self, End};
 use crate::cluster::faults::{self, Faults, Plan};
 use crate::cluster::operator::{Operator, run_to, run_to_rest};
-use crate::cluster::truth;
+use crate::cluster::revert::Baseline;
 use crate::cluster::world::{Snapshot, World};
+use crate::cluster::{kstatus, truth};
+
+/// How long the write is awaited after which an act is taken back.
+const REVERT_WITHIN: Duration = Duration::from_secs(20 * 60);
 
 /// One thing that a user, or the world, does. Each begins when the cluster is at rest.
 pub(crate) type Act = fn(&World);
@@ -61,14 +65,22 @@ impl Scenario {
             operator = Operator::start(&world, &faults);
             run_to_rest(&world, &faults, &mut operator).await;
             assert_eq!(faults.take_writes(), [""; 0], "an operator that starts at rest writes nothing");
-            let mut stages = Vec::new();
+            let (mut stages, mut baseline) = (Vec::new(), Baseline::of(&world));
             for act in self.acts {
-                let before = world.snapshot();
+                let (before, revision) = (world.snapshot(), world.server.read().revision());
                 act(&world);
                 run_to_rest(&world, &faults, &mut operator).await;
                 truth::check(&world);
+                assert_eq!(kstatus::passing_failures(&world, revision), [""; 0]);
                 let plans = faults::plans(stages.len(), &faults.take_writes());
-                stages.push(Stage { before, plans, end: end::of(&world) });
+                let now = Baseline::of(&world);
+                let change = baseline.clone().zip(now.as_ref()).filter(|_| !self.loses && !self.robs);
+                let revert = change.and_then(|(old, now)| Some((old.before(now)?, now)));
+                let renames = revert.as_ref().is_some_and(|(old, now)| old.is_renamed_in(now));
+                let revert = revert.map(|(old, _)| old);
+                stages.push(Stage { before, plans, end: end::of(&world), revert, renames });
+                // A rename may take two acts: one adds the new objects, and the next deletes the old ones.
+                baseline = now.or(baseline.filter(|old| old.is_untouched(&world)));
             }
             (self.holds)(&world);
             assert_eq!(self.harm(&world), [""; 0]);
@@ -85,30 +97,60 @@ impl Scenario {
     pub(crate) fn survives(&self, stages: &[Stage], plans: &[Plan]) -> Result<Vec<Plan>, String> {
         let first = plans[0].act;
         simulated(async {
-            let (world, faults) =
-                (World::start(stages[first].before.clone(), self.absent), Faults::default());
-            let mut operator = Operator::start(&world, &faults);
-            // It has seen everything before anything happens, as in a cluster where it has been running.
-            match stages[..first].last() {
-                Some(last) => run_to(&last.end, &world, &faults, &mut operator).await,
-                None => tokio::time::sleep(Duration::from_secs(5)).await,
-            }
-            let mut missed = Vec::new();
+            let (world, faults, mut operator) = self.resume(stages, first).await;
+            let (mut missed, mut problems) = (Vec::new(), Vec::new());
             for (number, (act, stage)) in self.acts.iter().zip(stages).enumerate().skip(first) {
                 faults.plan(plans.iter().filter(|plan| plan.act == number).cloned().collect());
+                let revision = world.server.read().revision();
                 act(&world);
                 run_to(&stage.end, &world, &faults, &mut operator).await;
                 truth::check(&world);
+                if stage.renames {
+                    problems.extend(kstatus::passing_failures(&world, revision));
+                }
                 missed.extend(faults.left());
             }
             let expected = &stages.last().expect("a scenario has an act").end;
-            let mut problems = [self.harm(&world), end::differences(expected, &end::of(&world))].concat();
+            problems.extend([self.harm(&world), end::differences(expected, &end::of(&world))].concat());
             problems.truncate(12);
             match problems.is_empty() {
                 true => Ok(missed),
                 false => Err(problems.join("\n    ")),
             }
         })
+    }
+
+    /// Stops the operator after a write, takes the act back, and starts the operator again. Says whether it came to that.
+    ///
+    /// # Errors
+    ///
+    /// What no longer serves at the end.
+    pub(crate) fn survives_revert(&self, stages: &[Stage], step: &Plan) -> Result<bool, String> {
+        let baseline = stages[step.act].revert.as_ref().expect("the act can be taken back");
+        simulated(async {
+            let (world, faults, _stopped) = self.resume(stages, step.act).await;
+            faults.plan(vec![step.clone()]);
+            self.acts[step.act](&world);
+            let is_reached = tokio::time::timeout(REVERT_WITHIN, faults.stop.notified()).await.is_ok();
+            if !is_reached || !baseline.has_renames_recorded(&world) {
+                return Ok(false);
+            }
+            baseline.restore(&world);
+            run_to_rest(&world, &faults, &mut Operator::start(&world, &faults)).await;
+            let problems = [self.harm(&world), baseline.missing(&world)].concat();
+            if problems.is_empty() { Ok(true) } else { Err(problems.join("\n    ")) }
+        })
+    }
+
+    /// The cluster before an act, with an operator that has seen everything, as in a cluster where it has been running.
+    async fn resume(&self, stages: &[Stage], act: usize) -> (World, Faults, Operator) {
+        let (world, faults) = (World::start(stages[act].before.clone(), self.absent), Faults::default());
+        let mut operator = Operator::start(&world, &faults);
+        match stages[..act].last() {
+            Some(last) => run_to(&last.end, &world, &faults, &mut operator).await,
+            None => tokio::time::sleep(Duration::from_secs(5)).await,
+        }
+        (world, faults, operator)
     }
 
     /// What happened on the way, and never may.
@@ -127,6 +169,10 @@ pub(crate) struct Stage {
     pub(crate) plans: Vec<Plan>,
     /// Where the cluster came to rest.
     end: End,
+    /// What a revert of the act must keep, if it leads from one good state to another.
+    pub(crate) revert: Option<Baseline>,
+    /// Whether that change renames objects.
+    pub(crate) renames: bool,
 }
 
 /// Runs in a runtime of its own whose clock jumps to the next timer whenever nothing else is to be done.

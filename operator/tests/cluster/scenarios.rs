@@ -20,10 +20,12 @@ mod guards;
 mod lost_ca;
 mod members;
 mod outages;
+mod policies;
 mod queues;
 pub(crate) mod refused;
 mod renames;
 mod restores;
+mod retention;
 mod rollback;
 mod rolls;
 mod schedules;
@@ -67,6 +69,8 @@ pub(crate) fn all() -> Vec<Scenario> {
         renames::SCENARIOS,
         lost_ca::SCENARIOS,
         schedules::SCENARIOS,
+        retention::SCENARIOS,
+        policies::SCENARIOS,
     ]
     .concat()
 }

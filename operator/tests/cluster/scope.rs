@@ -11,7 +11,9 @@ use crate::cluster::api::store::Deletion;
 use crate::cluster::faults::Faults;
 use crate::cluster::operator::{CLOSED, Operator, run_to_rest, settings};
 use crate::cluster::scenario::simulated;
-use crate::cluster::scenarios::{SHOP, apply_in, delete, get, orders, pod, queue, ready, set, three};
+use crate::cluster::scenarios::{
+    SHOP, allow_removal, apply_in, delete, get, orders, pod, queue, ready, set, three,
+};
 use crate::cluster::world::{Snapshot, World};
 
 /// As after the deletion of a namespace, which takes the roles in it along.
@@ -40,6 +42,12 @@ fn a_storage_class_that_does_not_exist_can_be_taken_back() {
         three(&world);
         for (class, serving) in [(None, 3), (Some("slip"), 2), (None, 3)] {
             set(&world, "Broker", "bus", "/spec/storage/storageClassName", json!(class));
+            allow_removal(
+                &world,
+                "Broker",
+                "bus",
+                if class.is_none() { "storage.storageClassName" } else { "" },
+            );
             run_to_rest(&world, &faults, &mut operator).await;
             assert_eq!(get(&world, "Broker", "bus")["status"]["readyReplicas"], serving, "{class:?}");
         }

@@ -1,5 +1,6 @@
 //! The fault sweep: every scenario again and again, each time with faults at some of the writes that a faultless run made. The
-//! end must be that of the faultless run, and nothing that holds messages may be deleted.
+//! end must be that of the faultless run, and nothing that holds messages may be deleted. Each change is also
+//! [taken back](crate::cluster::revert) half way.
 
 use std::any::Any;
 use std::panic::{self, AssertUnwindSafe};
@@ -7,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-use crate::cluster::faults::Plan;
+use crate::cluster::faults::{Plan, WriteFailure};
 use crate::cluster::scenario::{Scenario, Stage};
 use crate::cluster::scenarios;
 
@@ -28,6 +29,26 @@ impl Recorded {
         let sample: Vec<&Plan> = plans.skip(self.scenario.name.len() % SAMPLE).step_by(SAMPLE).collect();
         let run = |first: usize| sample[first..].iter().step_by(RUNS).copied().cloned().collect();
         (0..RUNS.min(sample.len())).map(run).collect()
+    }
+
+    /// The writes after which an act is taken back: all of a rename, and one of any other change unless `CMQ_SWEEP` is `all`.
+    fn reverts(&self) -> Vec<&Plan> {
+        let mut chosen = Vec::new();
+        for stage in self.stages.iter().filter(|stage| stage.revert.is_some()) {
+            let steps =
+                Vec::from_iter(stage.plans.iter().filter(|plan| plan.fault == WriteFailure::StopAfter));
+            match stage.renames || crate::cluster::sweeps_all() {
+                true => chosen.extend(steps),
+                false => chosen.extend(steps.get(steps.len() / 2)),
+            }
+        }
+        chosen.retain(|step| is_chosen(&format!("Revert: {step}"), "CMQ_FAULT"));
+        chosen
+    }
+
+    fn revert(&self, step: &Plan) -> Result<bool, String> {
+        without_panic(|| self.scenario.survives_revert(&self.stages, step))
+            .map_err(|problem| format!("{}: Revert: {step}\n    {problem}", self.scenario.name))
     }
 
     /// Runs with faults, and says how many did not come about. One that the others kept from it is tried alone.
@@ -61,24 +82,31 @@ fn every_scenario_survives_every_fault_at_every_write() {
         .collect();
     let (missed, more) = sort(on_all_cores(&runs, |(recorded, plans)| recorded.run(plans)));
     findings.extend(more);
+    let steps =
+        Vec::from_iter(recorded.iter().flat_map(|it| it.reverts().into_iter().map(move |step| (it, step))));
+    let (reverted, more) = sort(on_all_cores(&steps, |(recorded, step)| recorded.revert(step)));
+    findings.extend(more);
+    let reverted = reverted.into_iter().filter(|came_about| *came_about).count();
     let faults: usize = runs.iter().map(|(_, plans)| plans.len()).sum();
     let missed: usize = missed.iter().sum();
     println!(
-        "{} scenarios, {} runs, {faults} faults, {missed} of them without the write",
+        "{} scenarios, {} runs, {faults} faults, {missed} of them without the write; {reverted} of {} reverts came about",
         recorded.len(),
-        runs.len()
+        runs.len(),
+        steps.len()
     );
     assert!(findings.is_empty(), "{} findings:\n{}", findings.len(), findings.join("\n"));
     assert!(missed * 50 <= faults, "too many faults did not come about");
+    assert!(reverted * 2 >= steps.len(), "too many reverts did not come about");
 }
 
-/// The scenarios whose names contain what `CMQ_SCENARIO` says; all without it.
+/// The scenarios whose names contain what `CMQ_SCENARIO` says, or one of several texts between `|`; all without it.
 fn chosen() -> Vec<Scenario> {
     scenarios::all().into_iter().filter(|scenario| is_chosen(scenario.name, "CMQ_SCENARIO")).collect()
 }
 
 fn is_chosen(name: &str, by: &str) -> bool {
-    std::env::var(by).map_or(true, |text| name.contains(&text))
+    std::env::var(by).map_or(true, |texts| texts.split('|').any(|text| name.contains(text)))
 }
 
 fn record(scenario: &Scenario) -> Result<Recorded, String> {

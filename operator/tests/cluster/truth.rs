@@ -136,12 +136,14 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
 fn network(spec: &Value, service: &Value, policy: &Value) -> [(&'static str, Value, Value); 4] {
     let entries = |map: &Value| Value::from(map.as_object().cloned().unwrap_or_default());
     let kind = spec["service"]["type"].as_str().unwrap_or("ClusterIP");
-    let (asked, annotations) = (&spec["service"]["annotations"], &service["metadata"]["annotations"]);
+    let mut asked = entries(&spec["commonMetadata"]["annotations"]);
+    json_patch::merge(&mut asked, &entries(&spec["service"]["annotations"]));
+    let annotations = &service["metadata"]["annotations"];
     let clients =
         &policy["spec"]["ingress"][0]["from"][1]["namespaceSelector"]["matchExpressions"][0]["values"];
     [
         ("type of the Service", kind.into(), service["spec"]["type"].clone()),
-        ("annotations of the Service", entries(asked), entries(annotations)),
+        ("annotations of the Service", asked, entries(annotations)),
         ("NetworkPolicy", spec["networkPolicy"].is_object().into(), policy.is_object().into()),
         ("namespaces of clients", spec["networkPolicy"]["clients"]["names"].clone(), clients.clone()),
     ]

@@ -110,6 +110,7 @@ statefulSet:
     metadata:
       annotations:
         cmq.dev/self-service: "true"
+        kubectl.kubernetes.io/default-container: broker
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: bus

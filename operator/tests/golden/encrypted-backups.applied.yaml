@@ -150,6 +150,8 @@ statefulSet:
     cmq.dev/template-hash: 9b29378cbc56a0c3
   template:
     metadata:
+      annotations:
+        kubectl.kubernetes.io/default-container: broker
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: bus

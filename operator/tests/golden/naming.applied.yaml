@@ -10,6 +10,8 @@ statefulSet:
     cmq.dev/template-hash: fdfc3a8bb573173d
   template:
     metadata:
+      annotations:
+        kubectl.kubernetes.io/default-container: broker
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: bus

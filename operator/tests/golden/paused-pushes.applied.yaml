@@ -11,6 +11,8 @@ statefulSet:
     cmq.dev/template-hash: 537adb7368b41680
   template:
     metadata:
+      annotations:
+        kubectl.kubernetes.io/default-container: broker
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: bus

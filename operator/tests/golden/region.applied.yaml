@@ -10,6 +10,8 @@ statefulSet:
     cmq.dev/template-hash: bd906b7b64873b1c
   template:
     metadata:
+      annotations:
+        kubectl.kubernetes.io/default-container: broker
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: bus

@@ -14,7 +14,19 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
         in_a_living_namespace(store, &namespace)?;
     }
     let has = |sign| store.get(kinds::named("ConfigMap"), &namespace, sign).is_some();
+    let labels = &new["metadata"]["labels"];
+    let lacks_team = labels["app.kubernetes.io/managed-by"] == "cmq-operator" && labels["team"].is_null();
     let problems = match kind.name {
+        _ if old.is_none() && has(TEAM_POLICY) && lacks_team => {
+            Some("a policy demands the label team".into())
+        }
+        "PersistentVolumeClaim"
+            if old.is_none() && has(CLASS_QUOTA) && new["spec"]["storageClassName"] == "fixed" =>
+        {
+            let message =
+                format!("persistentvolumeclaims \"{name}\" is forbidden: exceeded quota: {CLASS_QUOTA}");
+            return Err(Refusal::forbidden(message));
+        }
         "Certificate" if has(NO_WEBHOOK) => return Err(Refusal::internal()),
         "PodMonitor" if has(NO_MONITORS) => Some("a policy denies it".into()),
         "StatefulSet"
@@ -65,6 +77,10 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
 
 /// A ConfigMap of this name stands for a quota that leaves no room for a pod, or for a larger claim.
 pub(crate) const QUOTA: &str = "quota";
+/// One of this name stands for a quota that has no room for a claim of the class `fixed`.
+pub(crate) const CLASS_QUOTA: &str = "class-quota";
+/// One of this name stands for a policy that demands the label `team` on all that the operator creates.
+pub(crate) const TEAM_POLICY: &str = "team-policy";
 /// One of this name stands for a webhook of cert-manager that does not answer.
 pub(crate) const NO_WEBHOOK: &str = "no-webhook";
 /// One of this name stands for a policy against PodMonitors.

@@ -6,10 +6,10 @@ use json_patch::PatchOperation;
 use serde_json::{Value, json};
 
 use super::apply::Applier;
-use super::budget;
 use super::refusal::Refusal;
 use super::route::{Call, Patch, Verb};
-use super::store::{Deletion, Store};
+use super::store::{Deletion, Store, place};
+use super::{admission, budget};
 
 /// The object that a write leaves, or the last state of one that it takes away.
 pub(super) fn execute(store: &mut Store, call: Call) -> Result<Arc<Value>, Refusal> {
@@ -18,6 +18,15 @@ pub(super) fn execute(store: &mut Store, call: Call) -> Result<Arc<Value>, Refus
         if call.parameter("fieldManager").is_empty() { "unnamed" } else { call.parameter("fieldManager") };
     let (kind, status) = (call.kind, call.status);
     match call.verb {
+        Verb::Create if !call.parameter("dryRun").is_empty() => {
+            let object = located(&call, read(&call)?)?;
+            admission::admit(store, kind, None, &object)?;
+            let (namespace, name) = place(&object);
+            match store.get(kind, &namespace, &name) {
+                Some(_) => Err(Refusal::already_exists(kind, &name)),
+                None => Ok(Arc::new(object)),
+            }
+        }
         Verb::Create => store.create(kind, located(&call, read(&call)?)?, manager),
         Verb::Replace => {
             let object = located(&call, read(&call)?)?;

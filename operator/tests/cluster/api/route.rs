@@ -85,7 +85,9 @@ impl Call {
         };
         let parameters: HashMap<String, String> =
             form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-        if parameters.contains_key("dryRun") {
+        if parameters.contains_key("dryRun")
+            && (parts.method != Method::POST || kind.name != "PersistentVolumeClaim")
+        {
             return Err(Refusal::bad_request("dryRun is not simulated"));
         }
         let header =

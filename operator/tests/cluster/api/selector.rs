@@ -87,8 +87,15 @@ fn field(text: &str) -> Result<(String, bool, String), Refusal> {
             None => return Err(Refusal::bad_request(format!("invalid field selector: {text}"))),
         },
     };
-    let known =
-        ["metadata.name", "metadata.namespace", "spec.nodeName", "status.phase", "spec.brokerRef.name"];
+    let known = [
+        "metadata.name",
+        "metadata.namespace",
+        "spec.nodeName",
+        "status.phase",
+        "spec.brokerRef.name",
+        "regarding.uid",
+        "reason",
+    ];
     if !known.contains(&path) {
         return Err(Refusal::bad_request(format!("field label not supported: {path}")));
     }

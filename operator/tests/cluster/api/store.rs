@@ -165,6 +165,15 @@ impl Store {
         self.log.iter().skip(skipped).map(move |c| (&c.key, value(&c.before), value(&c.after)))
     }
 
+    /// The states that objects got after a revision, each with the one before, as far as they are known.
+    pub(crate) fn history(&self, revision: u64) -> impl Iterator<Item = (Option<&Value>, &Value)> {
+        let skipped = self.log.len().saturating_sub((self.revision - revision) as usize);
+        self.log
+            .iter()
+            .skip(skipped)
+            .filter_map(|change| Some((change.before.as_deref(), change.after.as_deref()?)))
+    }
+
     /// Forgets what watches could be resumed from.
     pub(crate) fn compact(&mut self) {
         self.log.clear();

@@ -8,11 +8,11 @@ use cmq_admin::{
 };
 use cmq_broker::api::admin::testing::declare_in_memory_with;
 use cmq_broker::service::declare::in_memory::InMemory;
-use cmq_broker::service::grants;
 use cmq_broker::service::handover::queue_command;
+use cmq_broker::service::{grants, view};
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
-use cmq_operator::admin::QueuePage;
+use cmq_operator::admin::{QueuePage, QueueStock};
 
 #[derive(Clone, Default)]
 pub(super) struct Queues(pub(super) InMemory);
@@ -112,6 +112,17 @@ impl Queues {
             messages: self.0.count(entry),
         };
         self.0.catalogue.queues().map(|entry| (entry.name.to_string(), view(entry))).collect()
+    }
+
+    /// `GET /api/v1/queues/NAME`.
+    pub(super) fn stock(&self, name: &str) -> Option<QueueStock> {
+        let queue = self.0.find(name)?;
+        let stock = serde_json::json!({
+            "declaredBy": queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
+            "attributes": view::attributes(&queue.attributes),
+            "counts": MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
+        });
+        Some(serde_json::from_value(stock).unwrap())
     }
 
     /// `GET /api/v1/queues`.

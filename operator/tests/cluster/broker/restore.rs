@@ -22,7 +22,10 @@ impl Brokers {
             return Err(format!("{arguments:?} are other arguments than are known here"));
         };
         assert_eq!((*command, *to, *if_empty), ("restore", "--data-dir=/data", "--if-empty"));
-        assert!(more.iter().all(|flag| flag.starts_with("--decrypt-with=")), "{more:?}");
+        assert!(
+            more.iter().all(|flag| flag.starts_with("--decrypt-with=") || *flag == "--keep-expired"),
+            "{more:?}"
+        );
         // A broker that started on a volume left files there, also if it joined no cluster.
         if *only_on != format!("--only-on={pod}") || self.volumes.contains_key(volume) {
             return Ok(());

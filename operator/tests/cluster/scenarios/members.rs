@@ -240,7 +240,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             |world| broker(world, "bus", json!({ "replicas": 1 })),
             |world| {
                 assert!(condition(world, "Broker", "bus", "Ready").contains("VolumesRetained"));
+                super::says(world, "Broker", "bus", "so set replicas to 3");
                 annotate(world, "Broker", "bus", "cmq.dev/adopt", json!("true"));
+            },
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Stalled"), "True ConsentRequired");
+                assert!(get(world, "PersistentVolumeClaim", "data-bus-cmq-2").is_object());
+                super::allow_removal(world, "Broker", "bus", "replicas");
             },
         ],
         |world| {

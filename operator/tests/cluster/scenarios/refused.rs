@@ -47,9 +47,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             |world| broker(world, "bus", json!({ "replicas": 3, "placement": unknown_class() })),
             |world| {
                 assert_eq!(pod(world, "bus-cmq-0"), "");
-                assert_eq!(condition(world, "Broker", "bus", "Ready"), "False PodsNotReady");
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "False Refused");
                 let said = message(world, "bus", "Ready");
-                assert!(said.contains("does not create bus-cmq-0"), "{said}");
+                assert!(
+                    said.contains("does not create bus-cmq-0: pods is forbidden: no PriorityClass"),
+                    "{said}"
+                );
                 set(world, "Broker", "bus", "/spec/placement", json!({}));
             },
         ],
@@ -81,7 +84,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 delete(world, "Pod", "bus-cmq-1");
             },
             |world| {
-                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True PodsNotReady");
+                assert_eq!(condition(world, "Broker", "bus", "Ready"), "True QuotaExceeded");
+                assert_eq!(condition(world, "Broker", "bus", "FaultTolerant"), "False QuotaExceeded");
                 world.upgrade("registry.test/cmq-broker:2");
             },
             |world| {

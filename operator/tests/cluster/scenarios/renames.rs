@@ -119,6 +119,47 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(OWN),
     Scenario::new(
+        "rename: a Queue without an annotation waits for its predecessor, however long",
+        &[
+            |world| own_queue(world, "renamed"),
+            |world| {
+                assert_eq!(condition(world, "Queue", "renamed", "Reconciling"), "True OtherQueueDeclares");
+                assert!(get(world, "Broker", "renamed").is_null());
+                delete(world, "Queue", "orders");
+            },
+        ],
+        has_inherited,
+    )
+    .after(OWN),
+    Scenario::new("rename: it is taken back while it waits, and done again", TAKEN_BACK, is_renamed)
+        .after(OLD),
+    Scenario::new(
+        "rename: a successor is deleted while its predecessor stays",
+        &[
+            |world| create(world, "new"),
+            |world| OBJECTS.iter().for_each(|(kind, name)| delete(world, kind, &format!("new-{name}"))),
+            prune,
+        ],
+        |world| assert_eq!(messages(world, "orders"), None, "a later deletion is no rename"),
+    )
+    .after(OLD),
+    Scenario::new(
+        "rename: a Topic inherits the binding Secret of its predecessor",
+        &[|world| {
+            bound_topic(world, "renamed");
+            delete(world, "Topic", "events");
+        }],
+        |world| {
+            ready(world, "Topic", &["renamed"]);
+            assert_eq!(get(world, "Secret", "binding")["metadata"]["annotations"]["original"], "true");
+        },
+    )
+    .after(&[
+        |world| broker(world, "bus", json!({})),
+        |world| bound_topic(world, "events"),
+        |world| annotate(world, "Secret", "binding", "original", json!("true")),
+    ]),
+    Scenario::new(
         "rename: a Queue inherits the binding Secret of its predecessor",
         &[|world| {
             bound_queue(world, "renamed");
@@ -135,8 +176,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         orders_are_placed,
     ]),
     Scenario::new(
-        "rename: two Queues of one name that stay have a Broker each",
-        &[|world| own_queue(world, "second")],
+        "rename: two Queues of one name that stay have a Broker each, if the second names its own",
+        &[|world| separate_queue(world, "second")],
         |world| {
             ready(world, "Queue", &["second"]);
             assert_eq!(world.brokers().contents().len(), 2);
@@ -179,8 +220,29 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(OWN),
 ];
 
+const TAKEN_BACK: &[Act] = &[
+    |world| {
+        create(world, "new");
+        set(world, "Queue", "new-orders", "/spec/deadLetter", json!(null));
+        delete(world, "Queue", "old-orders");
+    },
+    |world| {
+        OBJECTS.iter().for_each(|(kind, name)| delete(world, kind, &format!("new-{name}")));
+        // Nothing but the record of the rename holds the queue now.
+        world.brokers().put_messages("orders", 0);
+    },
+    |world| {
+        says(world, "Queue", "old-orders", "the rename was taken back");
+        assert!(!world.brokers().contents()[0].1["orders"].attributes.closed);
+        assert!(get(world, "Secret", "binding").is_object());
+        orders_are_placed(world);
+        create(world, "new");
+        prune(world);
+    },
+];
+
 const EARLY: &[Act] = &[
-    |world| own_queue(world, "renamed"),
+    |world| separate_queue(world, "renamed"),
     |world| delete(world, "Queue", "orders"),
     |world| {
         assert_eq!(condition(world, "Queue", "orders", "DeletionBlocked"), "True RenameMissed");
@@ -229,6 +291,17 @@ fn has_nothing_to_report(world: &World) {
 
 fn own_queue(world: &World, name: &str) {
     queue(world, name, json!({ "queueName": "orders", "deletionPolicy": "Delete", "broker": {} }));
+}
+
+fn separate_queue(world: &World, name: &str) {
+    own_queue(world, name);
+    annotate(world, "Queue", name, BROKER_NAME, json!(name));
+}
+
+fn bound_topic(world: &World, name: &str) {
+    let spec =
+        json!({ "brokerRef": { "name": "bus" }, "topicName": "events", "bindingSecretName": "binding" });
+    apply(world, "Topic", name, spec);
 }
 
 fn bound_queue(world: &World, name: &str) {

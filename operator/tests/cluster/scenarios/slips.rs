@@ -76,6 +76,32 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[|world| queue(world, "orders", json!({ "broker": { "replicas": 3 } }))]),
     Scenario::new(
+        "slip: the storage class and allowedNamespaces vanish",
+        &[|world| {
+            broker(world, "bus", json!({ "replicas": 3 }));
+            super::delete(world, "PersistentVolumeClaim", "data-bus-cmq-1");
+        }],
+        |world| {
+            says(
+                world,
+                "Broker",
+                "bus",
+                r#"cmq.dev/allow-removal="allowedNamespaces,storage.storageClassName""#,
+            );
+            let claim = get(world, "PersistentVolumeClaim", "data-bus-cmq-1");
+            assert!(claim["metadata"]["deletionTimestamp"].is_null());
+            assert_eq!(claim["spec"]["storageClassName"], "fixed");
+        },
+    )
+    .after(&[|world| {
+        let teams = json!({ "names": ["bank"] });
+        broker(
+            world,
+            "bus",
+            json!({ "replicas": 3, "storage": { "storageClassName": "fixed" }, "allowedNamespaces": teams }),
+        );
+    }]),
+    Scenario::new(
         "slip: a typo in deadLetter.queueRef",
         &[|world| {
             set(world, "Queue", "work", "/spec/deadLetter/queueRef/name", json!("daed"));

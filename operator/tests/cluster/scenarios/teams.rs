@@ -271,7 +271,7 @@ fn shared(world: &World) {
 }
 
 fn shut_out(world: &World) {
-    set(world, "Broker", "bus", "/spec/allowedNamespaces", Value::Null);
+    set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({}));
 }
 
 /// The operator refuses more memory than the pods have, and so replaces none.

@@ -32,7 +32,8 @@ pub(super) fn step(store: &mut Store) {
         let uid = uid(&object);
         let mut owners = owners(&object).peekable();
         if owners.peek().is_some() && !owners.any(|owner| living.contains(&owner_uid(owner))) {
-            let foreground = owning.contains(&uid);
+            // A deletion goes on in the foreground only if it began there.
+            let foreground = owning.contains(&uid) && has_waiting_owner(store, &object);
             let how = Deletion { uid: Some(uid.clone()), foreground, ..Deletion::default() };
             store.delete(named(kind), &namespace, &name, &how).expect("it is there");
         }
@@ -47,6 +48,11 @@ pub(super) fn step(store: &mut Store) {
                 .expect("it is there");
         }
     }
+}
+
+fn has_waiting_owner(store: &Store, object: &Value) -> bool {
+    let is_owner = |other: &Value| owners(object).any(|owner| owner_uid(owner) == uid(other));
+    store.all().any(|(_, other)| waits(&other.value) && is_owner(&other.value))
 }
 
 /// Whether an object waits for its children to go.

@@ -45,13 +45,11 @@ impl<'a> Set<'a> {
             None => update.clone(),
         };
         for ordinal in 0..self.replicas {
-            self.claims(store, ordinal);
-            if self.pod(store, ordinal).is_none() {
-                let revision = if ordinal >= self.partition { &update } else { &current };
-                if !self.create(store, ordinal, revision) {
-                    // The real one goes no further either, until this pod is taken.
-                    return self.status(store, current, update);
-                }
+            let revision = if ordinal >= self.partition { &update } else { &current };
+            let claims = self.claims(store, ordinal);
+            // The real one goes no further either, until this pod is taken.
+            if self.pod(store, ordinal).is_none() && !(claims && self.create(store, ordinal, revision)) {
+                return self.status(store, current, update);
             }
         }
         self.scale_down(store);
@@ -135,7 +133,8 @@ impl<'a> Set<'a> {
         pods
     }
 
-    fn claims(&self, store: &mut Store, ordinal: i64) {
+    /// Whether the pod has its claims.
+    fn claims(&self, store: &mut Store, ordinal: i64) -> bool {
         for template in self.object["spec"]["volumeClaimTemplates"].as_array().into_iter().flatten() {
             let name = format!("{}-{}-{ordinal}", place(template).1, self.name);
             if store.get(named("PersistentVolumeClaim"), &self.namespace, &name).is_some() {
@@ -149,9 +148,29 @@ impl<'a> Set<'a> {
             {
                 claim["metadata"]["labels"][key] = value.clone();
             }
-            // A namespace that ends takes nothing new.
-            let _ = store.create(named("PersistentVolumeClaim"), claim, "kubernetes");
+            if !self.submit(store, "PersistentVolumeClaim", claim, ordinal) {
+                return false;
+            }
         }
+        true
+    }
+
+    /// Creates a pod or its claim, and reports a refusal as the real controller does. Says whether the server took it.
+    fn submit(&self, store: &mut Store, kind: &str, object: Value, ordinal: i64) -> bool {
+        let Err(refusal) = store.create(named(kind), object, "kubernetes") else { return true };
+        let note = format!(
+            "create Pod {0}-{ordinal} in StatefulSet {0} failed error: {1}",
+            self.name, refusal.message
+        );
+        let hash = Sha256::digest(&note);
+        let name = format!("{}.{:02x}{:02x}", uid(self.object), hash[0], hash[1]);
+        let event = json!({
+            "metadata": { "name": name, "namespace": self.namespace },
+            "regarding": { "uid": uid(self.object) }, "reason": "FailedCreate", "note": note,
+        });
+        // It may be there already, and a namespace that ends takes nothing new.
+        let _ = store.create(named("Event"), event, "kubernetes");
+        false
     }
 
     /// Whether the server took the pod.
@@ -178,7 +197,7 @@ impl<'a> Set<'a> {
                 None => pod["spec"]["volumes"] = json!([claim]),
             }
         }
-        store.create(named("Pod"), pod, "kubernetes").is_ok()
+        self.submit(store, "Pod", pod, ordinal)
     }
 
     fn scale_down(&self, store: &mut Store) {

@@ -61,6 +61,11 @@ async fn the_client_reads_answers_and_refusals() {
     let trusted = certificate::sha256(pod.identity.trusted_pem.as_bytes());
     assert_eq!(info.tls.admin.unwrap().ca_sha256, Some(trusted));
 
+    assert!(
+        format!("{:?}", client.queue(&pod, "found").await.unwrap()).contains("retention_seconds: 345600")
+    );
+    assert!(matches!(client.queue(&pod, "other").await, Err(CallError::Refused { status: 404, .. })));
+
     for answer in [client.members(&pod).await, client.set_members(&pod, &MembersRequest::default()).await] {
         let Err(CallError::Refused { status, code, message, .. }) = answer else { panic!("{answer:?}") };
         assert_eq!((status, code.as_str()), (409, "runs_alone"));
