@@ -10,6 +10,8 @@ step_cluster() {
     else
         leave_out "kind, which needs Docker"
         with_cluster core_areas
+        # As on OpenShift.
+        CLUSTER_ADMISSION=OwnerReferencesPermissionEnforcement with_cluster on_cluster helm-wait
     fi
 }
 

@@ -8,6 +8,7 @@ mod attributes;
 mod backup;
 mod certificates;
 mod deletion;
+mod helm_wait;
 mod members;
 mod moving;
 mod node_lost;
@@ -15,6 +16,7 @@ mod nodes;
 mod on_call;
 mod operator;
 mod pods;
+mod policies;
 mod quorum;
 mod roll;
 mod service_accounts;
@@ -190,6 +192,24 @@ pub(crate) const AREAS: &[Area] = &[
         slips::renamed_with_own_broker,
     )
     .sharing(),
+    area(
+        "helm-wait",
+        "each kind is renamed by `helm upgrade --wait`, and failed releases are rolled back: no failed call",
+        true,
+        helm_wait::run,
+    ),
+    area(
+        "class-quota",
+        "a quota refuses the volumes of another class: the old ones stay until there is room",
+        true,
+        policies::class_under_quota,
+    ),
+    area(
+        "policies",
+        "the status quotes a LimitRange; the example policy refuses open Brokers",
+        true,
+        policies::refusals,
+    ),
     area("deletion", "each deletion policy of queues and of volumes", true, deletion::policies).sharing(),
     area(
         "spared",

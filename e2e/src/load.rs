@@ -20,6 +20,9 @@ pub(crate) const GAP_MAX_SECONDS: f64 = 15.0;
 /// The same where other pods go on: they must notice that a leader is gone, and choose another.
 const FAILOVER_MAX_SECONDS: f64 = 3.0;
 
+/// Arguments for an area that only checks the ledger: little load, and time to drain it on a busy machine.
+pub(crate) const LIGHT: [&str; 4] = ["--rate", "10", "--drain", "600"];
+
 /// A line of the load program; the last one has the verdict.
 #[derive(Deserialize, Clone, Debug, Default)]
 #[serde(rename_all = "camelCase", default)]
