@@ -708,6 +708,16 @@ groups:
           description: It has been so for 15 minutes. `kubectl -n {{ $labels.object_namespace }} describe csub {{ $labels.name }}` says why, and what to do.
           runbook_url: docs/runbooks.md#cmqsubscriptionnotreconciled
 
+      - alert: CmqConsentRequired
+        expr: max by (kind, object_namespace, name) (cmq_operator_object_trouble{reason="ConsentRequired"}) == 1
+        labels:
+          severity: critical
+          tenant: "{{ $labels.object_namespace }}"
+        annotations:
+          summary: A change of {{ $labels.kind }} {{ $labels.object_namespace }}/{{ $labels.name }} would drop messages or remove a protection.
+          description: Restore its spec to cancel the change. A shorter retention takes effect after 10 minutes.
+          runbook_url: docs/runbooks.md#cmqconsentrequired
+
       - alert: CmqAuthorityMissing
         expr: max by (object_namespace, name) (cmq_operator_object_trouble{kind="broker", reason="AuthorityMissing"}) == 1
         for: 1m

@@ -1034,6 +1034,14 @@ tests:
               summary: Subscription shop/orders is not ready, or its spec is not in force.
               description: It has been so for 15 minutes. `kubectl -n shop describe csub orders` says why, and what to do.
               runbook_url: docs/runbooks.md#cmqsubscriptionnotreconciled
+      - eval_time: 1m
+        alertname: CmqConsentRequired
+        exp_alerts:
+          - exp_labels: {severity: critical, tenant: shop, kind: subscription, object_namespace: shop, name: orders}
+            exp_annotations:
+              summary: A change of subscription shop/orders would drop messages or remove a protection.
+              description: Restore its spec to cancel the change. A shorter retention takes effect after 10 minutes.
+              runbook_url: docs/runbooks.md#cmqconsentrequired
       - eval_time: 2m
         alertname: CmqAuthorityMissing
         exp_alerts:
