@@ -104,6 +104,8 @@ metadata: {name: worker}
 spec:
   scaleTargetRef: {name: worker}
   maxReplicaCount: 10
+  # By default, Kubernetes adds no worker for a change of less than 10 %. It honours this field from version 1.35.
+  advanced: {horizontalPodAutoscalerConfig: {behavior: {scaleUp: {tolerance: 0}}}}
   triggers:
     # No Prometheus is needed: the broker responds in its format, with the number of workers.
     - type: prometheus
