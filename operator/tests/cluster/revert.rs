@@ -61,6 +61,10 @@ impl Baseline {
         if deletes || !end.manifests.iter().any(is_new) {
             return None;
         }
+        // Taking back the adoption of what no object declared is a plain deletion.
+        self.queues
+            .retain(|name, _| self.manifests.iter().any(|it| it["status"]["queueName"] == name.as_str()));
+        self.subscriptions = self.subscriptions.min(count(&self, "Subscription"));
         self.queues.iter_mut().for_each(|(name, messages)| *messages = end.queues[name].min(*messages));
         Some(self)
     }
