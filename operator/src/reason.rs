@@ -153,7 +153,7 @@ reasons! {
     DataDamaged: "A broker has found damaged data on its volume. It still serves, but may exit when it needs that data."
         => "Follow the steps in the message soon.",
     NameConflict: "The operator must create an object whose name is in use."
-        => "Delete the object that the message names, or choose another name. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
+        => "Choose another name. If the object in the way is a leftover and no Broker, you can delete it instead. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
     Invalid: "The spec is invalid."
         => "Correct the field that the message names.",
     SecretMissing: "A Secret that the spec names does not exist, or does not have the key."
@@ -191,7 +191,7 @@ reasons! {
     QuotaExceeded: "A quota of the namespace is used up."
         => "Delete what nobody needs, or raise the quota that the message names: a ResourceQuota, or one in the quotas of the Broker.",
     Refused: "The API server refused an object that the spec needs."
-        => "Correct the spec, or the admission policy that the message names.",
+        => "Correct the spec, or the LimitRange or admission policy that the message names. spec.commonMetadata adds labels and annotations.",
     ForceDeleted: "The annotation cmq.dev/force-delete deleted the object. A Queue's own Broker is deleted too, and so are its volumes if storage.deletionPolicy is Delete."
         => "Nothing to do.",
 
@@ -298,16 +298,16 @@ reasons! {
         => "Repair the target, or delete the Subscription with spec.deletionPolicy: Delete.",
     Draining: "The subscription will be deleted when no message waits or is parked."
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
-    MessagesDropped: "A deletion dropped messages that a subscription had not delivered. The event says how many."
-        => "Publish them again if the subscriber needs them.",
+    MessagesDropped: "A deletion dropped messages that a subscription had not delivered, or a shorter retention took effect. The event says how many."
+        => "Send them again if they are needed.",
     BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."
         => "Upgrade the Broker, or remove the field.",
-    ConsentRequired: "A spec leaves out fields that protect access or messages. The previous spec stays in force."
+    ConsentRequired: "A change would drop messages or copies, or remove a protection. It waits for consent, or for the grace period that the message names."
         => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
         => "Nothing to do.",
-    RenameWaits: "The object was renamed, and others still refer to its old name. It serves as before."
-        => "Update these objects to refer to the new name.",
+    RenameWaits: "The object was renamed, but others still refer to its old name, or the rename was taken back. It serves as before."
+        => "Finish the rename: create the new object, and point all references at it. See docs/gitops.md#take-a-rename-back.",
     RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
         => "Upgrade the Broker to 0.3.0 or later.",
     RenameMissed: "A Queue was replaced by one with the same queueName on another Broker, which did not get its messages."

@@ -1,5 +1,6 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
+use cmq_crds::annotation::ALLOW_REMOVAL;
 use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -18,11 +19,12 @@ use super::{
     Error, backup, certificates, console, members, quorum, rollback_guard, self_service, set, upgrade,
 };
 use crate::apply::{self, ApplyError};
-use crate::consent::InForce;
+use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
-use crate::reason::Reason;
-use crate::{broker_state, names};
+use crate::reason::{AnyReason, Reason};
+use crate::verdict::Verdict;
+use crate::{broker_state, common_metadata, names};
 use decide::Progress;
 
 mod decide;
@@ -41,10 +43,11 @@ pub(super) async fn advance(
 ) -> Result<(), Error> {
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
     model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.options.cap_volumes);
+    model.cluster_domain = context.options.cluster_domain;
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {
-        Ok(()) => claims_are_ours(context, broker, &model, &observed.claims).await?,
+        Ok(()) => claims_are_ours(context, broker, &model, &observed.claims, outcome).await?,
         Err(refusal) => Some(refusal),
     };
     if let Some(refusal) = refusal {
@@ -149,7 +152,10 @@ async fn pods_and_volumes(
     if let Growth::Replace(claim) = growth
         && decide::may_replace(claim, progress, observed)
     {
-        evict::replace(context, broker, model, observed, claim).await?;
+        match evict::refusal_of_replacement(context, model, claim).await? {
+            Some(refusal) => *growth = Growth::Refused(refusal),
+            None => evict::replace(context, broker, model, observed, claim).await?,
+        }
     }
     // Until the spec is in force, a rollback may need the old Secrets and the old engine version.
     if progress.in_force {
@@ -176,10 +182,23 @@ async fn claims_are_ours(
     broker: &Broker,
     model: &Model<'_>,
     claims: &[ClaimView],
+    outcome: &mut Outcome<'_>,
 ) -> Result<Option<Refusal>, Error> {
-    let adopt = is_on(broker, ADOPT);
     let queue = broker.owner_references().iter().find(|owner| owner.controller == Some(true));
-    match volumes::ownership(claims, model.uid, queue.map(|queue| queue.uid.as_str()), adopt) {
+    let ownership =
+        |adopt| volumes::ownership(claims, model.uid, queue.map(|queue| queue.uid.as_str()), adopt);
+    let is_ordered = is_on(broker, ADOPT);
+    let surplus =
+        volumes::surplus(claims, model.spec.replicas).filter(|_| !consent::is_named(broker, "replicas"));
+    if let (Ownership::Retained(mut refusal), Some(surplus)) = (ownership(false), surplus) {
+        if is_ordered {
+            let detail = format!("{surplus}, or consent by the annotation {ALLOW_REMOVAL}=\"replicas\"");
+            outcome.pending_consent = Some(Verdict::user_error(AnyReason::ConsentRequired, detail));
+        }
+        refusal.message += &format!("; {surplus}");
+        return Ok(Some(refusal));
+    }
+    match ownership(is_ordered) {
         Ownership::Ours => Ok(None),
         Ownership::Retained(refusal) => Ok(Some(refusal)),
         Ownership::Adopt(names) => {
@@ -240,7 +259,8 @@ async fn children(
     Ok(())
 }
 
-/// Applies or removes the CronJob, the Role of teams, the PodMonitor and Certificates. What fails is noted, and holds up nothing else.
+/// Keeps up the CronJob, the Role of teams, the labels of claims, the PodMonitor and Certificates. What fails is noted, and holds up
+/// nothing else.
 async fn extras(
     context: &Context,
     broker: &Broker,
@@ -255,6 +275,9 @@ async fn extras(
         Err(error) => outcome.notes.push(note(error.into())),
     }
     self_service::ensure(context, broker, model, outcome).await;
+    if let Err(error) = label_claims(context, model, outcome.claims).await {
+        outcome.notes.push(note(error.into()));
+    }
     let secrets = vec![
         names::tls_secret(model.name),
         names::operator_tls_secret(model.name),
@@ -269,6 +292,20 @@ async fn extras(
             outcome.notes.push(note(error));
         }
     }
+}
+
+/// Gives `spec.commonMetadata` to the claims that were created without it.
+async fn label_claims(context: &Context, model: &Model<'_>, claims: &[ClaimView]) -> kube::Result<()> {
+    let (common, api) =
+        (common_metadata::of(model.spec), context.api::<PersistentVolumeClaim>(model.namespace));
+    let lacks = |claim: &&ClaimView| !claim.ending && !common_metadata::is_in(&common, &claim.metadata);
+    for claim in claims.iter().filter(lacks) {
+        match apply::merge(&api, &claim.name, json!({ "metadata": common })).await {
+            Err(error) if apply::is_absent(&error) => {}
+            result => result?,
+        }
+    }
+    Ok(())
 }
 
 /// Children of a kind that the cluster may not have: those that are wanted, of all that there may be.

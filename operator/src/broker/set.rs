@@ -13,6 +13,7 @@ use kube::core::PartialObjectMeta;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::absence::{self, Absence};
 use super::advance::{end_pod, restart_pods};
 use super::backup::permitted_restore;
 use super::observe::Observed;
@@ -36,13 +37,12 @@ use crate::{labels, names};
 
 /// What `kubectl rollout restart` writes into a template. It is kept: losing it would restart the pods once more.
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+/// On a pod: the container that kubectl chooses.
+const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";
 /// Begins the hash of images, to tell it from that of a template.
 const IMAGES: &str = "images-";
 /// Bytes of what a pod said that are remembered.
 const WORDS_MAX: usize = 400;
-
-/// Time that a pod may lack before that is shown: it is created at once, unless something is against it.
-const ABSENCE_UNTOLD: Duration = Duration::from_secs(30);
 
 /// Time that a pod of a new revision may lack, of one or two. The old one is gone by then, and no other serves in its place.
 const ABSENCE_OF_NEW_MAX: Duration = Duration::from_secs(60);
@@ -56,7 +56,7 @@ pub(super) struct Done {
     /// What the wanted template waits for.
     pub(super) waits: Option<Refusal>,
     /// What to say of a pod that the cluster does not create.
-    pub(super) absence: Option<String>,
+    pub(super) absence: Option<Refusal>,
 }
 
 impl Done {
@@ -138,11 +138,16 @@ pub(super) async fn ensure(
         }
     }
     keep_restarted_at(&mut template, set);
+    // The annotation is no part of the hash, and by itself it is not worth a restart: it comes with the next rollout.
+    let rolls_anyway = view.memory.template.as_ref().is_some_and(|known| *known != wanted);
+    if rolls_anyway || note(&live(set), DEFAULT_CONTAINER).is_some() {
+        name_default_container(&mut template);
+    }
     let mut staying: Vec<_> = observed.pods.iter().filter(|pod| pod.ordinal < pods).cloned().collect();
     // Of pods that are equally broken, the roll takes the first.
     staying.sort_by_key(|pod| observed.loses_volume(pod.ordinal));
     time_held_back(context, model, &view.update, &mut staying);
-    let absence = absence(context, model, &staying, pods);
+    let absence = absence::find(context, model, set, &staying, &observed.claims, pods).await;
     let roller = Roller {
         context,
         broker,
@@ -170,24 +175,6 @@ fn time_held_back(context: &Context, model: &Model<'_>, revision: &str, pods: &m
     }
     let since = context.clock.now() - context.held_back.waits(&model.key()).since.elapsed();
     held_back.into_iter().for_each(|pod| pod.since = pod.since.max(since));
-}
-
-/// A pod that the cluster does not create.
-struct Absence {
-    /// What to say of it.
-    message: String,
-    /// For how long a pod has lacked.
-    time: Duration,
-}
-
-/// Notes whether a pod lacks, and tells of it once that lasts.
-fn absence(context: &Context, model: &Model<'_>, staying: &[PodView], pods: i32) -> Option<Absence> {
-    let Some(ordinal) = roll::absent(staying, pods) else {
-        context.absences.forget(&model.key());
-        return None;
-    };
-    let time = context.absences.waits(&model.key()).since.elapsed();
-    (time > ABSENCE_UNTOLD).then(|| Absence { message: roll::not_created(model.name, ordinal), time })
 }
 
 /// One look at a StatefulSet that is there and stays.
@@ -257,7 +244,7 @@ impl Roller<'_> {
             end_turn(context, &model.key()).await;
         }
         applied?;
-        let absence = self.absence.as_ref().map(|absence| absence.message.clone());
+        let absence = self.absence.as_ref().map(|absence| absence.cause.clone());
         Ok(Done { step, given_up: memory.refused.map(|refused| refused.why), waits, absence })
     }
 
@@ -281,7 +268,7 @@ impl Roller<'_> {
         let patience =
             if self.view.open && self.pods < REPLACING_PODS { ABSENCE_OF_NEW_MAX } else { roll::PATIENCE };
         let given_up = self.absence.as_ref().filter(|absence| absence.time > patience);
-        let given_up = given_up.map(|absence| absence.message.as_str());
+        let given_up = given_up.map(|absence| absence.cause.message.as_str());
         match roll::step(view, &self.staying, self.pods, &self.wanted, given_up, self.context.clock.now()) {
             Step::Wait => self.make_room(view).unwrap_or(Step::Wait),
             step => step,
@@ -587,9 +574,10 @@ async fn create(
     model: &Model<'_>,
     observed: &Observed,
     pods: i32,
-    template: PodTemplateSpec,
+    mut template: PodTemplateSpec,
     wanted: String,
 ) -> Result<Done, Error> {
+    name_default_container(&mut template);
     // Its revision becomes the one to go back to. A pod that tries another one is younger.
     let around = match observed.pods.iter().min_by_key(|pod| (!pod.ready, pod.created)) {
         Some(pod) => revision(context, model.namespace, &pod.revision).await?,
@@ -662,6 +650,12 @@ fn keep_broker_image(template: &mut PodTemplateSpec, of: &PodTemplateSpec) {
     if let Some((broker, kept)) = broker.zip(broker_image(of)) {
         broker.image = Some(kept.clone());
     }
+}
+
+/// Has `kubectl logs` and `kubectl exec` choose the broker, also if a sidecar is injected before it.
+fn name_default_container(template: &mut PodTemplateSpec) {
+    let annotations = template.metadata.get_or_insert_default().annotations.get_or_insert_default();
+    annotations.entry(DEFAULT_CONTAINER.into()).or_insert_with(|| names::CONTAINER.into());
 }
 
 fn keep_restarted_at(template: &mut PodTemplateSpec, set: &StatefulSet) {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use cmq_crds::annotation::{ALLOW_REMOVAL, BROKER_NAME};
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::{Broker, OwnBrokerSpec, Queue};
 use kube::api::{Patch, PatchParams};
@@ -16,9 +17,9 @@ use crate::labels::{
     ADOPT, FIELD_MANAGER, FINISH_UPGRADE, FORCE_NEW_CLUSTER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT,
     REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES, is_on, is_paused,
 };
-use crate::namespaces;
 use crate::reason::Reason;
 use crate::verdict::{ChildError, Verdict};
+use crate::{common_metadata, namespaces};
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
 const PASSED_ON: [&str; 8] = [
@@ -43,9 +44,12 @@ fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Bro
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&broker.name_any()));
     // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
-    for (name, value) in PASSED_ON.iter().filter_map(|name| queue.annotations().get_key_value(*name)) {
+    // The Broker asks for consent only when it adopts volumes. Its spec is reviewed as a part of the Queue.
+    let passed_on = PASSED_ON.into_iter().chain(is_on(queue, ADOPT).then_some(ALLOW_REMOVAL));
+    for (name, value) in passed_on.filter_map(|name| queue.annotations().get_key_value(name)) {
         broker.annotations_mut().insert(name.clone(), value.clone());
     }
+    common_metadata::add(wanted, &mut broker.metadata);
     broker
 }
 
@@ -58,6 +62,7 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
     share_spec(context, queue).await?;
     let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
     let present = brokers.get_opt(&queue.own_broker_name()).await?;
+    let is_leaving = present.as_ref().is_some_and(|broker| broker.metadata.deletion_timestamp.is_some());
     let present = present.filter(|broker| is_own(queue, broker));
     let desired = build(queue, wanted, present.as_ref());
     if present.as_ref().is_some_and(|present| shards::count(present) < desired.spec.shards) {
@@ -73,8 +78,13 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
         Err(error @ ApplyError::Leaving { .. }) => {
             Err(ChildError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
         }
+        Err(error @ ApplyError::NotOurs { .. }) if is_leaving => {
+            Err(ChildError::Verdict(Verdict::waiting(Reason::BrokerDeleting, error.to_string())))
+        }
         Err(error @ ApplyError::NotOurs { .. }) => {
-            Err(ChildError::Verdict(Verdict::user_error(Reason::NameConflict, error.to_string())))
+            let detail =
+                format!("{error}; the annotation {BROKER_NAME} gives this Queue's Broker another name");
+            Err(ChildError::Verdict(Verdict::user_error(Reason::NameConflict, detail)))
         }
         Err(ApplyError::Api(error)) => Err(ChildError::of_write(error)),
     }
