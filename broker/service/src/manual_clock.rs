@@ -31,8 +31,11 @@ pub(crate) async fn advance(service: &Service, by_ms: u64) -> Result<u64, Advanc
     let now_ms = core.clock().0;
     let end_ms = now_ms.saturating_add(by_ms);
     if let Err(error) = walk(service, now_ms, end_ms).await {
-        // The caller counts on the new time, and can wait for the rest with an advance of zero.
-        _ = core.node.advance(end_ms - core.clock().0).await;
+        // The caller counts on the new time, and can wait for the rest with an advance of zero. Only ticks would be missed for good.
+        for stop_ms in schedules::stops(service, core.clock().0, end_ms).into_iter().chain([end_ms]) {
+            _ = core.node.advance(stop_ms.saturating_sub(core.clock().0)).await;
+            _ = timeout(ADVANCE_WITHIN, schedules::send_due_ticks(service)).await;
+        }
         return Err(error);
     }
     Ok(end_ms)

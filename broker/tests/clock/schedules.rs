@@ -96,3 +96,18 @@ fn misses_are_reported_and_a_restored_backup_repeats_nothing() {
         assert!(page.lines().any(|line| line == series), "{series}");
     }
 }
+
+#[test]
+fn an_endpoint_that_never_responds_costs_no_tick() {
+    let (place, silent) = (tempfile::tempdir().unwrap(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let broker = start(&place.path().join("data"));
+    let endpoint = format!("http://{}/", silent.local_addr().unwrap());
+    call(&broker, "Action=CreateTopic&topicName=t");
+    call(
+        &broker,
+        &format!("Action=Subscribe&topicName=t&subscriptionName=s&protocol=http&endpoint={endpoint}"),
+    );
+    call(&broker, "Action=PublishMessage&topicName=t&msgBody=m");
+    assert!(broker.order("/api/v1/clock?advance=90m").1.contains("still_due"));
+    await_messages(&broker, 90);
+}
