@@ -16,7 +16,8 @@ use condition::Condition;
 const KEYS_MAX: usize = 5;
 /// Maximum of [`Node::complexity`].
 const COMPLEXITY_MAX: usize = 150;
-/// Maximum number of patterns in the lists of `anything-but`. The complexity leaves them out, yet each may read the whole message.
+/// Maximum number of patterns in the lists of `anything-but`, counted once for each branch that has them. The complexity leaves them out,
+/// yet each may read the whole message.
 const LISTED_PATTERNS_MAX: usize = 150;
 /// Maximum length of a key together with those that it is nested in. Every field stores its whole path.
 const PATH_BYTES_MAX: usize = 1_024;
@@ -89,10 +90,16 @@ impl Policy {
             return Err(invalid(format!("Filter policy can not have more than {KEYS_MAX} keys")));
         }
         let root = top.object(&members)?;
-        if root.complexity() > COMPLEXITY_MAX || root.listed_patterns() > LISTED_PATTERNS_MAX {
-            return Err(invalid("Filter policy is too complex"));
+        let too_complex = || Err(invalid("Filter policy is too complex"));
+        if root.complexity() > COMPLEXITY_MAX {
+            return too_complex();
         }
-        Ok(Some(Self { branches: Branch::all_of(&root), root }))
+        let branches = Branch::all_of(&root);
+        let of_branches: usize = branches.iter().flatten().map(Branch::listed_patterns).sum();
+        if of_branches.max(root.listed_patterns()) > LISTED_PATTERNS_MAX {
+            return too_complex();
+        }
+        Ok(Some(Self { branches, root }))
     }
 
     /// Whether a JSON object meets the policy.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::{Field, Node};
+use super::{Condition, Field, Node};
 
 /// A set of the requirements of one branch, by position.
 type Set = u16;
@@ -56,6 +56,10 @@ impl Branch {
 
     fn joined(&self, other: &Self) -> Option<Self> {
         (self.0.len() + other.0.len() <= Set::BITS as usize).then(|| Self([&self.0[..], &other.0].concat()))
+    }
+
+    pub(super) fn listed_patterns(&self) -> usize {
+        self.0.iter().flat_map(|it| &it.field.conditions).map(Condition::listed_patterns).sum()
     }
 
     /// The fields that keep a document from matching.

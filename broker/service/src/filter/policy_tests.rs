@@ -228,3 +228,15 @@ fn a_policy_with_more_keys_than_sns_allows_still_decides() {
         assert!(!matches(&body), "{keys}");
     }
 }
+
+#[test]
+fn a_list_of_patterns_counts_for_each_alternative_beside_it() {
+    let policy = |patterns: usize, alternatives: usize| {
+        let patterns = Vec::from_iter((0..patterns).map(|number| format!("*{number}")));
+        let any = Vec::from_iter((0..alternatives).map(|number| serde_json::json!({ "b": [number] })));
+        let policy = serde_json::json!({ "a": [{ "anything-but": { "wildcard": patterns } }], "$or": any });
+        cmq_base::filter_policy::Policy::on_body(&policy.to_string())
+    };
+    assert!(policy(75, 2).is_ok());
+    assert!(policy(75, 3).is_err());
+}
