@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::current::Broker;
+use cmq_crds::current::{Broker, CommonMetadata};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -60,7 +60,7 @@ where
     write_labelled(api, owner, labels::of_children(broker), read, wanted).await
 }
 
-/// [`write()`] for a Secret that belongs to `broker`, with its `spec.commonMetadata`.
+/// [`write()`] for a Secret that belongs to `broker`. Its `spec.commonMetadata` does not reach the namespaces of other teams.
 pub(crate) async fn write_for(
     api: &Api<Secret>,
     owner: &impl Resource<DynamicType = ()>,
@@ -68,7 +68,8 @@ pub(crate) async fn write_for(
     read: Option<&Secret>,
     mut wanted: Wanted,
 ) -> kube::Result<()> {
-    let mut common = common_metadata::of(&broker.spec);
+    let is_local = owner.meta().namespace == broker.metadata.namespace;
+    let mut common = if is_local { common_metadata::of(&broker.spec) } else { CommonMetadata::default() };
     common.labels.extend(labels::of_children(&broker.name_any()));
     wanted.annotations.extend(common.annotations.into_iter().map(|(key, value)| (key, Some(value))));
     write_labelled(api, owner, common.labels, read, wanted).await
