@@ -36,6 +36,8 @@ const ALWAYS_FOLLOWED: [&str; 9] = [
 ];
 /// Blocks that say who gets in. They follow the new spec too, unless it lacks them altogether, which is probably a part of the slip.
 const FOLLOWED_IF_WRITTEN: [&str; 5] = ["access", "tls", "allowedNamespaces", "networkPolicy", "push"];
+/// Fields of a Queue for which a lower value needs consent too.
+const TIMES: [&str; 2] = ["retentionSeconds", "rewindSeconds"];
 /// Blocks of a Queue's spec whose types drop a written default, such as `push.paused: false`. The guards tell that from an omission.
 const KEPT_AS_WRITTEN: [&str; 2] = ["/broker/backup", "/broker/push"];
 
@@ -79,7 +81,13 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     let previous = recorded.as_ref().filter(|_| is_live(kind, object));
     // An object that has not been declared has had no change that could use a consent up.
     let is_declared = object["status"]["attributes"].is_object();
-    let consents = named.iter().filter(|field| !is_declared || !used.contains(*field)).cloned().collect();
+    // But a renamed manifest brings the annotation of its predecessor along.
+    let is_successor = !is_declared && object["status"]["renaming"] == true;
+    if is_successor {
+        used.extend(TIMES.into_iter().filter(|field| named.contains(*field)).map(str::to_owned));
+    }
+    let is_fresh = |field: &&String| !(is_declared || is_successor) || !used.contains(*field);
+    let consents = named.iter().filter(is_fresh).cloned().collect();
     let mut held = None;
     if let Some(previous) = previous.and_then(|it| serde_json::from_str(&it.spec).ok()) {
         let authorship = Authorship::new(&object["metadata"], managed_fields);

@@ -133,7 +133,9 @@ impl Declarable for Queue {
         let is_applied = declare::is_applied(&verdict);
         if !is_applied {
             declare::enforce_grants(context, queue, &mut verdict).await;
-        } else if let Some(missed) = missed_rename::find(context, queue).await? {
+        } else if verdict.reason != AnyReason::ConsentRequired
+            && let Some(missed) = missed_rename::find(context, queue).await?
+        {
             verdict = missed;
         }
         let is_on_broker = is_applied || was_declared(queue);
@@ -146,6 +148,7 @@ impl Declarable for Queue {
 
     /// Leaves the count of failures as it is.
     async fn pause(queue: &InForce<Self>, context: &Context) -> kube::Result<Duration> {
+        context.deadlines.forget(&Key::of(queue));
         let status = status::paused(queue, seen_broker(queue, context).as_deref(), context.clock.now());
         match reconcile::write_status(queue, context, &with_schedules(queue, context, status)).await {
             // A report of this refusal would replace the conditions, which alone record that the paused spec is in force.
@@ -281,10 +284,6 @@ async fn advance(
     if declare::is_applied(&outcome.verdict) {
         return Ok((held.unwrap_or(outcome.verdict), Some(broker)));
     }
-    // A grace period runs only while the status announces it.
-    if held.is_some() {
-        context.deadlines.forget(&Key::of(queue));
-    }
     Ok((outcome.verdict, Some(broker)))
 }
 
@@ -299,6 +298,10 @@ async fn report(
 ) -> kube::Result<Duration> {
     let deleting = is_deleting(queue);
     let key = Key::of(queue);
+    // A grace period runs only while the status announces it.
+    if verdict.reason != AnyReason::ConsentRequired {
+        context.deadlines.forget(&key);
+    }
     let failures = &context.queue_failures;
     let found = Found {
         verdict,

@@ -70,10 +70,12 @@ pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
     let has_broker = |other: &InForce<Queue>| {
         queue.has_own_broker() && inheritance::owns(context, other, &broker_of(queue))
     };
-    let holder = succession::predecessor(queue, context)
-        .or_else(|| queue.namesakes(context).into_iter().find(has_broker))?;
+    let (holder, outlook) = match succession::predecessor(queue, context) {
+        Some(holder) => (holder, "this Queue takes over when that one is deleted"),
+        None => (queue.namesakes(context).into_iter().find(has_broker)?, "cannot hand its messages over"),
+    };
     let mut detail = format!(
-        "Queue {} has the name {} on Broker {}, and this Queue takes over when that one is deleted",
+        "Queue {} has the name {} on Broker {}, and {outlook}",
         Key::of(&holder),
         queue.wire_name(),
         broker_of(&holder)

@@ -121,6 +121,34 @@ fn a_successor_with_a_shorter_retention_waits_too() {
     });
 }
 
+#[test]
+fn a_used_consent_does_not_count_again_for_a_successor() {
+    with_filled_queue(async |world| {
+        allow_removal(world, "Queue", "orders", "retentionSeconds");
+        orders(world, 604_800);
+        sleep(Duration::from_secs(5)).await;
+        let spec = json!({ "brokerRef": { "name": "bus" }, "queueName": "orders", "retentionSeconds": 60 });
+        queue(world, "new", spec);
+        allow_removal(world, "Queue", "new", "retentionSeconds");
+        delete(world, "Queue", "orders");
+        sleep(Duration::from_secs(500)).await;
+        assert_eq!(condition(world, "Queue", "new", "Reconciling"), "True ConsentRequired");
+        assert_eq!(in_force(world), 604_800);
+    });
+}
+
+#[test]
+fn a_pause_does_not_use_up_the_grace_period() {
+    with_filled_queue(async |world| {
+        orders(world, 60);
+        is_held(world).await;
+        annotate(world, "Queue", "orders", "cmq.dev/paused", json!("true"));
+        sleep(Duration::from_secs(900)).await;
+        annotate(world, "Queue", "orders", "cmq.dev/paused", json!("false"));
+        is_held(world).await;
+    });
+}
+
 fn with_filled_queue(test: impl AsyncFnOnce(&World)) {
     simulated(async {
         let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
