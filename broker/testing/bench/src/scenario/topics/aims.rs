@@ -122,10 +122,13 @@ async fn outbox_drain(bench: &Bench) -> Result<Vec<(f64, f64)>> {
         call(&mut Connection::open(broker.client).await?, "DeleteQueue", &delete).await?;
         bench.load(&broker, copies(bench), |seed| Publish::new("events", 1, seed)).await?;
         create_target(&broker, &queue).await?;
-        post(admin_port(&broker)?, "clock?advance=60s").await?;
-        let (first, start) = (wait_for(&broker, &queue, 1).await?, Instant::now());
-        wait_for(&broker, &queue, copies(bench)).await?;
-        Ok(copies(bench).saturating_sub(first) as f64 / start.elapsed().as_secs_f64())
+        let rate = async {
+            let (first, start) = (wait_for(&broker, &queue, 1).await?, Instant::now());
+            wait_for(&broker, &queue, copies(bench)).await?;
+            Ok(copies(bench).saturating_sub(first) as f64 / start.elapsed().as_secs_f64())
+        };
+        // The advance returns only after the drain, or with `still_due` during a long one.
+        tokio::join!(post(admin_port(&broker)?, "clock?advance=60s"), rate).1
     };
     let work = |seed| Send::of(cmq::body, Protocol::Sqs(sqs::Form::Json), "sent", TEN, seed);
     let send = async || Ok(bench.load(&broker, copies(bench) / TEN.messages as u64, work).await?.rate());
