@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn only_a_clear_response_deletes_messages() {
         let message = |id| json!({ "MessageId": id, "Body": "", "ReceiptHandle": "" });
-        let batch: Vec<Message> = serde_json::from_value(json!([message("a"), message("b")])).unwrap();
+        let batch: Vec<Message> = serde_json::from_value(json!([message("id-a"), message("id-b")])).unwrap();
         let failed = |response: &str| failed_ids(response.as_bytes(), &batch).ok();
         for success in [
             "",
@@ -124,13 +124,13 @@ mod tests {
             assert_eq!(failed(success), Some(vec![]), "{success}");
         }
         for partial in [
-            r#"{"batchItemFailures":[{"itemIdentifier":"b"}]}"#,
-            r#"{"BatchItemFailures":[{"ItemIdentifier":"b"}]}"#,
+            r#"{"batchItemFailures":[{"itemIdentifier":"id-b"}]}"#,
+            r#"{"BatchItemFailures":[{"ItemIdentifier":"id-b"}]}"#,
         ] {
-            assert_eq!(failed(partial), Some(vec!["b".into()]), "{partial}");
+            assert_eq!(failed(partial), Some(vec!["id-b".into()]), "{partial}");
         }
         for list in [
-            r#"["a"]"#,
+            r#"["id-a"]"#,
             "{}",
             "[{}]",
             r#"[{"itemIdentifier":null}]"#,
