@@ -16,14 +16,15 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     scene.settle("queue", SCHEDULED, READY_MAX_SECONDS)?;
     declare_schedule(scene, "61 * * * *")?;
     scene.wait_for_reason("queue", SCHEDULED, "Invalid", READY_MAX_SECONDS)?;
-    for seconds in [9, 7, 5] {
-        let spec = json!({ "visibilityTimeoutSeconds": seconds, "retentionSeconds": 86_400 + seconds });
+    // Retention only rises: a lower value would wait for its grace period.
+    for (seconds, retention) in [(9, 400_000), (7, 500_000), (5, 600_000)] {
+        let spec = json!({ "visibilityTimeoutSeconds": seconds, "retentionSeconds": retention });
         scene.kubectl.patch("queue", QUEUE, &json!({ "spec": spec }))?;
         let (took, _) = scene.settle("queue", QUEUE, READY_MAX_SECONDS)?;
         check::fact(format!("in sync {:.1} s after the change", took.as_secs_f64()));
         let attributes = wire::attributes(&scene.kubectl, QUEUE, QUEUE)?.unwrap_or_default();
         check::same("visibilityTimeout", &json!(seconds), &attributes["visibilityTimeout"])?;
-        check::same("msgRetentionSeconds", &json!(86_400 + seconds), &attributes["msgRetentionSeconds"])?;
+        check::same("msgRetentionSeconds", &json!(retention), &attributes["msgRetentionSeconds"])?;
     }
     // A client may not change what an object declares.
     let change = [("queueName", QUEUE), ("visibilityTimeout", "60")];

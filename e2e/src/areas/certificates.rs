@@ -34,7 +34,7 @@ pub(super) fn rotate(scene: &Scene<'_>) -> Result<()> {
     scene.settle("broker", QUEUE, 90)?;
 
     // The operator still gets through: what it declares arrives.
-    scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "retentionSeconds": 86_400 } }))?;
+    scene.kubectl.patch("queue", QUEUE, &json!({ "spec": { "retentionSeconds": 400_000 } }))?;
     scene.settle("queue", QUEUE, READY_MAX_SECONDS).map(drop)
 }
 

@@ -19,7 +19,7 @@ pub(super) fn dead(scene: &Scene<'_>) -> Result<()> {
     let load = scene.queue_under_load(json!({}))?;
     scene.release.scale(0)?;
     wait::seconds(10);
-    scene.kubectl.patch("queue", QUEUE, &retention(90_000))?;
+    scene.kubectl.patch("queue", QUEUE, &longer_retention(0))?;
     scene.release.scale(1)?;
     scene.settle("queue", QUEUE, SUCCESSION_MAX_SECONDS)?;
     load.finish("no operator for a while")?.expect_no_failed_call()
@@ -33,7 +33,7 @@ pub(super) fn killed(scene: &Scene<'_>) -> Result<()> {
     for round in 0..8 {
         // What is under way when the operator dies: a change of a queue, a roll, a second queue, one that goes.
         match round % 4 {
-            0 => scene.kubectl.patch("queue", QUEUE, &retention(90_000 + round))?,
+            0 => scene.kubectl.patch("queue", QUEUE, &longer_retention(round))?,
             1 => scene.kubectl.annotate("broker", QUEUE, &format!("cmq.dev/restart-at={round}"))?,
             2 => scene.kubectl.declare("Queue", "second", second.clone())?,
             _ => scene.kubectl.run(&["delete", "queue", "second", "--wait=false"]).map(drop)?,
@@ -58,7 +58,7 @@ pub(super) fn two(scene: &Scene<'_>) -> Result<()> {
     scene.release.kubectl.run(&["delete", "pod", &leader, "--grace-period=0", "--force", "--wait=false"])?;
     let (took, next) = successor(scene, &leader)?;
     check::fact(format!("{next} leads {took:.1} s after {leader} was killed"));
-    scene.kubectl.patch("queue", QUEUE, &retention(90_000))?;
+    scene.kubectl.patch("queue", QUEUE, &longer_retention(0))?;
     scene.settle("queue", QUEUE, READY_MAX_SECONDS)?;
     // One that ends in peace hands over at once.
     scene.release.kubectl.run(&["delete", "pod", &next, "--wait=false"])?;
@@ -89,11 +89,11 @@ pub(super) fn upgraded(scene: &Scene<'_>) -> Result<()> {
     let before = images()?;
     scene.release.upgrade(&[&format!("operator.image.tag={}", scene.flags.next_tag)])?;
     wait::until("only pods of the new image", 60, images, |seen| seen.len() == 1 && *seen != before)?;
-    scene.kubectl.patch("queue", QUEUE, &retention(90_000))?;
+    scene.kubectl.patch("queue", QUEUE, &longer_retention(0))?;
     scene.settle("queue", QUEUE, SUCCESSION_MAX_SECONDS)?;
     scene.release.rollback()?;
     wait::until("only pods of the old image", 60, images, |seen| *seen == before)?;
-    scene.kubectl.patch("queue", QUEUE, &retention(90_001))?;
+    scene.kubectl.patch("queue", QUEUE, &longer_retention(1))?;
     scene.settle("queue", QUEUE, SUCCESSION_MAX_SECONDS)?;
     load.finish("helm upgrade and rollback")?.expect_no_failed_call()?;
     check::same("the pod", &uid, &scene.pod_uid()?)?;
@@ -123,6 +123,7 @@ fn one_after_the_other(scene: &Scene<'_>) -> Result<()> {
     scene.release.upgrade(&[])
 }
 
-fn retention(seconds: u64) -> Value {
-    json!({ "spec": { "retentionSeconds": seconds } })
+/// A change that applies at once. A retention below the default would wait for its grace period.
+fn longer_retention(step: u64) -> Value {
+    json!({ "spec": { "retentionSeconds": 400_000 + step } })
 }
