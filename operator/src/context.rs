@@ -23,6 +23,7 @@ use crate::pki::{IdentityError, Source};
 use crate::queue::counts::Counts;
 use crate::queue::grace::Deadlines;
 use crate::retry::Failures;
+use crate::succession::Handovers;
 use crate::topics::PubSub;
 use crate::wakes::{Key, Wakes};
 use crate::watch::{Cache, Objects, Scope, View};
@@ -118,6 +119,8 @@ pub struct Context {
     pub queue_failures: Failures,
     /// Queues that are being deleted, and whose broker does not answer.
     pub(crate) silences: Failures,
+    /// Renames that are complete, but can still be taken back.
+    pub(crate) handovers: Handovers,
     /// When the changes that drop messages take effect.
     pub(crate) deadlines: Deadlines,
     /// Tells users about changes.
@@ -178,6 +181,7 @@ impl Context {
             without_roles: Failures::default(),
             queue_failures: Failures::default(),
             silences: Failures::default(),
+            handovers: Handovers::default(),
             deadlines: Deadlines::default(),
             client,
             settings,

@@ -209,6 +209,9 @@ async fn try_reconcile<K: Declarable>(
         return Ok(None);
     }
     record_rename(&mut object, context).await?;
+    if let Some(rest) = context.handovers.rest_of_sync::<K>(&object, context) {
+        return Ok(Some(rest));
+    }
     if is_deleting(&object) {
         deletion::finalize(&mut object, context).await
     } else if labels::is_paused(&object) {

@@ -5,12 +5,15 @@
 //! A rename can be taken back, but a deletion cannot. So both objects record `status.renaming` before the handover, and the successor
 //! keeps it until it is declared. An object that is deleted with this record serves on until it has a successor.
 
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_admin::{HandoverKind, HandoverRequest};
 use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
 use serde::Serialize;
+use tokio::time::Instant;
 
 use crate::admin::CallError;
 use crate::consent::{self, InForce};
@@ -21,8 +24,8 @@ use crate::wakes::Key;
 use crate::watch::Watchable;
 use crate::{broker_state, finalizer, naming};
 
-/// How long a deletion waits for the other changes of its sync. Some tools prune before they apply, and `kubectl delete -f` goes in
-/// the order of the file.
+/// How far apart the changes of one sync may be. Some tools prune before they apply, `kubectl delete -f` goes in the order of the
+/// file, and a rollback applies the old objects before it deletes the new ones.
 const SAME_SYNC: Duration = Duration::from_secs(5);
 
 /// A kind whose objects can be renamed.
@@ -52,6 +55,29 @@ pub(crate) trait Renamable: Watchable + Serialize {
 pub(crate) fn rest_of_sync(object: &impl Resource, now: Timestamp) -> Option<Duration> {
     let age = now.duration_since(object.meta().deletion_timestamp.as_ref()?.0).unsigned_abs();
     SAME_SYNC.checked_sub(age).filter(|rest| !rest.is_zero())
+}
+
+/// When the operator first saw each successor without its predecessor, by UID. A restart only makes them wait again.
+#[derive(Debug, Default)]
+pub(crate) struct Handovers(Mutex<HashMap<String, Instant>>);
+
+impl Handovers {
+    /// How much longer a successor waits before it is declared, which ends its rename. A rollback that has just found the predecessor
+    /// does not create it again, so its deletion of the successor must still meet the record.
+    pub(crate) fn rest_of_sync<K: Renamable>(&self, object: &K, context: &Context) -> Option<Duration> {
+        let has_taken_over = object.is_renaming()
+            && !object.is_declared()
+            && !is_deleted(object)
+            && predecessor(object, context).is_none();
+        let uid = object.uid()?;
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !has_taken_over {
+            all.remove(&uid);
+            return None;
+        }
+        let since = all.entry(uid).or_insert_with(Instant::now);
+        SAME_SYNC.checked_sub(since.elapsed()).filter(|rest| !rest.is_zero())
+    }
 }
 
 /// Whether `holder` has on its broker what `other` waits for. Of two namesakes, at most one precedes the other.

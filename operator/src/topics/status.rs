@@ -99,6 +99,12 @@ pub(super) fn of_subscription(
     }
     let generation = subscription.metadata.generation.unwrap_or_default();
     let mut status = with_figures(before, report);
+    // The broker reports a successor from its handover on, but only its own declaration ends the rename.
+    if let Report::Row(reported) = report
+        && (verdict.is_none() || !status.renaming)
+    {
+        status.arn = Some(reported.row.arn.clone());
+    }
     status.renaming &= is_deleting(subscription) || status.arn.is_none();
     status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
     status.observed_generation = Some(generation);
@@ -131,7 +137,6 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
     status.suspended_since = reported.and_then(|it| whole_seconds(it.suspended_since_ms?));
     status.abandoned = reported.and_then(|it| it.abandoned.then_some(true));
     if let Some(reported) = reported {
-        status.arn = Some(reported.row.arn.clone());
         status.dead_lettered = i64::try_from(reported.row.dead_lettered).ok();
         status.dropped = i64::try_from(reported.row.dropped).ok();
         status.missed = i64::try_from(reported.missed).ok().filter(|missed| *missed > 0);

@@ -82,7 +82,7 @@ impl Baseline {
         present.all(|now| now["metadata"]["deletionTimestamp"].is_null() || now["status"]["renaming"] == true)
     }
 
-    /// Writes the old manifests, and then deletes the new ones. Like Helm, it goes on if the API server refuses a change.
+    /// The first half of a rollback: writes the old manifests. Like Helm, it goes on if the API server refuses a change.
     pub(crate) fn restore(&self, world: &World) {
         world.server.write(|store| {
             for old in &self.manifests {
@@ -101,6 +101,12 @@ impl Baseline {
                 }
                 store.create(kind, json!({ "metadata": metadata, "spec": old["spec"] }), "kubectl").unwrap();
             }
+        });
+    }
+
+    /// The second half of a rollback: deletes the new manifests.
+    pub(crate) fn prune(&self, world: &World) {
+        world.server.write(|store| {
             for new in
                 manifests(store).iter().filter(|new| !self.manifests.iter().any(|old| is_namesake(old, new)))
             {

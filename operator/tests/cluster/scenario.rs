@@ -12,6 +12,9 @@ use crate::cluster::{kstatus, truth};
 /// How long the write is awaited after which an act is taken back.
 const REVERT_WITHIN: Duration = Duration::from_secs(20 * 60);
 
+/// How long a rollback of a large release takes from applying the old objects to deleting the new ones.
+const SLOW_ROLLBACK: Duration = Duration::from_secs(3);
+
 /// One thing that a user, or the world, does. Each begins when the cluster is at rest.
 pub(crate) type Act = fn(&World);
 
@@ -126,6 +129,16 @@ impl Scenario {
     ///
     /// What no longer serves at the end.
     pub(crate) fn survives_revert(&self, stages: &[Stage], step: &Plan) -> Result<bool, String> {
+        let came_about = self.survives_rollback(stages, step, Duration::ZERO)?;
+        if came_about && stages[step.act].renames {
+            self.survives_rollback(stages, step, SLOW_ROLLBACK)
+                .map_err(|problem| format!("in a slow rollback, {problem}"))?;
+        }
+        Ok(came_about)
+    }
+
+    /// The operator runs for `gap` between the two halves of the rollback.
+    fn survives_rollback(&self, stages: &[Stage], step: &Plan, gap: Duration) -> Result<bool, String> {
         let baseline = stages[step.act].revert.as_ref().expect("the act can be taken back");
         simulated(async {
             let (world, faults, _stopped) = self.resume(stages, step.act).await;
@@ -136,7 +149,12 @@ impl Scenario {
                 return Ok(false);
             }
             baseline.restore(&world);
-            run_to_rest(&world, &faults, &mut Operator::start(&world, &faults)).await;
+            let mut operator = Operator::start(&world, &faults);
+            if !gap.is_zero() {
+                tokio::time::sleep(gap).await;
+            }
+            baseline.prune(&world);
+            run_to_rest(&world, &faults, &mut operator).await;
             let problems = [self.harm(&world), baseline.missing(&world)].concat();
             if problems.is_empty() { Ok(true) } else { Err(problems.join("\n    ")) }
         })
