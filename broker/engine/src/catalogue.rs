@@ -20,6 +20,7 @@ mod schedules;
 mod shards;
 mod tables;
 mod topics;
+mod trash;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -43,6 +44,7 @@ pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
 pub use shards::Growth;
 pub use topics::{FENCE_NAME, PARKED_PREFIX, TOPICS_ENGINE_VERSION, TopicCommand, TopicPut, TopicRefusal};
+pub use trash::{TrashCause, TrashCommand, TrashEntry};
 
 /// Milliseconds for which a deleted name may be closed at most.
 pub const RECREATE_WAIT_MS_MAX: u64 = 60_000;
@@ -204,8 +206,8 @@ pub struct Catalogue {
     removals: BTreeMap<QueueId, Removal>,
     /// Removals by their revision.
     removed: BTreeMap<u64, QueueId>,
-    /// The latest queue of a name that is gone, as long as its removal is kept.
-    deleted_names: HashMap<Box<str>, QueueId>,
+    /// Removals by their name and stamp.
+    deleted_names: BTreeSet<(Box<str>, u64, QueueId)>,
     /// Shards below this revision need the whole catalogue.
     complete_below: u64,
     revision: u64,
@@ -223,6 +225,7 @@ pub struct Catalogue {
     growths: Vec<Growth>,
     plan: placement::Plan,
     topics: topics::TopicTable,
+    trash: trash::Trash,
     dirty: Dirty,
 }
 
@@ -263,6 +266,9 @@ impl Catalogue {
     fn carry_out(&mut self, command: &CatalogueCommand, caller: Caller<'_>) -> Applied {
         if [command.queue(), command.target()].into_iter().flatten().any(|name| self.is_hidden(name)) {
             return Err(CatalogueRefusal::Missing);
+        }
+        if let Some(command) = command.for_trash().filter(|_| self.engine.has_trash()) {
+            return self.apply_trash(&command);
         }
         match command {
             CatalogueCommand::Topic(command) => self.apply_topic(command),
@@ -363,8 +369,8 @@ impl Catalogue {
                 if self.queues.len() - self.topics.len() >= QUEUES_MAX || self.next_id == u32::MAX {
                     return Err(CatalogueRefusal::TooManyQueues);
                 }
-                let deleted = self.deleted_names.get(name).and_then(|id| self.removals.get(id));
-                let open_ms = deleted.map_or(0, |removal| removal.at_ms.saturating_add(*recreate_wait_ms));
+                let open_ms =
+                    self.deleted_ms(name).map_or(0, |at_ms| at_ms.saturating_add(*recreate_wait_ms));
                 if open_ms > self.stamp_ms {
                     return Err(CatalogueRefusal::RecreatedTooSoon);
                 }
@@ -440,9 +446,16 @@ impl Catalogue {
         self.queues.get(name).cloned().ok_or(CatalogueRefusal::Missing)
     }
 
+    fn entry(&self, id: QueueId) -> Option<&Arc<QueueEntry>> {
+        self.queues.get(self.names.get(&id)?)
+    }
+
     /// Makes a new revision, in which an entry takes the place of the one of its name.
     fn store(&mut self, entry: QueueEntry) -> Applied {
         if let Some(old) = self.queues.get(&entry.name).cloned() {
+            if entry.attributes.closed || entry.tenant() != old.tenant() {
+                self.stop_returns_to(entry.id);
+            }
             self.unlist(&old);
         }
         self.revision += 1;
@@ -486,10 +499,10 @@ impl Catalogue {
             return Err(CatalogueRefusal::Declared(declared.object.clone()));
         }
         if !unbinds || !self.sources.contains_key(&entry.id) {
-            return self.remove(entry);
+            return self.discard(entry);
         }
         self.unbind_sources(entry.id)?;
-        let (id, _) = self.remove(entry)?;
+        let (id, _) = self.discard(entry)?;
         Ok((id, Some(self.reloaded())))
     }
 
@@ -515,6 +528,15 @@ impl Catalogue {
             self.store(QueueEntry { modified_ms: self.stamp_ms, ..entry })?;
         }
         Ok(())
+    }
+
+    /// Removes a queue that may hold messages.
+    fn discard(&mut self, entry: Arc<QueueEntry>) -> Applied {
+        if !self.sources.contains_key(&entry.id) {
+            self.stop_returns_to(entry.id);
+            self.keep_in_trash(&entry, TrashCause::Deleted);
+        }
+        self.remove(entry)
     }
 
     fn remove(&mut self, entry: Arc<QueueEntry>) -> Applied {
@@ -550,7 +572,7 @@ impl Catalogue {
             entry.labels = entry.labels.with_schedules(None);
         }
         match owner.deletion {
-            DeletionPolicy::Delete => return self.remove(old),
+            DeletionPolicy::Delete => return self.discard(old),
             DeletionPolicy::Retain if faults::is_active(Fault::RetainDeletes) => return self.remove(old),
             DeletionPolicy::DeleteIfEmpty if old.attributes.closed => return Ok((Some(old.id), None)),
             DeletionPolicy::DeleteIfEmpty => {

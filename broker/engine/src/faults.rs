@@ -250,7 +250,7 @@ impl TickFault {
     }
 }
 
-/// Bugs of ledgers and retention floors.
+/// Bugs of ledgers, retention floors and the trash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LossFault {
@@ -264,6 +264,14 @@ pub enum LossFault {
     FloorForgotten,
     /// Messages keep their age although a restore was asked to start their retention anew.
     RestoreKeepsAge,
+    /// A shard frees an epoch before it has heard that the trash keeps it.
+    TrashFiledLate,
+    /// A message returns from the trash as a new one, without its age and its past as a dead letter.
+    UndoDropsOrigin,
+    /// Purged messages return although nobody has asked for it.
+    TrashDelivers,
+    /// A shard keeps an epoch that has left the trash.
+    TrashStays,
 }
 
 #[cfg(feature = "test-faults")]

@@ -50,6 +50,19 @@ impl Tally {
     fn plus(self, other: Self) -> Self {
         Self { messages: self.messages + other.messages, latest_ms: self.latest_ms.max(other.latest_ms) }
     }
+
+    /// Saturates, because a command may give any number.
+    pub(crate) fn add(&mut self, messages: u64, latest_ms: u64) {
+        *self = Self { messages: self.messages.saturating_add(messages), latest_ms };
+    }
+
+    pub(crate) fn encode(self, out: &mut Writer) {
+        out.int(self.messages).int(self.latest_ms);
+    }
+
+    pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { messages: from.int()?, latest_ms: from.int()? })
+    }
 }
 
 /// A [`Tally`] for each cause.

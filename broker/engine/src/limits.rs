@@ -82,8 +82,14 @@ pub const DEDUPLICATION_SLACK_MS: u64 = 60_000;
 pub const STEPS_MAX: usize = 1_024;
 /// Lanes whose chunk pages one operation may touch.
 pub const LANES_TOUCHED_MAX: usize = 16;
-/// Changes of the catalogue in one command: every queue, and every removal that is remembered.
-pub const CHANGES_MAX: usize = QUEUES_MAX + TOPICS_MAX + 2 * SUBSCRIPTIONS_MAX + REMOVALS_MAX;
+/// Changes of the catalogue in one command: every queue, every removal that is remembered, and every entry of the trash with its removal.
+pub const CHANGES_MAX: usize =
+    QUEUES_MAX + TOPICS_MAX + 2 * SUBSCRIPTIONS_MAX + REMOVALS_MAX + 2 * TRASH_ENTRIES_MAX;
+
+/// Purges and deletions in the trash during a burst of them, before the older ones have given way.
+///
+/// Beyond it: a purge or deletion cannot be undone.
+pub const TRASH_ENTRIES_MAX: usize = 10_000;
 /// Removals of queues that the catalogue remembers for shards that are behind; a shard further behind gets everything.
 pub const REMOVALS_MAX: usize = 65_536;
 /// Deleted queues of which a shard remembers how many messages they held. Its totals count the earlier ones too.

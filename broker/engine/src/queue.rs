@@ -28,6 +28,7 @@ mod schedules;
 mod send;
 mod stored_bytes;
 mod tables;
+mod trash;
 mod visibility;
 mod watermarks;
 mod work;
@@ -54,7 +55,7 @@ use crate::version::EngineVersion;
 use attempts::Attempt;
 use lanes::Lanes;
 use redrive::Task;
-pub(crate) use rows::capture_contents;
+pub(crate) use rows::{Standing, capture_contents};
 use schedules::Schedules;
 pub(crate) use send::Load;
 pub(crate) use tables::relist;
@@ -101,6 +102,8 @@ pub(crate) enum Cause {
     RedriveOne,
     /// A redrive of the whole queue sends it back, perhaps only if the dead letters of the target still come to this queue.
     RedriveAll { to_sources_only: bool },
+    /// It returns from the trash, and goes on with its old life.
+    Undo,
 }
 
 /// What a receive would get first, for the choice between shards.
@@ -166,6 +169,8 @@ pub(crate) struct Queue {
     /// Number of the latest rewind that was done.
     rewinds_done: u64,
     redrive: Task,
+    /// Where all its messages go. Only an epoch in the trash has one.
+    returns_to: Option<QueueId>,
     deduplication: Deduplication,
     pub(crate) watermarks: Watermarks,
     pub(crate) schedules: Schedules,
@@ -211,6 +216,7 @@ impl Queue {
             rewound: BTreeSet::new(),
             rewinds_done: 0,
             redrive: Task::default(),
+            returns_to: None,
             deduplication: Deduplication::default(),
             watermarks: Watermarks::default(),
             schedules: Schedules::default(),

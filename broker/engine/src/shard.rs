@@ -17,6 +17,7 @@ mod salvage;
 mod stray;
 mod tick;
 mod transfer;
+mod trash;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,6 +43,7 @@ pub use crate::queue::{Demand, Next, RedriveProgress};
 pub use budget::Admission;
 pub use headroom::Headroom;
 pub use stray::Stray;
+pub use trash::Trashed;
 pub use view::{Counts, Sizes};
 
 /// The state machine of one shard.
@@ -50,6 +52,7 @@ pub struct Shard {
     queues: BTreeMap<QueueId, Queue>,
     /// Queues that are deleted and wait for their rows and bodies to be freed, a bounded step at a time.
     removed: BTreeMap<QueueEpoch, Queue>,
+    trash: trash::Trash,
     due: BTreeSet<(u64, QueueId)>,
     /// Revision of the catalogue that this shard has.
     revision: u64,
@@ -85,6 +88,7 @@ struct Prepared {
     /// The pages that would have been asked for, but were closed a moment before.
     closed: Pages,
     aged: Vec<(QueueId, LaneId)>,
+    aged_in_trash: Vec<(QueueEpoch, LaneId)>,
     /// Queues with a retention floor that the command has touched.
     floored: BTreeSet<QueueId>,
 }
@@ -119,7 +123,7 @@ impl Shard {
     }
 
     fn remove_pages(&self, message: &DeliveryId) -> Vec<ChunkKey> {
-        self.queues.get(&message.queue.queue).map(|queue| queue.remove_pages(message)).unwrap_or_default()
+        self.holder(message.queue.queue).map(|queue| queue.remove_pages(message)).unwrap_or_default()
     }
 
     /// Whether a [`Command::Delete`] is of one message without a lease.
@@ -145,18 +149,14 @@ impl Shard {
         for id in queues {
             let lanes_left = LANES_TOUCHED_MAX - self.prepared.aged.len();
             let aged = self.on_queue(id, &Pages::default(), |queue, context| {
-                queue.end_timers(context);
-                queue.forget_deduplication(context);
-                queue.continue_redrive(context);
-                let lanes = queue.aged_lanes(context.stamp_ms, lanes_left);
-                pages.extend(lanes.iter().flat_map(|lane| queue.lane_pages(*lane)));
-                lanes
+                queue.prepare_aging(lanes_left, &mut pages, context)
             });
             self.prepared.aged.extend(aged.into_iter().flatten().map(|lane| (id, lane)));
             if self.prepared.steps_left == 0 {
                 break;
             }
         }
+        pages.extend(self.prefetch_trash());
         pages
     }
 
@@ -169,7 +169,8 @@ impl Shard {
     pub fn apply(&mut self, command: &Command, first_body: BodyRef, pages: &Pages) -> (Outcome, Effects) {
         if self.counted_from.is_none() && self.engine.has_memory_budget() {
             self.counted_from = Some(first_body);
-            self.queues.values_mut().for_each(|queue| queue.reset_stored_bytes(&mut self.dirty));
+            let all = self.queues.values_mut().chain(self.trash.queues.values_mut());
+            all.for_each(|queue| queue.reset_stored_bytes(&mut self.dirty));
         }
         let outcome = match command {
             Command::Catalogue { revision, is_complete, changes } => {
@@ -200,7 +201,7 @@ impl Shard {
             }
             Command::Delete { deliveries, .. } if self.is_unleased(deliveries) => {
                 let (message, has_room) = (&deliveries[0], self.sizes.holes < HOLES_MAX);
-                self.on_queue(message.queue.queue, pages, |queue, context| {
+                self.on_holder(message.queue.queue, pages, |queue, context| {
                     queue.delete_ready(message, has_room, context)
                 })
                 .unwrap_or_else(|| Outcome::Deleted(vec![Deleted::Unknown]))
@@ -224,6 +225,7 @@ impl Shard {
                 for (id, lane) in std::mem::take(&mut self.prepared.aged) {
                     self.on_queue(id, pages, |queue, context| queue.age_lane(lane, context));
                 }
+                self.age_trash(pages);
                 Outcome::Done
             }
             Command::Remove { message } => {
@@ -253,6 +255,9 @@ impl Shard {
             .outcome(&outcome);
         if self.engine.has_ledgers() {
             digest.add(self.removals.all());
+        }
+        if !self.trash.queues.is_empty() {
+            digest.add(self.trash.queues.len() as u64);
         }
         self.hash = digest.0;
         self.dirty.mark(RowKey::Machine);
@@ -306,7 +311,7 @@ impl Shard {
         let mut verdicts = Vec::with_capacity(deliveries.len());
         for of_queue in deliveries.chunk_by(|one, next| one.queue.queue == next.queue.queue) {
             let end = verdicts.len() + of_queue.len();
-            self.on_queue(of_queue[0].queue.queue, pages, |queue, context| {
+            self.on_holder(of_queue[0].queue.queue, pages, |queue, context| {
                 verdicts.extend(of_queue.iter().map(|id| queue.delete(id, stale, context)));
             });
             verdicts.resize(end, Deleted::Unknown);
@@ -438,6 +443,10 @@ impl Shard {
     /// message that is refused by both would be lost.
     fn finish_moves(&mut self) {
         for mut message in std::mem::take(&mut self.prepared.moves) {
+            if message.cause == Cause::Undo {
+                self.finish_return(message);
+                continue;
+            }
             let (from, to, body) = (message.source, message.target, message.slot.body);
             // A single one was checked before it was taken out.
             if let Cause::RedriveAll { to_sources_only } = message.cause {

@@ -41,6 +41,9 @@ pub const OVERLAP_SINCE: u32 = 3;
 /// The first version with [ledgers](crate::ledger) and [retention floors](crate::retention).
 pub const LEDGER_SINCE: u32 = 4;
 
+/// The first version with a [trash](crate::catalogue::TrashEntry).
+pub const TRASH_SINCE: u32 = 4;
+
 const DECLARED_TRACE_SINCE: u32 = 3;
 const DECLARED_ANNOTATIONS_SINCE: u32 = 3;
 const SCHEDULES_SINCE: u32 = 3;
@@ -122,6 +125,10 @@ impl EngineVersion {
     /// Whether queues have ledgers and retention floors. With them come the delete without a lease, and the removal of rewind history.
     pub(crate) fn has_ledgers(&self) -> bool {
         self.number >= LEDGER_SINCE
+    }
+
+    pub(crate) fn has_trash(&self) -> bool {
+        self.number >= TRASH_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

@@ -10,6 +10,7 @@ mod replicas;
 mod rules;
 mod sqs_rules;
 mod topics;
+mod trash;
 
 use std::collections::{BTreeMap, BTreeSet};
 

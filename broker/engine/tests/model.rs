@@ -5,6 +5,7 @@ mod browse;
 mod cases;
 mod reference;
 mod replica;
+mod trash;
 mod workload;
 mod world;
 

@@ -99,6 +99,9 @@ impl PastRedrive {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// The queue exists with these attributes.
+    ///
+    /// From engine version 4 on, a command may have several changes of one queue in a row. The last says what the queue is now. Each of
+    /// the others names an earlier epoch that stays in the trash, and its redrive is the return of that epoch's messages.
     Put {
         /// Its number.
         queue: QueueId,

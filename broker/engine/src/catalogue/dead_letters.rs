@@ -1,8 +1,9 @@
 //! Which links to dead-letter queues are allowed, and how they come back after their target was deleted.
 
 use std::iter::successors;
+use std::sync::Arc;
 
-use super::{Catalogue, Realm};
+use super::{Catalogue, QueueEntry, Realm};
 use crate::attributes::{AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, QueueId};
 
 impl Catalogue {
@@ -40,12 +41,16 @@ impl Catalogue {
         let waiting =
             self.detached.range((Box::from(target), QueueId(0))..=(Box::from(target), QueueId(u32::MAX)));
         let sources = Vec::from_iter(waiting.map(|(_, id)| self.queues[&self.names[id]].clone()));
-        let owner = self.queues.get(target).and_then(|queue| queue.owner.clone());
-        let team = owner.filter(|owner| self.engine.has_tenants() && owner.object.realm == Realm::Cluster);
+        let of_team = |queue: &&Arc<QueueEntry>| {
+            self.engine.has_tenants()
+                && queue.owner.as_ref().is_none_or(|it| it.object.realm == Realm::Cluster)
+        };
+        let team =
+            self.queues.get(target).filter(of_team).and_then(|queue| queue.tenant().map(str::to_owned));
         for source in &sources {
             let Some((_, rule)) = source.labels.detached_dead_letter() else { continue };
             // Any team can declare a freed name, and must not get the dead letters of others by that.
-            let may_bind = team.as_ref().is_none_or(|team| source.tenant() == Some(&*team.object.namespace));
+            let may_bind = team.as_ref().is_none_or(|team| source.tenant() == Some(team));
             let bind = may_bind.then(|| DeadLetterChange::Bind { queue: target.into(), rule });
             // A policy that the new queue cannot serve is removed, so that it does not read as being in force.
             for dead_letter in bind.into_iter().chain([DeadLetterChange::Unbind]) {

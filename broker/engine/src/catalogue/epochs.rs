@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Applied, Caller, Catalogue, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind};
+use super::{
+    Applied, Caller, Catalogue, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind, TrashCause,
+};
 use crate::attributes::QueueKind;
 use crate::faults::{self, Fault};
 use crate::limits::{REDRIVES_MAX, REWINDS_MAX};
@@ -16,6 +18,8 @@ impl Catalogue {
             return Err(CatalogueRefusal::PurgedTooSoon);
         }
         let epoch = old.epoch.checked_add(1).ok_or(CatalogueRefusal::PurgedTooSoon)?;
+        self.stop_returns_to(old.id);
+        self.keep_in_trash(&old, TrashCause::Purged);
         let labels = old.labels.with_dead_copies(false);
         self.store(QueueEntry { epoch, labels, purged_ms: Some(self.stamp_ms), ..QueueEntry::clone(&old) })
     }

@@ -14,6 +14,11 @@ impl Labels {
         self.iter().filter(|(name, _)| !name.starts_with(keys::PREFIX))
     }
 
+    pub(super) fn without_those_of_clients(&self) -> Self {
+        let own = self.iter().filter(|(name, _)| name.starts_with(keys::PREFIX));
+        own.map(|(name, text)| (name.into(), text.into())).collect()
+    }
+
     /// The grants that came with the owner's declaration, in the service's encoding.
     pub fn grants(&self) -> Option<&str> {
         self.get(GRANTS)

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use super::{
     Catalogue, Growth, Labels, MEMBERS_MAX, Owner, PastRedrive, QueueEntry, Redrive, Removal, Rewind, Role,
-    Seat, row_key,
+    Seat, TrashCause, TrashEntry, row_key,
 };
-use crate::attributes::QueueAttributes;
+use crate::attributes::{QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::ledger::Tally;
 use crate::limits::{MEMBER_CHANGES_MAX, REDRIVES_MAX, REWINDS_MAX, SHARDS_MAX};
+use crate::message::QueueEpoch;
 use crate::row::RowKey;
 use crate::version::EngineVersion;
 
@@ -31,7 +33,8 @@ impl Catalogue {
     /// Every row of the state.
     pub fn export(&self) -> Vec<(RowKey, Vec<u8>)> {
         let ids = self.names.keys().chain(self.removals.keys());
-        let keys = ids.map(|id| row_key(*id)).chain([RowKey::Machine]);
+        let keys = ids.map(|id| row_key(*id)).chain(self.trash().map(|entry| entry.row_key()));
+        let keys = keys.chain([RowKey::Machine]);
         let mut rows: Vec<_> = keys.filter_map(|key| Some((key, self.row(&key)?))).collect();
         rows.sort_unstable_by_key(|(key, _)| *key);
         rows
@@ -50,23 +53,15 @@ impl Catalogue {
                 out.u8(self.replication_factor.unwrap_or(0));
                 out.list(&self.plan, |slots, out| _ = out.blob(slots));
                 out.list(&self.member_changes, |stamp_ms, out| _ = out.int(*stamp_ms));
+                if self.trash.is_on || self.trash.evicted != Tally::default() {
+                    self.trash.evicted.encode(out.flag(self.trash.is_on));
+                }
+            }
+            RowKey::Queue(QueueEpoch { queue, epoch: next @ 1.. }) => {
+                self.trash.get(QueueEpoch { queue: *queue, epoch: next - 1 })?.encode(&mut out);
             }
             RowKey::Queue(epoch) => match self.names.get(&epoch.queue) {
-                Some(name) => {
-                    let entry = &self.queues[name];
-                    entry.role.encode(&mut out).int(entry.revision).blob(name.as_bytes());
-                    Owner::encode(entry.owner.as_ref(), &mut out);
-                    out.int(u64::from(entry.shards));
-                    out.int(entry.created_ms).int(entry.modified_ms);
-                    out.int(u64::from(entry.epoch)).int_option(entry.purged_ms).int(entry.rewind_floor_ms);
-                    out.list(&entry.rewinds, Rewind::encode);
-                    Redrive::encode(entry.redrive.as_ref(), &mut out);
-                    entry.labels.encode(&mut out);
-                    entry.attributes.encode(&mut out);
-                    if !entry.past_redrives.is_empty() {
-                        out.list(&entry.past_redrives, PastRedrive::encode);
-                    }
-                }
+                Some(name) => self.queues[name].encode(&mut out),
                 None => {
                     let removal = self.removals.get(&epoch.queue)?;
                     out.u8(REMOVAL).int(removal.revision).blob(removal.name.as_bytes()).int(removal.at_ms);
@@ -101,30 +96,19 @@ impl Catalogue {
                 if !from.is_empty() {
                     self.member_changes = from.list(MEMBER_CHANGES_MAX, Reader::int)?;
                 }
+                if !from.is_empty() {
+                    (self.trash.is_on, self.trash.evicted) = (from.flag()?, Tally::decode(&mut from)?);
+                }
+            }
+            RowKey::Queue(QueueEpoch { queue, epoch: next @ 1.. }) => {
+                let entry = TrashEntry::decode(*queue, &mut from)?;
+                if entry.queue.epoch != next - 1 {
+                    return Err(from.error());
+                }
+                self.trash.insert(entry);
             }
             RowKey::Queue(epoch) if from.rest().first() != Some(&REMOVAL) => {
-                let entry = QueueEntry {
-                    id: epoch.queue,
-                    role: Role::decode(&mut from)?,
-                    revision: from.int()?,
-                    name: from.text()?.into(),
-                    owner: Owner::decode(&mut from)?,
-                    shards: Some(from.int16()?).filter(|shards| *shards > 0).ok_or(from.error())?,
-                    created_ms: from.int()?,
-                    modified_ms: from.int()?,
-                    epoch: from.int32()?,
-                    purged_ms: from.int_option()?,
-                    rewind_floor_ms: from.int()?,
-                    rewinds: from.list(REWINDS_MAX, Rewind::decode)?,
-                    redrive: Redrive::decode(&mut from)?,
-                    labels: Labels::decode(&mut from)?,
-                    attributes: QueueAttributes::decode(&mut from)?,
-                    past_redrives: match from.is_empty() {
-                        true => Vec::new(),
-                        false => from.list(REDRIVES_MAX - 1, PastRedrive::decode)?,
-                    },
-                };
-                self.list(Arc::new(entry));
+                self.list(Arc::new(QueueEntry::decode(epoch.queue, &mut from)?));
             }
             RowKey::Queue(epoch) => {
                 from.u8()?;
@@ -135,5 +119,64 @@ impl Catalogue {
             _ => return Err(from.error()),
         }
         from.end()
+    }
+}
+
+impl QueueEntry {
+    /// Must come last in its row.
+    fn encode(&self, out: &mut Writer) {
+        self.role.encode(out).int(self.revision).blob(self.name.as_bytes());
+        Owner::encode(self.owner.as_ref(), out);
+        out.int(u64::from(self.shards));
+        out.int(self.created_ms).int(self.modified_ms);
+        out.int(u64::from(self.epoch)).int_option(self.purged_ms).int(self.rewind_floor_ms);
+        out.list(&self.rewinds, Rewind::encode);
+        Redrive::encode(self.redrive.as_ref(), out);
+        self.labels.encode(out);
+        self.attributes.encode(out);
+        if !self.past_redrives.is_empty() {
+            out.list(&self.past_redrives, PastRedrive::encode);
+        }
+    }
+
+    fn decode(id: QueueId, from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            id,
+            role: Role::decode(from)?,
+            revision: from.int()?,
+            name: from.text()?.into(),
+            owner: Owner::decode(from)?,
+            shards: Some(from.int16()?).filter(|shards| *shards > 0).ok_or(from.error())?,
+            created_ms: from.int()?,
+            modified_ms: from.int()?,
+            epoch: from.int32()?,
+            purged_ms: from.int_option()?,
+            rewind_floor_ms: from.int()?,
+            rewinds: from.list(REWINDS_MAX, Rewind::decode)?,
+            redrive: Redrive::decode(from)?,
+            labels: Labels::decode(from)?,
+            attributes: QueueAttributes::decode(from)?,
+            past_redrives: match from.is_empty() {
+                true => Vec::new(),
+                false => from.list(REDRIVES_MAX - 1, PastRedrive::decode)?,
+            },
+        })
+    }
+}
+
+impl TrashEntry {
+    fn encode(&self, out: &mut Writer) {
+        out.int(self.id).flag(self.cause == TrashCause::Purged).int(self.at_ms);
+        self.queue.encode(out.int_option(self.returns_to.map(|target| target.0.into())));
+    }
+
+    fn decode(queue: QueueId, from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            id: from.int()?,
+            cause: if from.flag()? { TrashCause::Purged } else { TrashCause::Deleted },
+            at_ms: from.int()?,
+            returns_to: from.int32_option()?.map(QueueId),
+            queue: Arc::new(QueueEntry::decode(queue, from)?),
+        })
     }
 }

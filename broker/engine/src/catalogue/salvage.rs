@@ -41,6 +41,7 @@ impl Catalogue {
         let revisions = self.changed.keys().chain(self.removed.keys());
         self.revision = revisions.copied().fold(self.revision, u64::max);
         self.forget_orphans();
+        self.mend_trash();
     }
 
     /// Learns of a queue from one of `shards` shards, unless it is known to be deleted. One that was unknown is called `recovered-` and
@@ -124,6 +125,7 @@ impl Catalogue {
         for entry in self.queues.values_mut().map(Arc::make_mut) {
             entry.epoch = entry.epoch.saturating_add(epochs);
         }
+        self.skip_trash_epochs(epochs);
     }
 
     /// Takes back what its founding had set, after that was lost. The key of receipt handles comes by [`Self::go_on_after_loss`].

@@ -1,5 +1,6 @@
 //! The tables of the catalogue, and what a shard that is behind lacks.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Catalogue, Change, QueueEntry, Removal, row_key};
@@ -45,10 +46,22 @@ impl Catalogue {
     }
 
     pub(super) fn list_removal(&mut self, id: QueueId, removal: Removal) {
-        let latest = self.deleted_names.entry(removal.name.clone()).or_insert(id);
-        *latest = id.max(*latest);
+        self.deleted_names.insert((removal.name.clone(), removal.at_ms, id));
         self.removed.insert(removal.revision, id);
         self.removals.insert(id, removal);
+    }
+
+    pub(super) fn unlist_removal(&mut self, id: QueueId) -> Option<Removal> {
+        let removal = self.removals.remove(&id)?;
+        self.removed.remove(&removal.revision);
+        self.deleted_names.remove(&(removal.name.clone(), removal.at_ms, id));
+        Some(removal)
+    }
+
+    /// When the latest queue of a name was deleted, as long as its removal is remembered.
+    pub(super) fn deleted_ms(&self, name: &str) -> Option<u64> {
+        let latest = self.deleted_names.range(..=(Box::from(name), u64::MAX, QueueId(u32::MAX))).next_back();
+        latest.filter(|(found, ..)| **found == *name).map(|(_, at_ms, _)| *at_ms)
     }
 
     /// The name and the [tenant](QueueEntry::tenant) of a deleted queue, as long as its removal is remembered.
@@ -63,38 +76,37 @@ impl Catalogue {
         {
             self.complete_below = revision;
             self.dirty.mark(row_key(id));
-            if let Some(removal) = self.removals.remove(&id)
-                && self.deleted_names.get(&removal.name) == Some(&id)
-            {
-                self.deleted_names.remove(&removal.name);
-            }
+            self.unlist_removal(id);
         }
     }
 
     /// What a shard of revision `since` lacks: whether it is the whole catalogue, and the changes in the order of their
-    /// revisions. `limit`, at least 1, bounds the changes unless it is the whole catalogue; the revision that the shard
+    /// revisions. `limit`, at least 1, bounds the queues unless it is the whole catalogue; the revision that the shard
     /// has afterwards comes first.
+    ///
+    /// Each epoch that a queue has in the [trash](Catalogue::trash) is a [`Change::Put`] just before the queue's own change.
     pub fn changes_since(&self, since: u64, limit: usize) -> (u64, bool, Vec<Change>) {
-        let put = |id: &QueueId| {
-            let entry = &self.queues[&self.names[id]];
-            let (epoch, rewinds) = (entry.epoch, entry.rewinds.clone());
-            let (redrive, attributes) = (entry.redrive, entry.attributes_in_force());
-            Change::Put { queue: *id, epoch, rewinds, redrive, attributes }
+        let changes_of = |id: QueueId| {
+            let own = self.entry(id).map_or(Change::Remove { queue: id }, |entry| {
+                let (epoch, rewinds) = (entry.epoch, entry.rewinds.clone());
+                let (redrive, attributes) = (entry.redrive, entry.attributes_in_force());
+                Change::Put { queue: id, epoch, rewinds, redrive, attributes }
+            });
+            self.trash.changes_of(id).chain([own])
         };
         if since < self.complete_below {
-            return (self.revision, true, self.queues.values().map(|entry| put(&entry.id)).collect());
+            let deleted = BTreeSet::from_iter(self.trash().map(|it| it.queue.id).filter(|id| !self.has(*id)));
+            let all = self.queues.values().map(|entry| entry.id).chain(deleted);
+            return (self.revision, true, all.flat_map(changes_of).collect());
         }
-        let after = since + 1..;
-        let puts = self.changed.range(after.clone()).map(|(revision, id)| (*revision, put(id)));
-        let removals =
-            self.removed.range(after).map(|(revision, id)| (*revision, Change::Remove { queue: *id }));
-        let mut changes: Vec<(u64, Change)> = puts.take(limit).chain(removals.take(limit)).collect();
-        changes.sort_unstable_by_key(|(revision, _)| *revision);
-        changes.truncate(limit);
-        let reached = match changes.last() {
-            Some((revision, _)) if changes.len() == limit => *revision,
+        let after = |table| BTreeMap::range(table, since + 1..).take(limit);
+        let mut changed: Vec<(&u64, &QueueId)> = after(&self.changed).chain(after(&self.removed)).collect();
+        changed.sort_unstable();
+        changed.truncate(limit);
+        let reached = match changed.last() {
+            Some((revision, _)) if changed.len() == limit => **revision,
             _ => self.revision,
         };
-        (reached, false, changes.into_iter().map(|(_, change)| change).collect())
+        (reached, false, changed.into_iter().flat_map(|(_, id)| changes_of(*id)).collect())
     }
 }

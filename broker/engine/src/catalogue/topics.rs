@@ -183,9 +183,9 @@ impl Catalogue {
         }
         let parked = subscriptions.iter().chain([&id]).filter_map(|id| self.topics.parked.get(id));
         for dependent in Vec::from_iter(parked.chain(&subscriptions).copied()) {
-            self.remove(self.find_hidden(dependent)?)?;
+            self.discard(self.find_hidden(dependent)?)?;
         }
-        self.remove(entry)
+        self.discard(entry)
     }
 
     fn report(&mut self, id: QueueId, report: &Health) -> Applied {

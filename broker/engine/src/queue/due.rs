@@ -9,6 +9,7 @@
 
 use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
+use crate::chunk::ChunkKey;
 use crate::faults::{self, Fault, LossFault};
 use crate::lane::{Record, Role, State};
 use crate::ledger::RemovalCause;
@@ -222,6 +223,21 @@ impl Queue {
     /// Forgets deduplication ids outside their window, as far as the steps go.
     pub(crate) fn forget_deduplication(&mut self, context: &mut Context<'_>) {
         self.deduplication.forget(context.stamp_ms, self.epoch, context);
+    }
+
+    /// Ends what is due without a chunk page. Returns up to `lanes_max` lanes for [`Queue::age_lane`], and adds their `pages`.
+    pub(crate) fn prepare_aging(
+        &mut self,
+        lanes_max: usize,
+        pages: &mut Vec<ChunkKey>,
+        context: &mut Context<'_>,
+    ) -> Vec<LaneId> {
+        self.end_timers(context);
+        self.forget_deduplication(context);
+        self.continue_redrive(context);
+        let lanes = self.aged_lanes(context.stamp_ms, lanes_max);
+        pages.extend(lanes.iter().flat_map(|lane| self.lane_pages(*lane)));
+        lanes
     }
 
     /// Lanes at whose head something may have to go by now, by a redrive or by its age.

@@ -120,7 +120,11 @@ impl Task {
         self.unmarked.0 < self.unmarked.1
     }
 
-    fn is_running(&self) -> bool {
+    pub(super) fn lift_rate(&mut self) {
+        self.pause_us = 0;
+    }
+
+    pub(super) fn is_running(&self) -> bool {
         self.lanes > 0 || self.has_unmarked()
     }
 
@@ -191,10 +195,15 @@ impl Queue {
             // An overdue dead letter stays while it is behind a younger one. The redrive must move it, and not let it expire at the head.
             self.raise_floor(RetentionFloor::starting_at(context.stamp_ms), context);
         }
-        let is_batched = context.engine.has_memory_budget() && !order.is_stopped;
+        self.mark_lanes(!order.is_stopped, context);
+    }
+
+    /// Says whether the messages that the lanes have now are to leave.
+    pub(super) fn mark_lanes(&mut self, all_leave: bool, context: &mut Context<'_>) {
+        let is_batched = context.engine.has_memory_budget() && all_leave;
         let (first, end) = if is_batched { self.after_batch(0, self.next_lane) } else { (0, 0) };
         self.redrive.unmarked = (first, end);
-        let leaves = |id: LaneId| !order.is_stopped && !(first..end).contains(&id.0);
+        let leaves = |id: LaneId| all_leave && !(first..end).contains(&id.0);
         let changed = self.lanes.iter().filter(|(id, lane)| leaves(**id) || lane.leaves_before > 0);
         for id in Vec::from_iter(changed.map(|(id, _)| *id)) {
             self.mark_lane(id, leaves(id), context);
@@ -224,8 +233,7 @@ impl Queue {
     fn mark_lane(&mut self, id: LaneId, leaves: bool, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         let was_leaving = lane.leaves_before > 0;
-        let has_some = lane.is_stored() && (lane.has_fresh() || lane.returned() + lane.parked() > 0);
-        lane.leaves_before = if has_some && leaves { lane.tail } else { 0 };
+        lane.leaves_before = if leaves && lane.has_some_to_give() { lane.tail } else { 0 };
         let is_leaving = lane.leaves_before > 0;
         self.redrive.lanes = self.redrive.lanes + usize::from(is_leaving) - usize::from(was_leaving);
         if was_leaving || is_leaving {
@@ -271,6 +279,8 @@ impl Queue {
             }
             if self.ages().is_too_old(&slot, role, context.stamp_ms) {
                 self.age_out(id, slot, context);
+            } else if let Some(target) = self.returns_to {
+                self.give_back(id, slot, target, context);
             } else {
                 let Way { target, to_sources_only } = self.redrive.way;
                 self.give_away(id, slot, target, Cause::RedriveAll { to_sources_only }, context);
@@ -345,6 +355,10 @@ fn batch_lanes() -> usize {
 }
 
 impl Lane {
+    pub(super) fn has_some_to_give(&self) -> bool {
+        self.is_stored() && (self.has_fresh() || self.returned() + self.parked() > 0)
+    }
+
     /// The next message that has to leave: the first in its lane. None also when its page is not at hand, or
     /// others of its group are out.
     fn leaving_head(&self, is_fifo: bool, fresh: impl Fn(&Self) -> Option<Slot>) -> Option<(u64, Slot)> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::attempts::Attempt;
 use super::redrive::Task;
 use super::{Lanes, Queue, Schedules, Watermarks};
-use crate::attributes::QueueAttributes;
+use crate::attributes::{QueueAttributes, QueueId};
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::lane::Lane;
@@ -25,9 +25,24 @@ const SCHEDULES_FORMAT: u8 = 5;
 /// Likewise for the ledger and the retention floor, which only engine version 4 has.
 const LEDGER_FORMAT: u8 = 6;
 
+/// Likewise for an epoch in the trash, with the target of its return. Only engine version 4 has any.
+const TRASH_FORMAT: u8 = 7;
+
+/// What an epoch is to its shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    Live,
+    Trashed,
+    /// It only waits for its clean-up.
+    Removed,
+}
+
 impl Queue {
-    pub(crate) fn encode(&self, is_removed: bool) -> Vec<u8> {
-        let mut out = Writer::default();
+    pub(crate) fn encode(&self, standing: Standing) -> Vec<u8> {
+        let (mut out, is_removed) = (Writer::default(), standing == Standing::Removed);
+        if standing == Standing::Trashed {
+            out.u8(TRASH_FORMAT).int_option(self.returns_to.map(|target| target.0.into()));
+        }
         if !self.watermarks.is_empty() {
             self.watermarks.encode(out.u8(WATERMARKS_FORMAT));
         }
@@ -52,11 +67,14 @@ impl Queue {
         out.bytes
     }
 
-    /// Reads a queue row; answers whether the queue is removed and only waits for its clean-up. Its lanes come from rows
-    /// of their own.
-    pub(crate) fn decode(epoch: QueueEpoch, row: &[u8]) -> Result<(Self, bool), DecodeError> {
+    /// Reads a queue row. Its lanes come from rows of their own.
+    pub(crate) fn decode(epoch: QueueEpoch, row: &[u8]) -> Result<(Self, Standing), DecodeError> {
         let mut from = Reader::new(row, "a queue row");
-        let (watermarks, format) = match from.u8()? {
+        let (standing, returns_to, format) = match from.u8()? {
+            TRASH_FORMAT => (Standing::Trashed, from.int32_option()?.map(QueueId), from.u8()?),
+            format => (Standing::Live, None, format),
+        };
+        let (watermarks, format) = match format {
             WATERMARKS_FORMAT => (Watermarks::decode(&mut from)?, from.u8()?),
             format => (Watermarks::default(), format),
         };
@@ -73,20 +91,20 @@ impl Queue {
             EXTENDED_FORMAT => (from.int()?, (from.int()?, from.int()?)),
             _ => return Err(from.error()),
         };
-        let is_removed = from.flag()?;
+        let standing = if from.flag()? { Standing::Removed } else { standing };
         let (next_lane, next_ticket, rewinds_done) = (from.int()?, from.int()?, from.int()?);
         let redrive = Task::decode(&mut from)?;
         let mut queue = Self::new(epoch, QueueAttributes::decode(&mut from)?);
         (queue.redrive, queue.watermarks, queue.schedules) = (redrive, watermarks, schedules);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
-        (queue.ledger, queue.floor) = (ledger, floor);
+        (queue.ledger, queue.floor, queue.returns_to) = (ledger, floor, returns_to);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();
         }
         from.end()?;
         queue.lanes = Lanes::default();
         (queue.next_lane, queue.next_ticket, queue.rewinds_done) = (next_lane, next_ticket, rewinds_done);
-        Ok((queue, is_removed))
+        Ok((queue, standing))
     }
 
     pub(crate) fn restore_lane(&mut self, id: LaneId, row: &[u8]) -> Result<(), DecodeError> {

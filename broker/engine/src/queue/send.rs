@@ -136,7 +136,7 @@ impl Queue {
     /// Stores a message that another queue gave up.
     pub(crate) fn adopt(&mut self, message: &Move, context: &mut Context<'_>) {
         let Slot { body, bytes, .. } = message.slot;
-        let slot = if message.cause == Cause::DeadLetter {
+        let slot = if matches!(message.cause, Cause::DeadLetter | Cause::Undo) {
             message.slot
         } else {
             Slot::new(body, bytes, context.stamp_ms)

@@ -14,6 +14,9 @@ impl Queue {
     /// Brings the tables in line with a lane that was touched. One without messages ends.
     pub(super) fn settle(&mut self, id: LaneId, context: &mut Context<'_>) {
         self.pack(id, context);
+        if self.returns_to.is_some() {
+            self.extend_return(id);
+        }
         context.dirty.mark(RowKey::Lane(self.epoch, id));
         let is_fifo = self.is_fifo();
         let holds_default = self.holds_default_lane();

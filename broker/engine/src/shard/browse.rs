@@ -19,7 +19,7 @@ impl Shard {
         pages: &Pages,
         accept: &mut dyn FnMut(&MessageView) -> bool,
     ) -> Option<Browsed> {
-        Some(self.queues.get(&queue)?.browse(from, visited, bounds, pages, accept))
+        Some(self.holder(queue)?.browse(from, visited, bounds, pages, accept))
     }
 
     /// The blocked groups among `lanes_max` lanes of a FIFO queue, those with the oldest messages first, and where to go on.
@@ -35,7 +35,7 @@ impl Shard {
 
     /// The sequence that the next message of a lane gets.
     pub fn lane_end(&self, queue: QueueId, lane: LaneId) -> Option<u64> {
-        self.queues.get(&queue)?.lane_end(lane)
+        self.holder(queue)?.lane_end(lane)
     }
 
     /// The lane of a message group, where it has messages.

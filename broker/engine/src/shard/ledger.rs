@@ -27,7 +27,8 @@ impl Shard {
     /// Makes each ledger balance with what its queue holds: when ledgers begin, and after a repair has put rows of different times
     /// together.
     pub fn open_ledgers(&mut self) {
-        for queue in self.queues.values_mut().filter(|_| self.engine.has_ledgers()) {
+        let all = self.queues.values_mut().chain(self.trash.queues.values_mut());
+        for queue in all.filter(|_| self.engine.has_ledgers()) {
             queue.open_ledger();
             self.dirty.mark(RowKey::Queue(queue.epoch));
         }
@@ -44,9 +45,9 @@ impl Shard {
     pub(super) fn count_deleted_queue(&mut self, id: QueueId) {
         let held = self.on_queue(id, &Pages::default(), |queue, context| {
             queue.count_all_removed(RemovalCause::QueueDeleted, context);
-            queue.ledger().removals.of(RemovalCause::QueueDeleted).messages
+            queue.counts().0
         });
-        let Some(messages @ 1..) = held else { return };
+        let Some(messages @ 1..) = held.filter(|_| self.engine.has_ledgers()) else { return };
         if self.deleted_queues.len() == DELETED_QUEUES_MAX {
             self.deleted_queues.remove(0);
         }

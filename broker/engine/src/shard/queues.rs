@@ -1,6 +1,7 @@
 //! Which queues a shard has: changes of the catalogue, and freeing what deleted and purged queues left behind.
 //!
-//! Purge raises the queue's epoch. Each shard begins an empty queue, and frees the old one later. A receipt handle names its epoch, so
+//! Purge raises the queue's epoch. Each shard begins an empty queue, and frees the old one later, unless the trash keeps it.
+//! A receipt handle names its epoch, so
 //! that old handles are stale.
 
 use std::collections::BTreeSet;
@@ -28,15 +29,23 @@ impl Shard {
             let named: BTreeSet<QueueId> = changes.iter().map(Change::queue).collect();
             let gone: Vec<QueueId> = self.queues.keys().filter(|id| !named.contains(id)).copied().collect();
             gone.into_iter().for_each(|id| self.delete(id));
+            let erased = Vec::from_iter(self.trash().filter(|epoch| !named.contains(&epoch.queue)));
+            erased.into_iter().for_each(|epoch| self.erase(epoch));
         }
-        for change in changes {
-            match change {
-                Change::Put { queue, epoch, rewinds, redrive, attributes } => {
-                    let epoch = QueueEpoch { queue: *queue, epoch: *epoch };
-                    self.put(epoch, rewinds, redrive.as_ref(), attributes);
-                }
-                Change::Remove { queue } => self.delete(*queue),
+        if self.engine.has_trash() {
+            self.take_with_trash(changes);
+        } else {
+            changes.iter().for_each(|change| self.take_change(change));
+        }
+    }
+
+    pub(super) fn take_change(&mut self, change: &Change) {
+        match change {
+            Change::Put { queue, epoch, rewinds, redrive, attributes } => {
+                let epoch = QueueEpoch { queue: *queue, epoch: *epoch };
+                self.put(epoch, rewinds, redrive.as_ref(), attributes);
             }
+            Change::Remove { queue } => self.delete(*queue),
         }
     }
 
@@ -91,7 +100,7 @@ impl Shard {
 
     /// Tells a queue, and those whose dead letters it takes, which dead-letter queues the shard has, after the queue came,
     /// went or changed. The changes of the catalogue come in parts, and a part may name a queue that comes with the next.
-    fn bind(&mut self, id: QueueId, target_before: Option<QueueId>) {
+    pub(super) fn bind(&mut self, id: QueueId, target_before: Option<QueueId>) {
         if let Some(target) = target_before {
             self.sources.remove(&(target, id));
         }

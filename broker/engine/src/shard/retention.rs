@@ -32,6 +32,9 @@ impl Shard {
         for id in Vec::from_iter(holding.filter(|_| !LossFault::RestoreKeepsAge.is_active())) {
             self.on_queue(id, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
         }
+        for epoch in Vec::from_iter(self.trash()) {
+            self.on_trashed(epoch, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
+        }
     }
 
     /// Lets a dead-letter queue keep a message that was sent at `sent_ms` for as long as `source` would.

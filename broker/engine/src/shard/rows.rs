@@ -9,7 +9,7 @@ use crate::faults::{self, Fault};
 use crate::ledger::{DeletedQueue, Removals};
 use crate::limits::DELETED_QUEUES_MAX;
 use crate::message::{BodyRef, QueueEpoch};
-use crate::queue::{Queue, capture_contents};
+use crate::queue::{Queue, Standing, capture_contents};
 use crate::row::RowKey;
 use crate::version::EngineVersion;
 
@@ -42,7 +42,7 @@ impl Shard {
 
     /// The same for a shard that serves, which must not be held up for long.
     pub fn capture(&self) -> Capture {
-        let mut queues = Vec::from_iter(self.queues.values().chain(self.removed.values()));
+        let mut queues = Vec::from_iter(self.all_epochs());
         queues.sort_unstable_by_key(|queue| queue.epoch);
         let keys = [RowKey::Machine].into_iter().chain(queues.iter().map(|queue| RowKey::Queue(queue.epoch)));
         let rows = Vec::from_iter(keys.filter_map(|key| Some((key, self.row(&key)?))));
@@ -75,13 +75,22 @@ impl Shard {
             | RowKey::Deduplication(epoch, _)
             | RowKey::DeduplicationBlock(epoch, _) => *epoch,
         };
-        let live = self.queues.get(&epoch.queue).filter(|queue| queue.epoch == epoch);
-        let is_removed = live.is_none();
-        let queue = live.or_else(|| self.removed.get(&epoch))?;
+        let (queue, standing) = self.find_epoch(epoch)?;
         match key {
-            RowKey::Queue(_) => Some(queue.encode(is_removed)),
+            RowKey::Queue(_) => Some(queue.encode(standing)),
             _ => queue.row(key),
         }
+    }
+
+    fn all_epochs(&self) -> impl Iterator<Item = &Queue> {
+        self.queues.values().chain(self.trash.queues.values()).chain(self.removed.values())
+    }
+
+    fn find_epoch(&self, epoch: QueueEpoch) -> Option<(&Queue, Standing)> {
+        let live = self.queues.get(&epoch.queue).filter(|queue| queue.epoch == epoch);
+        live.map(|queue| (queue, Standing::Live))
+            .or_else(|| Some((self.trash.queues.get(&epoch)?, Standing::Trashed)))
+            .or_else(|| Some((self.removed.get(&epoch)?, Standing::Removed)))
     }
 
     /// Reads one row of a checkpoint. Rows come in the order of their keys, chunk rows not at all.
@@ -105,12 +114,11 @@ impl Shard {
                 from.end()?;
             }
             RowKey::Queue(epoch) => {
-                let (queue, is_removed) = Queue::decode(*epoch, row)?;
-                if is_removed {
-                    self.removed.insert(*epoch, queue);
-                } else {
-                    self.queues.insert(epoch.queue, queue);
-                }
+                match Queue::decode(*epoch, row)? {
+                    (queue, Standing::Live) => self.queues.insert(epoch.queue, queue),
+                    (queue, Standing::Trashed) => self.trash.queues.insert(*epoch, queue),
+                    (queue, Standing::Removed) => self.removed.insert(*epoch, queue),
+                };
             }
             RowKey::Lane(epoch, lane) => self.restored(epoch).ok_or(ORPHAN)?.restore_lane(*lane, row)?,
             RowKey::Records(epoch, lane, number) => {
@@ -129,20 +137,18 @@ impl Shard {
 
     /// Whether the row of a closed chunk belongs to this state, as far as it was restored: untouched messages lie in it.
     pub fn needs_chunk(&self, key: &ChunkKey) -> bool {
-        let live = self.queues.get(&key.queue.queue).filter(|queue| queue.epoch == key.queue);
-        let queue = live.or_else(|| self.removed.get(&key.queue));
-        queue.is_some_and(|queue| queue.needs_chunk(key))
+        self.find_epoch(key.queue).is_some_and(|(queue, _)| queue.needs_chunk(key))
     }
 
     /// The closed chunks whose rows belong to this state. Looks at every lane.
     pub fn chunks(&self) -> impl Iterator<Item = ChunkKey> {
-        self.queues.values().chain(self.removed.values()).flat_map(Queue::chunks)
+        self.all_epochs().flat_map(Queue::chunks)
     }
 
     fn restored(&mut self, epoch: &QueueEpoch) -> Option<&mut Queue> {
         match self.queues.get_mut(&epoch.queue) {
             Some(queue) if queue.epoch == *epoch => Some(queue),
-            _ => self.removed.get_mut(epoch),
+            _ => self.trash.queues.get_mut(epoch).or_else(|| self.removed.get_mut(epoch)),
         }
     }
 
@@ -158,6 +164,9 @@ impl Shard {
         for id in ids {
             let is_known = self.knows_dead_letter_queue(id);
             self.on_queue(id, &Pages::default(), |queue, _| queue.finish_restore(is_known));
+        }
+        for epoch in Vec::from_iter(self.trash()) {
+            self.on_trashed(epoch, &Pages::default(), |queue, _| queue.finish_restore(false));
         }
     }
 }

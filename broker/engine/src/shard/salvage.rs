@@ -16,10 +16,23 @@ use crate::retention::RetentionFloor;
 impl Shard {
     /// Visits every message, queue by queue, also deleted ones that a rewind could bring back. `chunk` reads a closed chunk;
     /// None: it cannot be read.
-    pub fn survey(&self, mut chunk: impl FnMut(&ChunkKey) -> Option<Chunk>, mut visit: impl FnMut(Seen)) {
+    pub fn survey(&self, chunk: impl FnMut(&ChunkKey) -> Option<Chunk>, visit: impl FnMut(Seen)) {
+        Self::survey_queues(self.queues.values(), chunk, visit);
+    }
+
+    /// The same for the messages in the trash.
+    pub fn survey_trash(&self, chunk: impl FnMut(&ChunkKey) -> Option<Chunk>, visit: impl FnMut(Seen)) {
+        Self::survey_queues(self.trash.queues.values(), chunk, visit);
+    }
+
+    fn survey_queues<'a>(
+        queues: impl Iterator<Item = &'a Queue>,
+        mut chunk: impl FnMut(&ChunkKey) -> Option<Chunk>,
+        mut visit: impl FnMut(Seen),
+    ) {
         let visited = Visited { deleted: true, ..Visited::STORED };
         let bounds = BrowseBounds { found_max: usize::MAX, looks_max: usize::MAX, pages_max: 1, lane: None };
-        for queue in self.queues.values() {
+        for queue in queues {
             let mut from = Some(Place::FIRST);
             let mut pages = Pages::default();
             while let Some(place) = from {
@@ -58,7 +71,7 @@ impl Shard {
 
     /// Makes lanes fit their records, which may be of another time. Only the rows of the shard are right afterwards.
     pub fn mend_lanes(&mut self) {
-        self.queues.values_mut().for_each(Queue::mend_lanes);
+        self.queues.values_mut().chain(self.trash.queues.values_mut()).for_each(Queue::mend_lanes);
     }
 
     /// Its queues, with what they can tell a catalogue that has lost rows.
@@ -66,9 +79,11 @@ impl Shard {
         self.queues.values().map(|queue| (queue.epoch, &queue.attributes, queue.orders_begun()))
     }
 
-    /// Takes all queues of a catalogue, whichever revision the shard had. It begins no rewind and no redrive.
+    /// Takes all queues of a catalogue, whichever revision the shard had. It begins no rewind and no redrive, and keeps no trash.
     pub fn take_whole_catalogue(&mut self, catalogue: &Catalogue) -> Effects {
         let (revision, is_complete, changes) = catalogue.changes_since(0, usize::MAX);
+        let of_each = changes.chunk_by(|one, next| one.queue() == next.queue());
+        let changes = Vec::from_iter(of_each.filter_map(|of_queue| of_queue.last().cloned()));
         for change in &changes {
             if let Change::Put { queue, rewinds, redrive, .. } = change
                 && let Some(queue) = self.queues.get_mut(queue)
@@ -79,12 +94,28 @@ impl Shard {
         self.forget_catalogue();
         self.prepared = Prepared { steps_left: STEPS_MAX, ..Prepared::default() };
         self.take_catalogue(revision, is_complete, &changes);
+        Vec::from_iter(self.trash()).into_iter().for_each(|epoch| self.erase(epoch));
         std::mem::take(&mut self.prepared.effects)
+    }
+
+    /// Turns the epochs of the trash into remains that nobody has asked back, as far as the shard and the catalogue know. Returns how
+    /// many messages they held.
+    pub fn give_up_trash(&mut self, catalogue: &Catalogue) -> u64 {
+        let mut messages = 0;
+        for entry in catalogue.trash().filter(|entry| entry.returns_to.is_none()) {
+            if let Some(queue) = self.trash.queues.get(&entry.epoch()).filter(|it| it.returns_to().is_none())
+            {
+                messages += queue.counts().0;
+                self.erase(entry.epoch());
+            }
+        }
+        messages
     }
 
     /// Frees at once all that waits to be freed, and answers its bodies. `chunk` reads a closed chunk; None: it cannot be read.
     pub fn free_remains(&mut self, mut chunk: impl FnMut(&ChunkKey) -> Option<Chunk>) -> Vec<BodyRef> {
-        self.removed.extend(self.queues.values_mut().map(|queue| (queue.epoch, queue.take_dropped())));
+        let all = self.queues.values_mut().chain(self.trash.queues.values_mut());
+        self.removed.extend(all.map(|queue| (queue.epoch, queue.take_dropped())));
         let mut bodies = Vec::new();
         while self.has_remains() {
             let mut pages = Pages::default();
@@ -120,13 +151,15 @@ impl Shard {
 
     /// Gives every queue the lane that it must have; answers which ones had lost it.
     pub fn ensure_default_lanes(&mut self) -> Vec<QueueId> {
+        self.trash.queues.values_mut().for_each(|queue| _ = queue.ensure_default_lane());
         let queues = self.queues.iter_mut();
         queues.filter_map(|(id, queue)| queue.ensure_default_lane().then_some(*id)).collect()
     }
 
     /// Forgets how far transfers have come. After a loss their sources may use addresses again, and a duplicate is better than a drop.
     pub fn forget_watermarks(&mut self) {
-        self.queues.values_mut().for_each(|queue| queue.watermarks = Default::default());
+        let all = self.queues.values_mut().chain(self.trash.queues.values_mut());
+        all.for_each(|queue| queue.watermarks = Default::default());
     }
 
     /// Lets the shard ask for the whole catalogue at its next start.

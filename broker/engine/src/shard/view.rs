@@ -117,7 +117,7 @@ impl Shard {
 
     /// When something is due next that an [`crate::command::Command::Expire`] would do.
     pub fn next_due_ms(&self) -> Option<u64> {
-        self.due.first().map(|(due_ms, _)| *due_ms)
+        self.due.first().map(|(due_ms, _)| *due_ms).into_iter().chain(self.trash.next_due_ms()).min()
     }
 
     /// What a receive at `stamp_ms` would get first; None: it would find nothing.
@@ -187,9 +187,10 @@ impl Shard {
         })
     }
 
-    /// Bodies that its messages need, also the deleted ones that a rewind can bring back. More may wait to be freed.
+    /// Bodies that its messages need, also those that a rewind or an undo can bring back. More may wait to be freed.
     pub fn bodies(&self) -> u64 {
-        self.queues.values().map(|queue| queue.counts().0 + queue.rewindable()).sum()
+        let all = self.queues.values().chain(self.trash.queues.values());
+        all.map(|queue| queue.counts().0 + queue.rewindable()).sum()
     }
 
     /// The earliest send time in the oldest segment of a queue's rewind history, and the end of that segment. A

@@ -132,10 +132,11 @@ impl Replica {
     /// A repair takes anything else for damage.
     fn assert_each_body_once(&self) {
         let mut bodies = BTreeSet::new();
-        self.shard.survey(
-            |key| self.chunks.get(key).map(|chunk| Chunk::clone(chunk)),
-            |seen| assert!(matches!(&seen, Seen::Message(one) if bodies.insert(one.slot.body)), "{seen:?}"),
-        );
+        let chunk = |key: &ChunkKey| self.chunks.get(key).map(|chunk| Chunk::clone(chunk));
+        let mut note =
+            |seen| assert!(matches!(&seen, Seen::Message(one) if bodies.insert(one.slot.body)), "{seen:?}");
+        self.shard.survey(chunk, &mut note);
+        self.shard.survey_trash(chunk, &mut note);
         assert_eq!(bodies.len() as u64, self.shard.bodies());
     }
 }

@@ -8,7 +8,6 @@ use cmq_engine::browse::{MessageState, MessageView, Seen};
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
-use cmq_engine::shard::Shard;
 use cmq_replication::offline::{GroupImage, QUEUE_IDS_SKIPPED, manual_clock_ms};
 use cmq_storage::offline::Image;
 use cmq_storage::options::KEY_BYTES_MAX;
@@ -55,11 +54,12 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
         shelter: None,
         losses: Losses::default(),
     };
-    for (epoch, attributes, begun) in
-        shards.iter().filter_map(GroupImage::shard).flat_map(Shard::known_queues)
-    {
-        search.keep_queue(epoch, attributes);
-        search.catalogue.keep_orders(epoch.queue, begun);
+    for shard in shards.iter().filter_map(GroupImage::shard) {
+        for (epoch, attributes, begun) in shard.known_queues() {
+            search.catalogue.keep_restored(epoch, shard.revision());
+            search.keep_queue(epoch, attributes);
+            search.catalogue.keep_orders(epoch.queue, begun);
+        }
     }
     // A queue that only a shard knew has brought its dead-letter rule.
     search.catalogue.mend();
@@ -67,7 +67,9 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
         group.look_for_chunks(image);
         let is_held = group.is_held_by(*node);
         let is_damaged = image.may_lack_rows() || !group.damage_found.is_empty();
-        if is_held && (is_damaged || search.finds_repeated_bodies(group)) {
+        if is_held && (is_damaged || search.finds_damaged_trash(group) || search.finds_repeated_bodies(group))
+        {
+            search.give_up_trash(group);
             group.give_up(&BTreeMap::new());
             group.follow(image, search.catalogue);
             if image.may_lack_rows() {
@@ -166,6 +168,23 @@ impl Search<'_> {
         if self.losses.lines.len() < NAMED_MAX {
             let line = line(self);
             self.losses.lines.push(line);
+        }
+    }
+
+    fn finds_damaged_trash(&mut self, group: &GroupImage) -> bool {
+        let is_damaged = !group.has_whole_trash(self.image);
+        let line = format!("messages in the trash of group {} cannot be read", group.id.0);
+        self.losses.saved.extend(is_damaged.then_some(line));
+        is_damaged
+    }
+
+    /// The trash does not outlive the repair of a shard whose rows cannot be trusted. What was on its way back becomes strays.
+    fn give_up_trash(&mut self, group: &mut GroupImage) {
+        let messages = group.machine.shard_mut().map_or(0, |shard| shard.give_up_trash(self.catalogue));
+        if messages > 0 {
+            self.lose(|_| {
+                format!("{messages} messages in the trash of group {}; no undo brings them back", group.id.0)
+            });
         }
     }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, TrashCommand};
 use cmq_engine::chunk::Pages;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
@@ -123,7 +123,7 @@ impl<T: Token> Group<T> {
                 | CatalogueCommand::Rewind { .. }
                 | CatalogueCommand::Redrive { .. }
                 | CatalogueCommand::StopRedrive { .. } => true,
-                _ => false,
+                other => other.for_trash().is_some_and(|it| !matches!(it, TrashCommand::Switch(_))),
             };
             shared.follow_catalogue(catalogue, event);
             let Some(Caller::Client(token)) = callers.next() else { continue };

@@ -150,21 +150,21 @@ impl GroupImage {
         let Machine::Shard(shard) = &self.machine else { return };
         let prefix = self.prefix();
         let put = RefCell::new(put);
-        shard.survey(
-            |key| {
-                let row = self.chunk_row(image, key)?;
-                let chunk = Chunk::decode(&row).ok()?;
-                (put.borrow_mut())(Write::Put(Tree::State, prefix.row(&RowKey::Chunk(*key)), row));
-                Some(chunk)
-            },
-            |seen| {
-                if let Seen::Message(message) = seen
-                    && let Ok(Some(row)) = image.get(Tree::Log, &prefix.body(message.slot.body))
-                {
-                    (put.borrow_mut())(Write::Put(Tree::Log, prefix.body(message.slot.body), row));
-                }
-            },
-        );
+        let put_chunk = |key: &ChunkKey| {
+            let row = self.chunk_row(image, key)?;
+            let chunk = Chunk::decode(&row).ok()?;
+            (put.borrow_mut())(Write::Put(Tree::State, prefix.row(&RowKey::Chunk(*key)), row));
+            Some(chunk)
+        };
+        let put_body = |seen| {
+            if let Seen::Message(message) = seen
+                && let Ok(Some(row)) = image.get(Tree::Log, &prefix.body(message.slot.body))
+            {
+                (put.borrow_mut())(Write::Put(Tree::Log, prefix.body(message.slot.body), row));
+            }
+        };
+        shard.survey(put_chunk, put_body);
+        shard.survey_trash(put_chunk, put_body);
     }
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use cmq_engine::browse::Seen;
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::head::MessageHead;
 use cmq_engine::message::{BodyRef, Slot};
@@ -28,6 +29,16 @@ impl GroupImage {
         self.finished.extend(effects.dead_bodies);
         // Where the rows did not know of the end of a queue, they may not know of messages that left it before. So these are strays.
         self.free_remains(image);
+    }
+
+    /// Whether every message in the trash of a shard can be read.
+    pub fn has_whole_trash(&self, image: &Image) -> bool {
+        let Some(shard) = self.shard() else { return true };
+        let mut is_whole = true;
+        let check =
+            |seen| is_whole &= matches!(seen, Seen::Message(it) if self.body(image, it.slot.body).is_ok());
+        shard.survey_trash(|key| self.chunk(image, key), check);
+        is_whole
     }
 
     /// Frees what deleted and purged queues left behind, and answers its bodies.

@@ -1,0 +1,77 @@
+//! The two ways out of the trash: a deleted queue exists again, or the messages of an entry return to a queue that exists.
+
+use super::{TrashCause, TrashEntry};
+use crate::attributes::{QueueId, QueueKind};
+use crate::catalogue::{Applied, Catalogue, CatalogueRefusal, QueueEntry, Role};
+use crate::limits::{HOME_SLOTS, QUEUES_MAX};
+
+impl Catalogue {
+    pub(super) fn restore_queue(&mut self, entry: &TrashEntry, name: &str) -> Applied {
+        let id = entry.queue.id;
+        if entry.cause != TrashCause::Deleted || entry.queue.role != Role::Queue || self.has(id) {
+            return Err(CatalogueRefusal::Changed);
+        }
+        if self.queues.contains_key(name) {
+            return Err(CatalogueRefusal::NameTaken);
+        }
+        if self.queues.len() - self.topics.len() >= QUEUES_MAX {
+            return Err(CatalogueRefusal::TooManyQueues);
+        }
+        self.check_labels(None, &entry.queue.labels)?;
+        self.stop_returns(|other| other.queue.id == id);
+        self.take_from_trash(entry);
+        self.unlist_removal(id);
+        let queue =
+            QueueEntry { name: name.into(), modified_ms: self.stamp_ms, ..QueueEntry::clone(&entry.queue) };
+        let stored = self.store(queue)?;
+        let target =
+            entry.queue.labels.detached_dead_letter().filter(|(it, _)| self.queues.contains_key(*it));
+        let has_target = target.is_some_and(|(target, _)| self.reattach_sources(target));
+        let has_sources = self.reattach_sources(name);
+        Ok(if has_target || has_sources { (Some(id), Some(self.reloaded())) } else { stored })
+    }
+
+    pub(super) fn start_return(&mut self, entry: &TrashEntry, target: QueueId) -> Applied {
+        let origin = &entry.queue;
+        let is_alike = |it: &QueueEntry| match origin.role {
+            Role::Queue => it.role == Role::Queue,
+            _ => it.role.topic().is_some() && it.parks_for().is_none(),
+        };
+        let found = self.entry(target).filter(|it| is_alike(it) && !it.attributes.closed);
+        let found = found.ok_or(CatalogueRefusal::RedriveTargetMissing)?;
+        if found.tenant() != origin.tenant() || target != origin.id && self.has(origin.id) {
+            return Err(CatalogueRefusal::NameTaken);
+        }
+        if origin.role == Role::Queue && !found.has_homes_of(origin) {
+            return Err(CatalogueRefusal::RedriveKind);
+        }
+        self.put_in_trash(TrashEntry { returns_to: Some(target), ..entry.clone() });
+        self.announce(entry)
+    }
+
+    /// Ends the returns to a queue that is about to be purged, closed, deleted or given to another tenant. What is left stays in the trash.
+    pub(in crate::catalogue) fn stop_returns_to(&mut self, target: QueueId) {
+        self.stop_returns(|entry| entry.returns_to == Some(target));
+    }
+
+    fn stop_returns(&mut self, is_meant: impl Fn(&TrashEntry) -> bool) {
+        let meant = self.trash().filter(|entry| entry.returns_to.is_some() && is_meant(entry));
+        for entry in Vec::from_iter(meant.cloned()) {
+            self.put_in_trash(TrashEntry { returns_to: None, ..TrashEntry::clone(&entry) });
+            // A queue that exists is the target of its own entries, and the caller is about to change it.
+            if !self.has(entry.queue.id) {
+                _ = self.announce(&entry);
+            }
+        }
+    }
+}
+
+impl QueueEntry {
+    /// Whether it can take the messages of `other` on the shards where they are. A FIFO group on two shards would lose its order.
+    fn has_homes_of(&self, other: &Self) -> bool {
+        match [self, other].map(|queue| queue.attributes.kind == QueueKind::Standard) {
+            [false, false] => (0..HOME_SLOTS).all(|group| self.home(Some(group)) == other.home(Some(group))),
+            [one, other] => one && other,
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! What the trash keeps, and where it lets messages go.
+
+#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+
+use cmq_engine::catalogue::TrashCommand::{self, Erase, Evict, Expire, Restore, Return, Switch};
+use cmq_engine::catalogue::{QueueEntry, TrashEntry};
+use cmq_engine::limits::TRASH_ENTRIES_MAX;
+use cmq_engine::version::{EngineVersion, TRASH_SINCE};
+
+use super::*;
+
+struct Site(Catalogue);
+
+impl Site {
+    fn new(engine: u32) -> Self {
+        let mut site = Self(Catalogue::default());
+        site.ok(CatalogueCommand::Raise(EngineVersion { number: engine, program: "test".into() }));
+        _ = site.run(Switch(true));
+        site
+    }
+
+    fn run(&mut self, command: impl Into<CatalogueCommand>) -> CatalogueOutcome {
+        self.0.apply(&command.into(), 1_000).0
+    }
+
+    #[track_caller]
+    fn ok(&mut self, command: impl Into<CatalogueCommand>) -> QueueId {
+        self.run(command).unwrap().unwrap_or(QueueId(0))
+    }
+
+    fn latest(&self) -> TrashEntry {
+        TrashEntry::clone(self.0.trash().max_by_key(|entry| entry.id).unwrap())
+    }
+
+    fn queue(&self, name: &str) -> &QueueEntry {
+        self.0.queues().find(|entry| &*entry.name == name).unwrap()
+    }
+
+    fn declare(&mut self, name: &'static str, namespace: &str) -> QueueId {
+        let mut command = CatalogueCommand::from(Put { mode: PutMode::Declare, ..create(name) });
+        if let CatalogueCommand::Put { owner, labels, .. } = &mut command {
+            (*owner, *labels) = (Some(owner_in(namespace)), labels.with_grants(Some("a/b send")));
+        }
+        self.ok(command)
+    }
+}
+
+fn owner_in(namespace: &str) -> Owner {
+    Owner { object: Realm::Cluster.object(namespace, "q"), deletion: DeletionPolicy::Delete }
+}
+
+#[test]
+fn commands_are_read_as_they_were_written() {
+    let (id, target) = (u64::MAX, QueueId(7));
+    let all: [TrashCommand; 6] = [
+        Switch(true),
+        Restore { id, name: "a.fifo".into() },
+        Return { id, target },
+        Erase { id },
+        Expire { id },
+        Evict { id, messages: 3 },
+    ];
+    all.into_iter()
+        .for_each(|command| assert_eq!(CatalogueCommand::from(command.clone()).for_trash(), Some(command)));
+}
+
+#[test]
+fn nothing_is_kept_by_an_older_engine_or_while_the_trash_is_off() {
+    let (old, mut off) = (Site::new(TRASH_SINCE - 1), Site::new(TRASH_SINCE));
+    off.ok(Switch(false));
+    for mut site in [old, off] {
+        site.ok(create("q"));
+        site.ok(purge("q", 0));
+        site.ok(delete("q"));
+        assert_eq!(site.0.trash().count(), 0);
+    }
+}
+
+#[test]
+fn a_deleted_queue_closes_its_name_and_comes_back_with_its_dead_letter_queue() {
+    for order in [["q", "dead"], ["dead", "q"]] {
+        let mut site = Site::new(TRASH_SINCE);
+        let dead = site.ok(create("dead"));
+        let id = site.ok(Put { dead_letters: Some("dead"), ..create("q") });
+        site.ok(delete("q"));
+        site.ok(delete("dead"));
+        let again = Put { recreate_wait_ms: 60_000, ..create("q") };
+        assert_eq!(site.run(again), Err(CatalogueRefusal::RecreatedTooSoon));
+        for name in order {
+            let entry = site.0.trash().find(|entry| &*entry.queue.name == name).unwrap().id;
+            site.ok(Restore { id: entry, name: name.into() });
+        }
+        let policy = Some(DeadLetterPolicy { queue: dead, rule: COUNT });
+        assert_eq!((site.queue("q").id, site.queue("q").attributes.dead_letter), (id, policy));
+        assert_eq!((site.0.trash().count(), site.0.removed_queue(id)), (0, None));
+    }
+}
+
+#[test]
+fn a_declared_queue_comes_back_undeclared_and_only_to_its_tenant() {
+    let mut site = Site::new(TRASH_SINCE);
+    site.declare("q", "shop");
+    site.ok(CatalogueCommand::Withdraw { name: "q".into(), owner: owner_in("shop"), revision: u64::MAX });
+    let (id, target) = (site.latest().id, site.declare("q", "bank"));
+    assert_eq!(site.run(Return { id, target }), Err(CatalogueRefusal::NameTaken));
+    assert_eq!(site.run(Restore { id, name: "q".into() }), Err(CatalogueRefusal::NameTaken));
+    site.ok(Restore { id, name: "old".into() });
+    let old = site.queue("old");
+    assert_eq!((&old.owner, old.tenant(), old.labels.grants()), (&None, Some("shop"), None));
+}
+
+#[test]
+fn a_return_does_not_give_way_and_ends_when_its_queue_is_purged_or_changes_hands() {
+    let ends: [fn(&mut Site) -> QueueId; 2] =
+        [|site| site.ok(purge("q", 0)), |site| site.declare("q", "bank")];
+    for end in ends {
+        let mut site = Site::new(TRASH_SINCE);
+        let target = site.declare("q", "shop");
+        site.ok(purge("q", 0));
+        let id = site.latest().id;
+        site.ok(Return { id, target });
+        assert_eq!(site.run(Expire { id }), Err(CatalogueRefusal::Changed));
+        assert_eq!(site.run(Evict { id, messages: 5 }), Err(CatalogueRefusal::Changed));
+        end(&mut site);
+        site.ok(Evict { id, messages: 5 });
+        assert_eq!(site.0.trash_evictions().messages, 5);
+    }
+}
+
+#[test]
+fn fifo_messages_return_only_to_a_queue_with_the_same_homes() {
+    let mut site = Site::new(TRASH_SINCE);
+    site.ok(CatalogueCommand::Grow(Growth::to(2)));
+    let fifo = Put { kind: FIFO, ..create("q") };
+    site.ok(fifo.clone());
+    site.ok(delete("q"));
+    let (id, target) = (site.latest().id, site.ok(fifo.clone()));
+    assert_eq!(site.run(Return { id, target }), Err(CatalogueRefusal::RedriveKind));
+    site.ok(delete("q"));
+    let target = site.ok(fifo);
+    site.ok(Return { id, target });
+}
+
+#[test]
+fn a_full_trash_keeps_no_more_and_takes_no_place_of_a_queue() {
+    let mut site = Site::new(TRASH_SINCE);
+    for _ in 0..=TRASH_ENTRIES_MAX.max(QUEUES_MAX) {
+        site.ok(create("q"));
+        site.ok(delete("q"));
+    }
+    assert_eq!(site.0.trash().count(), TRASH_ENTRIES_MAX);
+}

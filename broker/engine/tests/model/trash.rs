@@ -1,0 +1,381 @@
+//! The trash against a naive model: a list of messages for each epoch. A real catalogue decides which epochs there are, and the shard
+//! hears of its changes late and merged. Catalogue and shard crash now and then.
+
+#![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Labels, PutMode, TrashCommand, TrashEntry};
+use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::ledger::RemovalCause;
+use cmq_engine::message::{BodyRef, QueueEpoch};
+use cmq_engine::outcome::Outcome;
+use cmq_engine::row::RowKey;
+use cmq_engine::version::{EngineVersion, TRASH_SINCE};
+use proptest::prelude::*;
+
+use super::config;
+use super::replica::{Replica, Step};
+
+const NAMES: [&str; 2] = ["standard", "ordered.fifo"];
+const HIDDEN_MS: u64 = 5_000;
+
+#[derive(Clone, Debug)]
+enum Op {
+    Send { queue: usize, group: u8, count: usize, is_delayed: bool },
+    Receive { queue: usize, deletes: bool },
+    Create(usize),
+    Purge(usize),
+    Delete(usize),
+    Undo(usize),
+    Erase(usize),
+    Wait(u64),
+    Checkpoint,
+    Crash,
+}
+
+fn ops() -> impl Strategy<Value = Vec<Op>> {
+    let (queue, count) = (0..NAMES.len(), prop_oneof![9 => 1..6_usize, 1 => Just(600)]);
+    let send = (queue.clone(), 0..3_u8, count, prop::bool::weighted(0.2));
+    let op = prop_oneof![
+        6 => send.prop_map(|(queue, group, count, is_delayed)| Op::Send { queue, group, count, is_delayed }),
+        3 => (queue.clone(), any::<bool>()).prop_map(|(queue, deletes)| Op::Receive { queue, deletes }),
+        2 => queue.clone().prop_map(Op::Create),
+        2 => queue.clone().prop_map(Op::Purge),
+        1 => queue.prop_map(Op::Delete),
+        3 => (0..8_usize).prop_map(Op::Undo),
+        1 => (0..8_usize).prop_map(Op::Erase),
+        2 => (0..HIDDEN_MS).prop_map(Op::Wait),
+        1 => Just(Op::Checkpoint),
+        1 => Just(Op::Crash),
+    ];
+    prop::collection::vec(op, 1..60)
+}
+
+#[derive(Clone, Debug)]
+struct Message {
+    body: BodyRef,
+    group: u8,
+    sent_ms: u64,
+    delayed_until_ms: u64,
+    leased_until_ms: u64,
+    /// The moments at which it has returned, each with its entry. Messages of a group that share them have an order.
+    way: Vec<(u64, u64)>,
+}
+
+struct World {
+    catalogue: Catalogue,
+    catalogue_rows: BTreeMap<RowKey, Vec<u8>>,
+    replica: Replica,
+    now_ms: u64,
+    index: u64,
+    model: BTreeMap<QueueEpoch, Vec<Message>>,
+    /// The bodies that the shard has taken and not freed.
+    bodies: BTreeSet<BodyRef>,
+}
+
+impl World {
+    fn new() -> Self {
+        let mut world = Self {
+            catalogue: Catalogue::default(),
+            catalogue_rows: BTreeMap::new(),
+            replica: Replica::new(false),
+            now_ms: 1_000_000,
+            index: 0,
+            model: BTreeMap::new(),
+            bodies: BTreeSet::new(),
+        };
+        let version = EngineVersion { number: TRASH_SINCE, program: "test".into() };
+        world.order(CatalogueCommand::Raise(version.clone()));
+        world.order(TrashCommand::Switch(true));
+        world.apply(Command::Raise(version));
+        (0..NAMES.len()).for_each(|queue| world.run(&Op::Create(queue)));
+        world
+    }
+
+    fn order(&mut self, command: impl Into<CatalogueCommand>) {
+        _ = self.catalogue.apply(&command.into(), self.now_ms);
+    }
+
+    fn step(&mut self, step: &Step) -> Outcome {
+        let (outcome, effects) = self.replica.run(step);
+        effects
+            .dead_bodies
+            .iter()
+            .for_each(|body| assert!(self.bodies.remove(body), "{body:?} is freed twice"));
+        outcome
+    }
+
+    fn apply(&mut self, command: Command) -> Outcome {
+        self.index += 1;
+        let first_body = BodyRef { index: self.index, position: 0 };
+        self.bodies.extend((0..command.bodies()).map(|offset| first_body.later(offset)));
+        self.step(&Step::Apply { command, stamp_ms: self.now_ms, first_body })
+    }
+
+    fn live(&self, name: &str) -> Option<QueueEpoch> {
+        let entry = self.catalogue.queues().find(|entry| &*entry.name == name)?;
+        Some(QueueEpoch { queue: entry.id, epoch: entry.epoch })
+    }
+
+    fn entry(&self, nth: usize) -> Option<TrashEntry> {
+        let count = self.catalogue.trash().count().max(1);
+        self.catalogue.trash().nth(nth % count).map(|entry| TrashEntry::clone(entry))
+    }
+
+    fn run(&mut self, op: &Op) {
+        match *op {
+            Op::Send { queue, group, count, is_delayed } => self.send(NAMES[queue], group, count, is_delayed),
+            Op::Receive { queue, deletes } => _ = self.receive(NAMES[queue], deletes),
+            Op::Create(queue) => {
+                let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
+                let kind = if NAMES[queue].ends_with(".fifo") { fifo } else { QueueKind::Standard };
+                self.order(CatalogueCommand::Put {
+                    name: NAMES[queue].into(),
+                    mode: PutMode::Create,
+                    attributes: QueueAttributes {
+                        kind,
+                        rewind_seconds: 600 * (1 - queue as u32),
+                        ..Default::default()
+                    },
+                    labels: Labels::default(),
+                    dead_letter_queue: None,
+                    sources_max: 0,
+                    owner: None,
+                    recreate_wait_ms: 0,
+                });
+            }
+            Op::Purge(queue) => self.order(CatalogueCommand::Purge { name: NAMES[queue].into(), wait_ms: 0 }),
+            Op::Delete(queue) => {
+                self.order(CatalogueCommand::Delete { name: NAMES[queue].into(), unbinds: false })
+            }
+            Op::Undo(nth) => {
+                let Some(TrashEntry { id, queue, .. }) = self.entry(nth) else { return };
+                match self.live(&queue.name) {
+                    Some(target) => self.order(TrashCommand::Return { id, target: target.queue }),
+                    None => self.order(TrashCommand::Restore { id, name: queue.name.clone() }),
+                }
+            }
+            Op::Erase(nth) => {
+                self.entry(nth).into_iter().for_each(|it| self.order(TrashCommand::Erase { id: it.id }))
+            }
+            Op::Wait(time_ms) => {
+                self.now_ms += time_ms;
+                self.settle();
+                self.step(&Step::CleanUp);
+            }
+            Op::Checkpoint => self.replica.checkpoint(),
+            Op::Crash => self.crash(),
+        }
+    }
+
+    fn crash(&mut self) {
+        self.replica.crash();
+        for (key, row) in self.catalogue.checkpoint() {
+            self.catalogue_rows.remove(&key);
+            self.catalogue_rows.extend(row.map(|row| (key, row)));
+        }
+        let before = std::mem::take(&mut self.catalogue);
+        self.catalogue_rows.iter().for_each(|(key, row)| self.catalogue.restore(key, row).unwrap());
+        assert_eq!(self.catalogue.export(), before.export());
+        assert_eq!(self.catalogue.changes_since(0, usize::MAX), before.changes_since(0, usize::MAX));
+    }
+
+    fn send(&mut self, name: &str, group: u8, count: usize, is_delayed: bool) {
+        self.settle();
+        let Some(epoch) = self.live(name) else { return };
+        let delay_ms = if is_delayed { HIDDEN_MS } else { 0 };
+        let has_group = group > 0 || name.ends_with(".fifo");
+        let message = NewMessage {
+            bytes: 10,
+            delay_ms: Some(delay_ms),
+            group: has_group.then(|| group.to_string().into()),
+            deduplication: None,
+            has_head: false,
+            priority: 0,
+        };
+        let outcome = self.apply(Command::Send { queue: epoch.queue, messages: vec![message; count] });
+        let Outcome::Sent(bodies) = outcome else { panic!("{outcome:?}") };
+        let (sent_ms, delayed_until_ms) = (self.now_ms, self.now_ms + delay_ms);
+        let sent =
+            |body| Message { body, group, sent_ms, delayed_until_ms, leased_until_ms: 0, way: Vec::new() };
+        self.model.entry(epoch).or_default().extend(bodies.into_iter().map(sent));
+    }
+
+    fn receive(&mut self, name: &str, deletes: bool) -> usize {
+        self.settle();
+        let Some(epoch) = self.live(name) else { return 0 };
+        let (queue, visibility_ms) = (epoch.queue, Some(HIDDEN_MS));
+        let outcome = self.apply(Command::Receive {
+            queue,
+            max: 200,
+            max_bytes: 1 << 20,
+            visibility_ms,
+            attempt: None,
+        });
+        let Outcome::Received { deliveries, .. } = outcome else { panic!("{outcome:?}") };
+        let (messages, now_ms) = (self.model.entry(epoch).or_default(), self.now_ms);
+        for delivery in &deliveries {
+            let at = messages.iter().position(|it| it.body == delivery.body).expect("it is in this queue");
+            let message = &messages[at];
+            assert_eq!(delivery.sent_ms, message.sent_ms, "a message keeps its age");
+            assert!(message.delayed_until_ms.max(message.leased_until_ms) <= now_ms, "{message:?} is hidden");
+            let is_ahead = |it: &Message| (it.group, &it.way) == (message.group, &message.way);
+            let is_passed = messages[..at].iter().any(|it| is_ahead(it) && it.leased_until_ms <= now_ms);
+            assert!(!is_passed || !name.ends_with(".fifo"), "{message:?} is out of order");
+            messages[at].leased_until_ms = now_ms + HIDDEN_MS;
+        }
+        if deletes && !deliveries.is_empty() {
+            messages.retain(|it| deliveries.iter().all(|delivery| delivery.body != it.body));
+            let deliveries = deliveries.iter().map(|delivery| delivery.id).collect();
+            self.apply(Command::Delete { deliveries, stale: StaleHandle::Refuse });
+        }
+        deliveries.len()
+    }
+
+    /// Lets the shard hear of the catalogue and do what is due. Then it must hold what the model holds.
+    fn settle(&mut self) {
+        let (revision, is_complete, changes) =
+            self.catalogue.changes_since(self.replica.shard.revision(), usize::MAX);
+        self.apply(Command::Catalogue { revision, is_complete, changes });
+        for steps in 0.. {
+            if self.replica.shard.next_due_ms().is_none_or(|due_ms| due_ms > self.now_ms) {
+                break;
+            }
+            assert!(steps < 1_000, "something is due for ever");
+            self.apply(Command::Expire);
+        }
+        let trash = Vec::from_iter(self.catalogue.trash().cloned());
+        let live = Vec::from_iter(NAMES.iter().filter_map(|name| self.live(name)));
+        self.model.retain(|epoch, _| live.contains(epoch) || trash.iter().any(|it| it.epoch() == *epoch));
+        for entry in &trash {
+            if let Some(target) = live.iter().find(|live| Some(live.queue) == entry.returns_to) {
+                let returned = self.take_ready(entry);
+                self.model.entry(*target).or_default().extend(returned);
+            }
+        }
+        let (shard, held) =
+            (&self.replica.shard, |epoch| self.model.get(&epoch).map_or(0, |it| it.len() as u64));
+        for epoch in live {
+            let counts = shard.counts(epoch.queue).unwrap();
+            assert_eq!(counts.active + counts.in_flight + counts.delayed, held(epoch), "{epoch:?}");
+            assert!(shard.ledger(epoch.queue).unwrap().balances(held(epoch)));
+        }
+        for epoch in trash.iter().map(|entry| entry.epoch()) {
+            let trashed = shard.trashed(epoch).unwrap_or_default();
+            assert_eq!(trashed.messages, held(epoch), "{epoch:?} in the trash");
+            assert!(trashed.ledger.balances(trashed.messages));
+        }
+        assert!(shard.trash().all(|epoch| trash.iter().any(|entry| entry.epoch() == epoch)));
+    }
+
+    /// Takes the messages of an entry that nothing hides or holds up.
+    fn take_ready(&mut self, entry: &TrashEntry) -> Vec<Message> {
+        let (messages, now_ms) = (self.model.entry(entry.epoch()).or_default(), self.now_ms);
+        let is_fifo = entry.queue.attributes.kind != QueueKind::Standard;
+        let mut held_up =
+            BTreeSet::from_iter(messages.iter().filter(|it| it.leased_until_ms > now_ms).map(|it| it.group));
+        let is_ready = |message: &mut Message| {
+            let is_hidden = message.delayed_until_ms.max(message.leased_until_ms) > now_ms;
+            held_up.extend(is_hidden.then_some(message.group));
+            !(is_hidden || is_fifo && held_up.contains(&message.group))
+        };
+        let mut ready = Vec::from_iter(messages.extract_if(.., is_ready));
+        ready.iter_mut().for_each(|message| message.way.push((self.index, entry.id)));
+        ready
+    }
+
+    /// Consumes all that is live or returning, erases the rest, and finds nothing left.
+    fn end(mut self) {
+        self.run(&Op::Wait(HIDDEN_MS));
+        for (queue, name) in NAMES.into_iter().enumerate() {
+            while self.receive(name, true) > 0 {}
+            assert!(self.live(name).is_none_or(|epoch| self.model[&epoch].is_empty()));
+            self.run(&Op::Delete(queue));
+        }
+        self.crash();
+        while self.entry(0).is_some() {
+            self.run(&Op::Erase(0));
+        }
+        self.settle();
+        while self.replica.shard.has_remains() {
+            self.step(&Step::CleanUp);
+        }
+        self.replica.checkpoint();
+        self.replica.assert_empty();
+        assert_eq!(self.bodies, BTreeSet::new());
+    }
+}
+
+fn check(ops: &[Op]) {
+    let mut world = World::new();
+    ops.iter().for_each(|op| world.run(op));
+    world.end();
+}
+
+proptest! {
+    #![proptest_config(config(200))]
+
+    #[test]
+    fn the_trash_agrees_with_the_model(ops in ops(), is_scaled_down: bool) {
+        #[cfg(feature = "test-faults")]
+        cmq_engine::faults::scale_down(is_scaled_down);
+        check(&ops);
+        #[cfg(feature = "test-faults")]
+        cmq_engine::faults::scale_down(false);
+    }
+}
+
+#[cfg(feature = "test-faults")]
+#[test]
+fn the_model_finds_each_planted_bug() {
+    use cmq_engine::faults::LossFault::{self, TrashDelivers, TrashFiledLate, TrashStays, UndoDropsOrigin};
+    let send = Op::Send { queue: 1, group: 1, count: 3, is_delayed: false };
+    let ops = [send, Op::Purge(1), Op::Wait(1), Op::Undo(0)];
+    check(&ops);
+    for fault in [TrashFiledLate, UndoDropsOrigin, TrashDelivers, TrashStays] {
+        LossFault::activate(Some(fault));
+        let is_found = std::panic::catch_unwind(|| check(&ops)).is_err();
+        LossFault::activate(None);
+        assert!(is_found, "{fault:?}");
+    }
+}
+
+#[test]
+fn messages_in_the_trash_take_no_budget_and_expire_without_a_second_count() {
+    let mut world = World::new();
+    world.settle();
+    let empty = world.replica.shard.sizes();
+    world.send(NAMES[1], 1, 5, true);
+    world.run(&Op::Purge(1));
+    world.settle();
+    assert_eq!(world.replica.shard.sizes(), empty);
+    assert_eq!(world.bodies.len(), 5);
+    world.now_ms += u64::from(QueueAttributes::default().retention_seconds) * 1_000;
+    world.model.clear();
+    world.settle();
+    assert_eq!(world.bodies.len(), 0);
+    let removals = world.replica.shard.removals();
+    assert_eq!((removals.of(RemovalCause::Purged).messages, removals.messages()), (5, 5));
+}
+
+#[test]
+fn a_deletion_is_reported_until_its_messages_are_back() {
+    for is_created_again in [false, true] {
+        let mut world = World::new();
+        world.send(NAMES[0], 0, 5, false);
+        world.run(&Op::Delete(0));
+        if is_created_again {
+            world.run(&Op::Create(0));
+        }
+        world.settle();
+        let reported = |world: &World| {
+            Vec::from_iter(world.replica.shard.deleted_queues().map(|it| (it.queue, it.messages)))
+        };
+        assert_eq!(reported(&world), [(QueueId(0), 5)]);
+        world.run(&Op::Undo(0));
+        assert_eq!(world.receive(NAMES[0], true), 5);
+        assert_eq!(reported(&world), []);
+    }
+}
