@@ -30,6 +30,7 @@ mod stats;
 pub mod topics;
 pub mod trace;
 mod traffic;
+pub mod trash;
 pub mod triage;
 
 pub use apply::{

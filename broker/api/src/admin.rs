@@ -47,6 +47,7 @@ mod tls_tests;
 mod topics;
 mod trace;
 mod traffic;
+mod trash;
 mod triage;
 mod upgrade;
 

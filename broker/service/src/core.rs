@@ -21,7 +21,7 @@ use crate::operator::WALKS_MAX;
 use crate::rates::Limiter;
 use crate::types::ServiceError;
 use crate::uuid::Uuids;
-use crate::{Rules, grants, problems, quotas, schedules, topics, trace};
+use crate::{Rules, grants, problems, quotas, schedules, topics, trace, trash};
 
 #[derive(Debug)]
 pub(crate) struct Core {
@@ -50,6 +50,7 @@ pub(crate) struct Core {
     pub(crate) advancing: RwLock<()>,
     pub(crate) schedules: schedules::Shared,
     pub(crate) problems: problems::Shared,
+    pub(crate) trash: trash::Shared,
     pub(crate) recorder: Arc<trace::Recorder>,
 }
 
@@ -76,6 +77,7 @@ impl Core {
             advancing: RwLock::default(),
             schedules: schedules::Shared::default(),
             problems: problems::Shared::default(),
+            trash: trash::Shared::default(),
         }
     }
 

@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::topics::{CopySender, FifoTopic, Job, Outbox, Progress, PushSettings};
-use crate::{Core, Service, grants, schedules};
+use crate::{Core, Service, grants, schedules, topics, trash};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
 const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
@@ -55,6 +55,8 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
         () = sweep(core) => {}
         () = grants::redrives::watch(&service) => {}
         () = schedules::run(&service) => {}
+        () = trash::run(core) => {}
+        () = topics::undo::return_copies(&service) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
     _ = timeout(STOP_WITHIN, supervisor.stop()).await;
@@ -168,6 +170,7 @@ pub(crate) async fn catch_up(core: &Arc<Core>) {
         _ = core.measure_backlogs().await;
         clean_up_once(&core.copy_sender()).await;
         _ = core.expire_pending_subscriptions().await;
+        _ = trash::sweep(core).await;
     }
 }
 

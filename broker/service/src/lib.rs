@@ -49,6 +49,7 @@ pub mod testing;
 pub mod topics;
 pub mod trace;
 pub mod trail;
+pub mod trash;
 pub mod types;
 pub mod upgrade;
 pub mod uuid;

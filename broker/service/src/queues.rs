@@ -172,6 +172,9 @@ impl Service {
             .into_iter()
             .flatten()
             .for_each(|name| self.add_to_trail(Object::Queue(name)));
+        if command.for_trash().is_some() {
+            return Err(ServiceError::QueueMissing(name));
+        }
         // The size of a log entry is bounded by its labels, and by how many commands it has.
         if let Some(long) = [&name, &target].into_iter().find(|name| name.len() > NAME_BYTES_MAX) {
             return Err(ServiceError::QueueMissing(format!(
@@ -185,6 +188,9 @@ impl Service {
         // Apart, so that calls about messages do not hold what this needs.
         let command = Box::pin(self.confine(command)).await?;
         check_readable(&command)?;
+        if may_fill_trash(&command) {
+            self.core.switch_trash().await?;
+        }
         let _reserved = self.core.reserve_for_queue(&command)?;
         match self.core.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(Ok(id)) => Ok(id),
@@ -298,6 +304,11 @@ impl Service {
             counts,
         })
     }
+}
+
+fn may_fill_trash(command: &CatalogueCommand) -> bool {
+    use CatalogueCommand::{Delete, Purge, Withdraw};
+    matches!(command.unconditional(), Purge { .. } | Delete { .. } | Withdraw { .. })
 }
 
 /// Refuses a command that goes beyond a bound of its decoder. In the log it would pass for damage, at every broker that reads it.

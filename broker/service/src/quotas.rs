@@ -48,6 +48,11 @@ impl Quotas {
         self.ledger().map_or(Ok(()), |mut ledger| ledger.admit_queue(namespace, existing))
     }
 
+    /// Checks that a namespace is below its backlog quota.
+    pub(crate) fn check_backlog(&self, namespace: &str) -> Result<(), QuotaExceeded> {
+        self.ledger().map_or(Ok(()), |mut ledger| ledger.check_backlog(namespace))
+    }
+
     /// How near a namespace is to twice its backlog quota, which bounds what the quota itself does not refuse.
     fn hard_limit_percent(&self, namespace: &str) -> u32 {
         self.ledger().map_or(0, |ledger| ledger.hard_limit_percent(namespace))
@@ -82,8 +87,7 @@ impl Core {
 
     /// As [`Core::admit_messages`], without the rate.
     pub(crate) fn check_backlog_quota(&self, target: &QueueEntry) -> Result<(), QuotaExceeded> {
-        let charged = target.namespace().zip(self.quotas.ledger());
-        charged.map_or(Ok(()), |(namespace, mut ledger)| ledger.check_backlog(namespace))
+        target.namespace().map_or(Ok(()), |namespace| self.quotas.check_backlog(namespace))
     }
 
     /// Charges a message that completes one of `source`. A pipeline at its backlog quota must still drain, so within a namespace it may

@@ -78,6 +78,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 mod traced;
+pub(crate) mod undo;
 mod unknown_subscriber;
 mod validate;
 

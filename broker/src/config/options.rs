@@ -3,6 +3,8 @@
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cmq_admin::names::Naming;
+use cmq_admin::trash::UNDO_SECONDS_MAX;
+use cmq_base::flags::whole;
 use cmq_service::account::Region;
 
 /// How the broker serves, beside its [`Config`](super::Config).
@@ -41,6 +43,11 @@ pub struct Options {
     /// Treat the volume as no larger than this, for a data directory on a shared disk. The minimum is 1GiB. Default: the whole file system.
     #[arg(long, env = "CMQ_VOLUME_CAP", value_name = "SIZE", value_parser = volume_cap)]
     pub volume_cap: Option<u64>,
+    /// Keep purged messages, deleted queues and the copies of deleted subscriptions in the trash for this long, so that `cmq undo` can bring
+    /// them back. 0 erases them at once. Use the same value on all brokers. Default: 86400.
+    #[arg(long, env = "CMQ_UNDO_SECONDS", value_name = "SECONDS", value_parser = whole(0..=UNDO_SECONDS_MAX))]
+    pub undo_seconds: Option<u32>,
+
     /// Run for one test: on a temporary directory and free ports of loopback, and with pushes only to loopback. When the broker serves, it
     /// prints one line of JSON with its URLs and the variables for SDKs. When its standard input closes, it stops and deletes its data.
     #[arg(long, env = "CMQ_EPHEMERAL")]

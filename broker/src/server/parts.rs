@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_access::{self as access, Access};
+use cmq_admin::trash::UNDO_SECONDS_DEFAULT;
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_metrics::Metrics;
@@ -181,6 +182,9 @@ impl Parts {
         let (node, store) = node::start_on(&options, open, budget, peers, feed.clone(), recovered).await?;
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
         service.set_naming(self.options.naming);
+        service.set_undo_time(Duration::from_secs(
+            self.options.undo_seconds.unwrap_or(UNDO_SECONDS_DEFAULT).into(),
+        ));
         if let Some(region) = &self.options.region {
             service.set_region(region.clone());
         }

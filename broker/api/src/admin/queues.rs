@@ -129,7 +129,7 @@ pub(super) async fn create(call: Call) -> Result<Details, ApiError> {
 }
 
 /// The attributes of a new queue, and the name of its dead-letter queue.
-fn read_spec(name: String, mut spec: Spec) -> Result<(QueueAttributes, Option<String>), ApiError> {
+pub(super) fn read_spec(name: String, mut spec: Spec) -> Result<(QueueAttributes, Option<String>), ApiError> {
     let settings = json!(QueueSettings::default());
     let applies = |field: &str| matches!(field, "fifo" | "deadLetter") || settings.get(field).is_some();
     if let Some(field) = spec.keys().find(|field| !applies(field)) {

@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use cmq_admin::trace::TraceSwitch;
+use cmq_admin::trash::UndoRequest;
 use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
 use cmq_admin::{
     AcknowledgeRequest, ApplyCall, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
@@ -16,7 +17,7 @@ use super::route::Route;
 use super::topics::manage;
 use super::{
     access, apply, backup, broker, clock, copies, declare, declare_topics, handover, members, messages,
-    openapi, operations, problems, queues, quotas, schedules, topics, trace, traffic, triage, upgrade,
+    openapi, operations, problems, queues, quotas, schedules, topics, trace, traffic, trash, triage, upgrade,
 };
 
 pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
@@ -55,7 +56,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                 least twice, or a consumer has had it for more than a minute. `blockedMessages` counts only ready messages."),
         Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, operations::purge)
             .for_teams()
-            .about("Delete all messages. A rewind does not bring them back."),
+            .about("Delete all messages. They go to the trash, and a rewind does not bring them back."),
         Route::new("POST /queues/{queue}/rewind", "rewindQueue", Change, operations::rewind)
             .for_teams()
             .body::<RewindRequest>()
@@ -91,6 +92,21 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         .query(copies::TARGET_AND_SELECTION)
         .about("Send chosen dead letters back. Repeat the call as for `redriveParked`. It moves only ready messages. Those of a \
             FIFO group keep their order; if one is in flight, the rest of its group stays, and `kept` is above 0."),
+        // The trash
+        Route::new("GET /trash", "listTrash", Read, trash::list)
+            .for_teams()
+            .about("List the purges and deletions that can be undone."),
+        Route::new("POST /trash/{entry}/undo", "undo", Change, trash::undo)
+            .for_teams()
+            .optional_body::<UndoRequest>()
+            .about("Undo a purge or deletion. A deleted queue exists again if its name is free. Otherwise the messages return in the \
+                background to the queue or subscription of that name, behind newer ones."),
+        Route::new("DELETE /trash/{entry}", "eraseTrashEntry", Change, trash::erase)
+            .for_teams()
+            .about("Erase one entry of the trash for good."),
+        Route::new("DELETE /trash", "emptyTrash", Change, trash::empty)
+            .for_teams()
+            .about("Erase all entries of the trash for good. A team erases only its own."),
         // Schedules
         Route::new("GET /schedules", "listSchedules", Read, schedules::list)
             .for_teams()

@@ -35,7 +35,7 @@ impl Service {
 }
 
 impl Directory {
-    fn queues_charged_to(&self, namespace: &str) -> u64 {
+    pub(crate) fn queues_charged_to(&self, namespace: &str) -> u64 {
         self.all().iter().filter(|queue| queue.tenant() == Some(namespace)).count() as u64
     }
 }

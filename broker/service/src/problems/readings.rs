@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use cmq_admin::problems::Subject;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::Blockage;
+use cmq_engine::catalogue::TrashCause;
 use cmq_engine::ledger::{Expiry, Removals};
 use cmq_engine::shard::Counts;
 use cmq_engine::version::LEDGER_SINCE;
@@ -15,6 +16,7 @@ use cmq_replication::runtime::Token;
 
 use crate::Core;
 use crate::operator::{CALL_LOOKS_MAX, is_stuck};
+use crate::trash::Held;
 use crate::types::ServiceError;
 
 /// The groups that are examined in each shard of a FIFO queue, however many queues there are.
@@ -46,6 +48,8 @@ pub(super) struct Deleted {
     pub(super) subject: Subject,
     pub(super) messages: u64,
     pub(super) at_ms: u64,
+    /// Whether the trash still has some of the messages.
+    pub(super) can_be_undone: bool,
 }
 
 pub(super) async fn of_queues(
@@ -108,7 +112,10 @@ pub(super) fn deleted(driver: &Driver<Token>) -> BTreeMap<QueueId, Deleted> {
                 Some((name, tenant)) => subject_of(name, tenant),
                 None => Subject::queue(None, &format!("#{}", part.queue.0)),
             };
-            Deleted { subject, messages: 0, at_ms: part.at_ms }
+            let trash = driver.catalogue().into_iter().flat_map(|catalogue| catalogue.trash());
+            let mut own = trash.filter(|it| it.queue.id == part.queue && it.cause == TrashCause::Deleted);
+            let can_be_undone = own.any(|entry| Held::read(driver, entry.clone()).messages > 0);
+            Deleted { subject, messages: 0, at_ms: part.at_ms, can_be_undone }
         });
         deleted.messages += part.messages;
     }

@@ -255,11 +255,16 @@ impl Findings {
     }
 
     pub(super) fn check_deleted<'a>(&mut self, all: impl Iterator<Item = &'a Deleted>) {
-        for Deleted { subject, messages, at_ms } in all {
+        for Deleted { subject, messages, at_ms, can_be_undone } in all {
             if self.since(*at_ms) < LOSS_SHOWN_MS {
                 let (ago, messages) = (duration(self.since(*at_ms)), count(*messages, "message"));
                 let summary = format!("{subject} was deleted {ago} ago, with {messages} in it.");
-                let remedy = "If that was a mistake, restore them from a backup.";
+                let remedy = match can_be_undone {
+                    true => {
+                        "If that was a mistake, bring them back with `cmq undo`; `cmq trash` shows until when."
+                    }
+                    false => "If that was a mistake, restore them from a backup.",
+                };
                 self.add(ProblemKind::DeletedWithMessages, subject, *at_ms, summary, remedy);
             }
         }

@@ -153,7 +153,7 @@ impl Service {
         Ok(origin)
     }
 
-    async fn return_to_outbox(
+    pub(super) async fn return_to_outbox(
         &self,
         subscription: &Subscription,
         copies: &[MessageCopy],

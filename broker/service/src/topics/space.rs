@@ -55,6 +55,13 @@ impl Core {
         let (volume, free) = reported.await?;
         Ok(Space { volume_bytes: above_reserve(volume), free_bytes: free_for_sends(free) })
     }
+
+    /// What is free, less what the pool holds. A subscription is suspended when nothing of it is left, so the trash must go before.
+    pub(crate) async fn free_bytes_beside_pool(&self) -> Result<u64, ServiceError> {
+        let subscriptions = self.index().subscriptions();
+        let pooled: u64 = subscriptions.iter().map(|it| it.activity.measurement().0.pooled_bytes()).sum();
+        Ok(self.reported_space().await?.free_bytes.saturating_sub(pooled))
+    }
 }
 
 /// Three members or more take sends until two of them are full.

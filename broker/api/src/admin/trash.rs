@@ -1,0 +1,45 @@
+//! The trash: listing, undoing and erasing.
+
+use cmq_admin::trash::{Erased, Trash, UndoRequest, Undone};
+use cmq_service::trash::UndoError;
+use hyper::StatusCode;
+
+use super::call::Call;
+use super::error::ApiError;
+use super::queues::{Spec, read_spec};
+
+pub(super) async fn list(call: Call) -> Result<Trash, ApiError> {
+    Ok(call.service()?.trash().await?)
+}
+
+pub(super) async fn undo(call: Call) -> Result<Undone, ApiError> {
+    let UndoRequest { new_name, .. } =
+        call.json_or_default(r#"nothing, or {"newName": name of the queue}"#)?;
+    if let Some(name) = new_name.clone() {
+        tokio::task::spawn_blocking(move || read_spec(name, Spec::new())).await??;
+    }
+    Ok(call.service()?.undo(entry(&call)?, new_name.as_deref()).await?)
+}
+
+pub(super) async fn erase(call: Call) -> Result<Erased, ApiError> {
+    Ok(call.service()?.erase_trash(Some(entry(&call)?)).await?)
+}
+
+pub(super) async fn empty(call: Call) -> Result<Erased, ApiError> {
+    Ok(call.service()?.erase_trash(None).await?)
+}
+
+fn entry(call: &Call) -> Result<u64, ApiError> {
+    let text = call.path("entry");
+    text.parse().map_err(|_| ApiError::parameter("entry", text, "the id of an entry in GET /api/v1/trash"))
+}
+
+impl From<UndoError> for ApiError {
+    fn from(error: UndoError) -> Self {
+        match error {
+            UndoError::Service(error) => error.into(),
+            UndoError::Missing(_) => Self::new(StatusCode::NOT_FOUND, "entry_not_found", error.to_string()),
+            _ => Self::new(StatusCode::CONFLICT, "refused", error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Sends the copies of a deleted subscription from the trash to its successor, a page at a time.
+//!
+//! They are sent anew and then deleted, and not moved by their shard: a FIFO target would ignore their old addresses as duplicates.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cmq_engine::browse::Visited;
+use cmq_engine::catalogue::Role;
+use cmq_replication::GroupId;
+use tokio::time::sleep;
+
+use super::copy::{MessageCopy, Source};
+use super::{MessageKind, Subscription};
+use crate::operator::{BodyPart, MessageQuery, OperatorError, PAGE_MESSAGES_MAX, StoredMessage};
+use crate::trash::Held;
+use crate::types::ServiceError;
+use crate::{Core, Service};
+
+/// Pause after a round in which no copy has returned.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
+
+impl Core {
+    /// The subscription that may get the copies of an entry of the trash, or what the user must do first.
+    pub(crate) fn subscription_for(&self, held: &Held) -> Result<Arc<Subscription>, String> {
+        let (topic, name) = held.subscription().unwrap_or_default();
+        let found =
+            self.directory.visible_subscription(topic, name).filter(|it| it.tenant() == held.tenant());
+        match found {
+            None => Err(format!("{topic}/{name} does not exist in its namespace; subscribe again first")),
+            Some(found) if found.is_draining() || !found.takes_redrive(&held.entry.queue) => {
+                Err(format!("{topic}/{name} is not confirmed, or is being deleted; make it active first"))
+            }
+            Some(found) => Ok(found),
+        }
+    }
+}
+
+/// Only the leader of the catalogue returns copies, because two brokers would send the same ones.
+pub(crate) async fn return_copies(service: &Service) {
+    loop {
+        if !service.return_some_copies().await.unwrap_or(false) {
+            sleep(IDLE_PAUSE).await;
+        }
+    }
+}
+
+impl Service {
+    /// Does one page of each entry, and says whether any copy has returned.
+    async fn return_some_copies(&self) -> Result<bool, ServiceError> {
+        let core = &self.core;
+        if !core.tends_trash()
+            || core.index().is_empty()
+            || !core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?
+        {
+            return Ok(false);
+        }
+        let mut has_returned = false;
+        for held in core.read_trash(|it| it.returns_to.is_some() && it.queue.role != Role::Queue).await? {
+            if let Ok(subscription) = core.subscription_for(&held) {
+                // A full backlog, for one, is tried again in the next round.
+                has_returned |= self.return_page(&held, &subscription).await.is_ok_and(|copies| copies > 0);
+            }
+        }
+        Ok(has_returned)
+    }
+
+    async fn return_page(&self, held: &Held, subscription: &Subscription) -> Result<usize, OperatorError> {
+        self.catch_up().await?;
+        // Copies in flight were waiting for a retry, and must keep their place in the order.
+        let visited = Visited { delayed: false, ..Visited::STORED };
+        let query = MessageQuery { visited, body: BodyPart::Whole, ..MessageQuery::all(PAGE_MESSAGES_MAX) };
+        let (mut page, _) = self.core.stored_messages(&self.directory, &held.entry.queue, query).await?;
+        page.retain(|message| message.body().is_some());
+        let render = |message: &StoredMessage| {
+            let (body, source) = (message.body()?, Source::unordered(held.entry.queue.id, message.seen.id));
+            let copy = match held.entry.queue.parks_for() {
+                Some(_) => MessageCopy::from_given_up(&message.head, body)?.0,
+                None => MessageCopy::from_outbox(&message.head, body, source)?,
+            };
+            // A request to confirm the old subscription means nothing to the new one.
+            matches!(copy.message.kind, MessageKind::Raw | MessageKind::Envelope).then(|| {
+                let copy = MessageCopy { source: Some(source), ..copy };
+                self.core.in_current_format(subscription, copy, message.seen.view.slot.sent_ms)
+            })
+        };
+        let copies = Vec::from_iter(page.iter().filter_map(render));
+        if !copies.is_empty() {
+            self.return_to_outbox(subscription, &copies).await?;
+        }
+        self.core.finish_moves(&page).await
+    }
+}

@@ -1,0 +1,241 @@
+//! Purges and deletions can be undone for a while. The catalogue lists what they have removed, and the shards keep it.
+//!
+//! The catalogue makes entries only while it is switched on. A broker sets that switch to its own setting before it passes on a purge or
+//! a deletion, so the setting holds from its first call on. The catalogue's leader decides which entries go (`trash/sweep.rs`).
+
+mod sweep;
+#[cfg(test)]
+mod tests;
+mod undo;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use cmq_admin::trash::{Erased, Trash, TrashEntry as ListedEntry, TrashKind};
+use cmq_engine::catalogue::{CatalogueOutcome, Role, TrashCause, TrashCommand, TrashEntry};
+use cmq_engine::ledger::Tally;
+use cmq_engine::version::TRASH_SINCE;
+use cmq_replication::driver::Driver;
+use cmq_replication::figures::SURVEY_QUEUES;
+use cmq_replication::runtime::Token;
+use cmq_replication::{Reply, Request};
+use futures_util::future::try_join_all;
+
+use crate::directory::Directory;
+use crate::topics::subscriber_namespace;
+use crate::trail::Object;
+use crate::types::ServiceError;
+use crate::{Core, Service, failure, run_to_end};
+
+pub use sweep::TRASH_ENTRIES_KEPT;
+pub(crate) use sweep::{run, sweep};
+pub use undo::UndoError;
+
+/// Commands for the trash that are on their way at once.
+const COMMANDS_AT_ONCE: usize = 256;
+
+/// The setting of this broker.
+#[derive(Debug, Default)]
+pub(crate) struct Shared {
+    undo_time: OnceLock<Duration>,
+    /// Whether the catalogue's switch agreed with it at the latest look.
+    is_switched: AtomicBool,
+}
+
+/// An entry, with what this broker's replicas hold of it.
+#[derive(Clone, Debug)]
+pub(crate) struct Held {
+    pub(crate) entry: Arc<TrashEntry>,
+    pub(crate) messages: u64,
+    bytes: u64,
+    memory_bytes: usize,
+    /// Whether every shard has heard of it. Until then it may hold more.
+    is_complete: bool,
+}
+
+impl Held {
+    pub(crate) fn read(driver: &Driver<Token>, entry: Arc<TrashEntry>) -> Self {
+        let shards = driver.catalogue().map_or(0, |catalogue| usize::from(catalogue.shards()));
+        let is_complete = driver.shard_machines().filter(|it| it.revision() >= entry.id).count() == shards;
+        let (epoch, mut held) =
+            (entry.epoch(), Self { entry, messages: 0, bytes: 0, memory_bytes: 0, is_complete });
+        for part in driver.shard_machines().filter_map(|shard| shard.trashed(epoch)) {
+            held.messages += part.messages;
+            held.bytes += part.bytes;
+            held.memory_bytes += part.memory_bytes;
+        }
+        held
+    }
+
+    /// The namespace that may see and undo it.
+    pub(crate) fn tenant(&self) -> Option<&str> {
+        self.entry.queue.tenant().or_else(|| subscriber_namespace(&self.entry.queue.labels))
+    }
+
+    /// The names of the topic and the subscription whose copies it holds.
+    pub(crate) fn subscription(&self) -> Option<(&str, &str)> {
+        let queue = &self.entry.queue;
+        queue.name.split_once(':').filter(|_| queue.role != Role::Queue)?.1.split_once(':')
+    }
+
+    fn kind(&self) -> TrashKind {
+        match (&self.entry.queue.role, self.entry.cause) {
+            (Role::Queue, TrashCause::Purged) => TrashKind::PurgedQueue,
+            (Role::Queue, _) => TrashKind::DeletedQueue,
+            _ if self.entry.queue.parks_for().is_some() => TrashKind::Parked,
+            _ => TrashKind::Backlog,
+        }
+    }
+
+    fn name(&self) -> String {
+        let own = || self.entry.queue.name.to_string();
+        self.subscription().map_or_else(own, |(topic, name)| format!("{topic}/{name}"))
+    }
+}
+
+impl Service {
+    /// Sets for how long purges and deletions can be undone. The first call decides. Without one, this broker leaves the trash as it is.
+    pub fn set_undo_time(&self, time: Duration) {
+        _ = self.core.trash.undo_time.set(time);
+    }
+
+    /// What the caller can bring back.
+    ///
+    /// # Errors
+    /// The broker cannot take the call now.
+    pub async fn trash(&self) -> Result<Trash, ServiceError> {
+        let (held, undo_time) = (self.own_trash().await?, self.core.undo_time());
+        let look = |driver: &Driver<Token>| {
+            let catalogue = driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE);
+            catalogue.map(|catalogue| catalogue.trash_evictions())
+        };
+        let evictions = self.core.query_for_client(look).await?;
+        let mut trash = Trash::default();
+        trash.undo_seconds = evictions.map_or(0, |_| undo_time.as_secs());
+        let Tally { messages, latest_ms, .. } =
+            evictions.filter(|_| self.directory.scope().is_none()).unwrap_or_default();
+        (trash.evicted_messages, trash.evicted_ms) = (messages, (messages > 0).then_some(latest_ms));
+        for held in held.iter().filter(|held| held.messages > 0) {
+            let (entry, mut listed) = (&held.entry, ListedEntry::default());
+            (listed.id, listed.kind, listed.name) = (entry.id, held.kind(), held.name());
+            (listed.namespace, listed.returning) =
+                (held.tenant().map(Into::into), entry.returns_to.is_some());
+            (listed.messages, listed.bytes) = (held.messages, held.bytes);
+            (listed.removed_ms, listed.until_ms) = (entry.at_ms, entry.at_ms + undo_time.as_millis() as u64);
+            trash.entries.push(listed);
+        }
+        trash.entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.id));
+        Ok(trash)
+    }
+
+    /// Drops an entry of the trash for good. None: all that the caller sees.
+    ///
+    /// # Errors
+    /// The caller sees no such entry, or the broker cannot take the call now.
+    pub async fn erase_trash(&self, id: Option<u64>) -> Result<Erased, UndoError> {
+        let held = match id {
+            Some(id) => vec![self.own_entry(id).await?],
+            None => self.own_trash().await?,
+        };
+        let core = self.core.clone();
+        let erase = async move {
+            let mut erased = Erased::default();
+            for some in held.chunks(COMMANDS_AT_ONCE) {
+                let commands =
+                    some.iter().map(|it| core.change_trash(TrashCommand::Erase { id: it.entry.id }));
+                let outcomes = try_join_all(Vec::from_iter(commands)).await?;
+                for (held, _) in
+                    some.iter().zip(outcomes).filter(|(it, done)| done.is_ok() && it.messages > 0)
+                {
+                    tracing::info!(name = held.name(), messages = held.messages, "trash erased");
+                    erased.messages += held.messages;
+                }
+            }
+            Ok(erased)
+        };
+        run_to_end(erase).await?
+    }
+
+    async fn own_trash(&self) -> Result<Vec<Held>, ServiceError> {
+        self.catch_up().await?;
+        let mut held = self.core.read_trash(|_| true).await?;
+        held.retain(|held| self.directory.sees_trash(held));
+        Ok(held)
+    }
+
+    /// The entry of another tenant is missing, like its queues.
+    async fn own_entry(&self, id: u64) -> Result<Held, UndoError> {
+        self.catch_up().await?;
+        let held = self.core.read_trash(move |entry| entry.id == id).await?.pop();
+        let held = held.filter(|held| self.directory.sees_trash(held)).ok_or(UndoError::Missing(id))?;
+        match held.subscription() {
+            Some((topic, name)) => self.add_to_trail(format_args!("subscription/{topic}/{name}")),
+            None => self.add_to_trail(Object::Queue(&held.entry.queue.name)),
+        }
+        Ok(held)
+    }
+}
+
+impl Directory {
+    /// No grant reaches the trash, so an identity sees none of it.
+    fn sees_trash(&self, held: &Held) -> bool {
+        self.scope().is_none_or(|scope| scope.namespaces().iter().any(|own| Some(&**own) == held.tenant()))
+    }
+}
+
+impl Core {
+    fn undo_time(&self) -> Duration {
+        self.trash.undo_time.get().copied().unwrap_or_default()
+    }
+
+    /// Whether this broker has a setting for the trash.
+    pub(crate) fn tends_trash(&self) -> bool {
+        self.trash.undo_time.get().is_some()
+    }
+
+    /// Makes the catalogue keep what the next purge or deletion removes, or not, as this broker is set.
+    pub(crate) async fn switch_trash(&self) -> Result<(), ServiceError> {
+        let Some(is_on) = self.trash.undo_time.get().map(|time| !time.is_zero()) else { return Ok(()) };
+        if !self.trash.is_switched.load(Ordering::Relaxed) && self.look_at_switch().await? == Some(false) {
+            // Only an older engine version refuses it.
+            _ = self.change_trash(TrashCommand::Switch(is_on)).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the catalogue's switch agrees with this broker's setting. None: the engine version in force has no trash.
+    async fn look_at_switch(&self) -> Result<Option<bool>, ServiceError> {
+        let look = |driver: &Driver<Token>| {
+            Some(driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE)?.keeps_trash())
+        };
+        let agrees = self.query_for_client(look).await?.map(|is_on| is_on != self.undo_time().is_zero());
+        self.trash.is_switched.store(agrees == Some(true), Ordering::Relaxed);
+        Ok(agrees)
+    }
+
+    /// The entries that are wanted, as far as this broker has heard.
+    pub(crate) async fn read_trash(
+        &self,
+        is_wanted: impl Fn(&TrashEntry) -> bool + Send + 'static,
+    ) -> Result<Vec<Held>, ServiceError> {
+        let list = move |driver: &Driver<Token>| {
+            let all = driver.catalogue().into_iter().flat_map(|catalogue| catalogue.trash());
+            Vec::from_iter(all.filter(|entry| is_wanted(entry)).cloned())
+        };
+        let mut held = Vec::new();
+        for page in self.query_for_client(list).await?.chunks(SURVEY_QUEUES).map(<[_]>::to_vec) {
+            let read =
+                |driver: &Driver<Token>| Vec::from_iter(page.into_iter().map(|it| Held::read(driver, it)));
+            held.extend(self.query_for_client(read).await?);
+        }
+        Ok(held)
+    }
+
+    async fn change_trash(&self, command: TrashCommand) -> Result<CatalogueOutcome, ServiceError> {
+        match self.node.request(Request::Catalogue(command.into())).await {
+            Reply::Catalogue(outcome) => Ok(outcome),
+            other => Err(failure(other)),
+        }
+    }
+}

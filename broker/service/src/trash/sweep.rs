@@ -1,0 +1,102 @@
+//! Which entries leave the trash. Once a second, the catalogue's leader drops those that are empty or too old, and then makes room.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cmq_engine::catalogue::TrashCommand;
+use cmq_replication::GroupId;
+use futures_util::future::try_join_all;
+use tokio::time::sleep;
+
+use super::{COMMANDS_AT_ONCE, Held};
+use crate::Core;
+use crate::types::ServiceError;
+
+/// Purges and deletions that the trash keeps.
+///
+/// Beyond it: the oldest entry of the namespace with the most entries gives way.
+pub const TRASH_ENTRIES_KEPT: usize = 1_000;
+/// What a message takes on disk beside its body, about. It also stands in for bodies whose bytes are not counted, as after a repair.
+const MESSAGE_OVERHEAD_BYTES: u64 = 64;
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+
+/// What the trash may take.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Room {
+    pub(super) entries: usize,
+    pub(super) disk_bytes: u64,
+    pub(super) memory_bytes: u64,
+}
+
+pub(crate) async fn run(core: &Core) {
+    loop {
+        sleep(SWEEP_EVERY).await;
+        // What fails is left for the next sweep.
+        _ = sweep(core).await;
+    }
+}
+
+pub(crate) async fn sweep(core: &Core) -> Result<(), ServiceError> {
+    let Some(undo_time) = core.trash.undo_time.get() else { return Ok(()) };
+    // A broker with another setting may have turned the switch.
+    core.look_at_switch().await?;
+    if !core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await? {
+        return Ok(());
+    }
+    let (now_ms, mut commands, mut kept) = (core.clock().0, Vec::new(), Vec::new());
+    for held in core.read_trash(|_| true).await? {
+        let (id, age) = (held.entry.id, Duration::from_millis(now_ms.saturating_sub(held.entry.at_ms)));
+        match held.entry.returns_to {
+            _ if held.is_complete && held.messages == 0 => commands.push(TrashCommand::Erase { id }),
+            Some(_) => {}
+            None if age >= *undo_time => commands.push(TrashCommand::Expire { id }),
+            // One that a shard has yet to report may be empty, and must not push out another.
+            None => kept.extend((held.messages > 0).then_some(held)),
+        }
+    }
+    if !kept.is_empty() {
+        for (held, short_of) in evictions(&kept, room(core).await?) {
+            let (name, messages) = (held.name(), held.messages);
+            tracing::warn!(name, messages, short_of, "the trash gives way: this cannot be undone any more");
+            commands.push(TrashCommand::Evict { id: held.entry.id, messages });
+        }
+    }
+    for some in commands.chunks(COMMANDS_AT_ONCE) {
+        try_join_all(Vec::from_iter(some.iter().map(|command| core.change_trash(command.clone())))).await?;
+    }
+    Ok(())
+}
+
+async fn room(core: &Core) -> Result<Room, ServiceError> {
+    let memory_bytes = core.node.query(|driver| {
+        let used: usize = driver.shard_machines().map(|shard| shard.sizes().memory_bytes).sum();
+        driver.figures().state_budget_bytes.saturating_sub(used) as u64
+    });
+    let (memory_bytes, disk_bytes) = (memory_bytes.await?, core.free_bytes_beside_pool().await?);
+    Ok(Room { entries: TRASH_ENTRIES_KEPT, disk_bytes, memory_bytes })
+}
+
+/// The entries that must go so that the others fit, each with what is short.
+pub(super) fn evictions(all: &[Held], room: Room) -> Vec<(&Held, &'static str)> {
+    let (mut kept, mut evicted) = (Vec::from_iter(all), Vec::new());
+    let on_disk: fn(&Held) -> u64 = |held| held.bytes + held.messages * MESSAGE_OVERHEAD_BYTES;
+    let in_memory: fn(&Held) -> u64 = |held| held.memory_bytes as u64;
+    for (size, room, short_of) in
+        [(on_disk, room.disk_bytes, "disk"), (in_memory, room.memory_bytes, "memory")]
+    {
+        kept.sort_by_key(|held| size(held));
+        let mut sum: u64 = kept.iter().map(|held| size(held)).sum();
+        while let Some(largest) = kept.pop_if(|_| sum > room) {
+            sum -= size(largest);
+            evicted.push((largest, short_of));
+        }
+    }
+    kept.sort_by_key(|held| std::cmp::Reverse(held.entry.id));
+    let mut by_tenant: BTreeMap<_, Vec<&Held>> = BTreeMap::new();
+    kept.iter().for_each(|held| by_tenant.entry(held.tenant()).or_default().push(held));
+    for _ in room.entries..kept.len() {
+        let oldest = by_tenant.values_mut().max_by_key(|own| own.len()).and_then(Vec::pop);
+        evicted.extend(oldest.map(|held| (held, "entries")));
+    }
+    evicted
+}

@@ -1,0 +1,268 @@
+//! The trash on whole nodes.
+
+use cmq_base::testing::SOON;
+use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::catalogue::{DeletionPolicy, Labels, Owner, Realm};
+use cmq_engine::version::ENGINE_VERSIONS;
+use cmq_replication::driver::Config;
+use futures_util::StreamExt;
+use futures_util::stream::iter;
+use tempfile::TempDir;
+
+use super::sweep::{Room, evictions};
+use super::*;
+use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::testing::TestNode;
+use crate::topics::testing::{bodies, message, publish, queue, set_quotas, subscribe, topic};
+use crate::topics::{Format, SubscriptionKey, SubscriptionSettings, TopicError};
+use crate::types::{IfInUse, Outgoing};
+use crate::{Rules, Scope, dispatch};
+
+const HOUR: Duration = Duration::from_hours(1);
+
+/// A node with three shards and a manual clock.
+async fn start(undo_time: Duration, engine: u32) -> (Service, (TestNode, TempDir)) {
+    let dir = tempfile::tempdir().unwrap();
+    let config = Config { is_clock_manual: true, engines: 1..=engine, ..Config::standalone(3, (1, [7; 32])) };
+    let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
+    node.service.set_undo_time(undo_time);
+    (node.service.clone(), (node, dir))
+}
+
+async fn start_newest() -> (Service, (TestNode, TempDir)) {
+    start(HOUR, *ENGINE_VERSIONS.end()).await
+}
+
+async fn send(service: &Service, queue: &str, texts: &[&'static str]) {
+    service.send(queue, texts.iter().map(|text| Outgoing::text(*text)).collect()).await.unwrap();
+}
+
+async fn listed(service: &Service) -> Vec<ListedEntry> {
+    service.trash().await.unwrap().entries
+}
+
+async fn declare(service: &Service, namespace: &str, name: &str) {
+    let wanted = WantedQueue {
+        name: name.into(),
+        owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
+        attributes: QueueAttributes::default(),
+        dead_letter: None,
+        takeover: Takeover::Nothing,
+        grants: Vec::new(),
+    };
+    assert!(service.declare(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems.is_empty());
+}
+
+fn team(service: &Service, namespace: &str) -> Service {
+    service.within(Arc::new(Scope::of_console(namespace)))
+}
+
+#[tokio::test]
+async fn an_entry_goes_when_it_is_empty_or_its_time_is_over() {
+    let (service, _node) = start_newest().await;
+    queue(&service, "q", 100).await;
+    send(&service, "q", &["a", "b"]).await;
+    for _ in 0..2 {
+        service.purge_queue("q").await.unwrap();
+    }
+    sweep(&service.core).await.unwrap();
+    assert_eq!(service.core.read_trash(|_| true).await.unwrap().len(), 1);
+    let [entry] = &listed(&service).await[..] else { panic!("one entry has messages") };
+    assert_eq!(
+        (entry.kind, entry.messages, entry.until_ms - entry.removed_ms),
+        (TrashKind::PurgedQueue, 2, 3_600_000)
+    );
+    service.advance_clock(HOUR).await.unwrap();
+    sweep(&service.core).await.unwrap();
+    assert_eq!(service.undo(entry.id, None).await, Err(UndoError::Missing(entry.id)));
+    assert_eq!(service.trash().await.unwrap().evicted_messages, 0);
+}
+
+#[tokio::test]
+async fn nothing_is_kept_without_a_time_or_before_the_upgrade_is_finished() {
+    for (undo_time, engine) in [(Duration::ZERO, *ENGINE_VERSIONS.end()), (HOUR, TRASH_SINCE - 1)] {
+        let (service, _node) = start(undo_time, engine).await;
+        queue(&service, "q", 100).await;
+        send(&service, "q", &["a"]).await;
+        service.purge_queue("q").await.unwrap();
+        assert_eq!(service.trash().await.unwrap(), Trash::default());
+    }
+}
+
+#[tokio::test]
+async fn a_team_sees_undoes_and_erases_only_its_own() {
+    let (service, _node) = start_newest().await;
+    let (shop, bank) = (team(&service, "shop"), team(&service, "bank"));
+    declare(&service, "shop", "orders").await;
+    queue(&service, "undeclared", 100).await;
+    for name in ["undeclared", "orders"] {
+        send(&service, name, &["secret"]).await;
+        service.purge_queue(name).await.unwrap();
+    }
+    let ids = Vec::from_iter(listed(&service).await.iter().map(|entry| entry.id));
+    assert_eq!((listed(&shop).await.len(), listed(&bank).await.len()), (1, 0));
+    for (team, id) in [(&bank, ids[0]), (&bank, ids[1]), (&shop, ids[1])] {
+        assert_eq!(team.undo(id, None).await, Err(UndoError::Missing(id)));
+        assert_eq!(team.erase_trash(Some(id)).await, Err(UndoError::Missing(id)));
+    }
+    assert_eq!(bank.erase_trash(None).await.unwrap().messages, 0);
+    assert!(matches!(
+        shop.undo(ids[0], Some("other")).await,
+        Err(UndoError::Service(ServiceError::OutOfScope(_)))
+    ));
+    assert!(!shop.undo(ids[0], None).await.unwrap().restored);
+    assert_eq!(bodies(&service, "orders", 1).await, ["secret"]);
+}
+
+#[tokio::test]
+async fn the_trash_takes_no_quota_and_a_team_at_its_quota_cannot_undo() {
+    let (service, _node) = start_newest().await;
+    set_quotas(&service, "[{namespace: shop, backlog: 1Ki}]");
+    declare(&service, "shop", "orders").await;
+    let fill = async || {
+        service.refresh_quota_usage().await;
+        service.send("orders", vec![Outgoing::text(vec![b'x'; 2_000])]).await.unwrap();
+        service.refresh_quota_usage().await;
+    };
+    fill().await;
+    service.purge_queue("orders").await.unwrap();
+    fill().await;
+    let id = listed(&service).await[0].id;
+    assert!(matches!(team(&service, "shop").undo(id, None).await, Err(UndoError::Service(_))));
+    service.undo(id, None).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_deleted_queue_returns_into_its_successor_or_under_another_name() {
+    let (service, _node) = start_newest().await;
+    for text in ["first", "second"] {
+        queue(&service, "q", 100).await;
+        send(&service, "q", &[text]).await;
+        service.delete_queue("q", IfInUse::Refuse).await.unwrap();
+    }
+    queue(&service, "q", 100).await;
+    let [second, first] = &listed(&service).await[..] else { panic!("each deletion has an entry") };
+    assert!(matches!(service.undo(first.id, Some("q")).await, Err(UndoError::Obstacle(_))));
+    assert!(service.undo(first.id, Some("old")).await.unwrap().restored);
+    assert!(!service.undo(second.id, None).await.unwrap().restored);
+    assert_eq!(
+        (bodies(&service, "old", 1).await, bodies(&service, "q", 1).await),
+        (vec!["first".into()], vec!["second".into()])
+    );
+}
+
+#[tokio::test]
+async fn the_copies_of_a_subscription_go_to_its_successor_in_order() {
+    let node = TestNode::start(3, Rules::default()).await;
+    let service = &node.service;
+    service.set_undo_time(HOUR);
+    let _dispatchers = dispatch::testing::start(service);
+    topic(service, "t.fifo").await;
+    queue(service, "q.fifo", 1_000).await;
+    // The first message is too large for the queue, and is parked.
+    subscribe(service, "t.fifo", "q.fifo", |it| it.format = Format::Raw).await;
+    publish(service, "t.fifo", message(&"x".repeat(5_000))).await.unwrap();
+    let key = SubscriptionKey::Name("q.fifo");
+    let until = async |holds: &dyn Fn(u64, u64) -> bool| {
+        let look = async {
+            loop {
+                let subscription = service.subscription("t.fifo", key).await.unwrap();
+                let outbox = subscription.id;
+                let parked = service.subscription_statuses(&[subscription]).await.unwrap()[0].parked;
+                if holds(
+                    parked,
+                    service.core.node.query(move |driver| driver.counts(outbox).active).await.unwrap(),
+                ) {
+                    return;
+                }
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(SOON, look).await.unwrap();
+    };
+    until(&|parked, _| parked == 1).await;
+    let pause = |settings: &mut SubscriptionSettings, _: &mut Labels| {
+        settings.is_paused = true;
+        Ok::<_, TopicError>(())
+    };
+    service.unsubscribe("t.fifo", key).await.unwrap();
+    subscribe(service, "t.fifo", "q.fifo", |it| it.format = Format::Raw).await;
+    service.update_subscription("t.fifo", key, pause).await.unwrap();
+    let texts = Vec::from_iter((0..150).map(|number| number.to_string()));
+    for text in &texts {
+        publish(service, "t.fifo", message(text)).await.unwrap();
+    }
+    until(&|_, waiting| waiting == 150).await;
+    service.unsubscribe("t.fifo", key).await.unwrap();
+
+    let entries = listed(service).await;
+    let shown = Vec::from_iter(entries.iter().map(|it| (it.kind, it.name.as_str(), it.messages)));
+    assert_eq!(shown, [(TrashKind::Backlog, "t.fifo/q.fifo", 150), (TrashKind::Parked, "t.fifo/q.fifo", 1)]);
+    for held in service.core.read_trash(|_| true).await.unwrap() {
+        assert!(
+            matches!(&held.entry.queue.role, Role::Subscription { settings, .. } if settings.0.is_empty())
+        );
+    }
+    assert!(matches!(service.undo(entries[0].id, None).await, Err(UndoError::Obstacle(_))));
+    subscribe(service, "t.fifo", "q.fifo", |it| it.format = Format::Raw).await;
+    for entry in &entries {
+        service.undo(entry.id, None).await.unwrap();
+    }
+    assert_eq!(bodies(service, "q.fifo", 150).await, texts);
+    until(&|parked, _| parked == 1).await;
+    node.end().await;
+}
+
+#[tokio::test]
+async fn the_largest_entry_makes_room_and_the_tenant_with_most_entries_gives_up_its_oldest() {
+    let (service, _node) = start_newest().await;
+    declare(&service, "shop", "orders").await;
+    declare(&service, "bank", "ledger").await;
+    for (name, texts) in
+        [("ledger", &["a"][..]), ("orders", &["a"]), ("orders", &["a", "b"]), ("orders", &["a"])]
+    {
+        send(&service, name, texts).await;
+        service.purge_queue(name).await.unwrap();
+    }
+    let mut all = service.core.read_trash(|_| true).await.unwrap();
+    all.sort_by_key(|held| held.entry.id);
+    all[3].memory_bytes = 10;
+    let evicted = |room| {
+        let place = |held: &Held| all.iter().position(|it| it.entry.id == held.entry.id).unwrap();
+        Vec::from_iter(evictions(&all, room).into_iter().map(|(held, short_of)| (place(held), short_of)))
+    };
+    let ample = Room { entries: 4, disk_bytes: 1_000, memory_bytes: 10 };
+    assert_eq!(evicted(ample), []);
+    assert_eq!(evicted(Room { disk_bytes: 300, ..ample }), [(2, "disk")]);
+    assert_eq!(evicted(Room { disk_bytes: 0, ..ample }).len(), 4);
+    assert_eq!(evicted(Room { memory_bytes: 0, ..ample }), [(3, "memory")]);
+    assert_eq!(evicted(Room { entries: 2, ..ample }), [(1, "entries"), (2, "entries")]);
+}
+
+#[tokio::test]
+async fn ten_thousand_deleted_queues_leave_a_bounded_trash() {
+    let (service, _node) = start_newest().await;
+    let service = &service;
+    let use_queue = |number: usize| async move {
+        let name = format!("q{number}");
+        queue(service, &name, 100).await;
+        if number.is_multiple_of(4) {
+            send(service, &name, &["a"]).await;
+        }
+        service.delete_queue(&name, IfInUse::Refuse).await.unwrap();
+    };
+    iter(0..10_000).for_each_concurrent(COMMANDS_AT_ONCE, use_queue).await;
+    sweep(&service.core).await.unwrap();
+    let trash = service.trash().await.unwrap();
+    assert_eq!((trash.entries.len(), trash.evicted_messages), (TRASH_ENTRIES_KEPT, 1_500));
+    assert_eq!(
+        (service.core.read_trash(|_| true).await.unwrap().len(), service.queue_count()),
+        (TRASH_ENTRIES_KEPT, 0)
+    );
+    let restored = service.undo(trash.entries[0].id, None).await.unwrap();
+    assert_eq!(bodies(service, &restored.name, 1).await, ["a"]);
+    assert_eq!(service.erase_trash(None).await.unwrap().messages, 999);
+    let bodies =
+        service.core.node.query(|driver| driver.shard_machines().map(|shard| shard.bodies()).sum::<u64>());
+    assert_eq!(bodies.await.unwrap(), 0);
+}

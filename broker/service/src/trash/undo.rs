@@ -1,0 +1,134 @@
+//! Where the messages of an entry go: into the queue or subscription that has its name now, or else back with their own queue.
+
+use cmq_admin::trash::{TrashKind, Undone};
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::catalogue::{CatalogueRefusal, TrashCommand};
+
+use super::Held;
+use crate::queues::catalogue_error;
+use crate::types::ServiceError;
+use crate::{Service, run_to_end};
+
+/// Why nothing was undone or erased.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum UndoError {
+    /// The caller sees no entry of this id.
+    #[error("the trash has no entry {0}; it may have been undone or erased, or its time is over")]
+    Missing(u64),
+    /// The messages cannot go where they would. The text says what to do first.
+    #[error("{0}")]
+    Obstacle(String),
+    /// The broker cannot take the call, or a quota or limit is reached.
+    #[error(transparent)]
+    Service(#[from] ServiceError),
+}
+
+impl Service {
+    /// Brings back the messages of an entry of the trash. A deleted queue exists again if its name, or `new_name`, is free. Otherwise the
+    /// messages return in the background, behind those that the queue or subscription of that name has. Asking twice is asking once.
+    ///
+    /// `new_name` must be a valid name of a queue.
+    ///
+    /// # Errors
+    /// The caller sees no such entry, the messages have nowhere to go, a team is at a quota, or the broker cannot take the call now.
+    pub async fn undo(&self, id: u64, new_name: Option<&str>) -> Result<Undone, UndoError> {
+        let held = self.own_entry(id).await?;
+        let (command, name) = match (new_name, held.subscription()) {
+            (Some(name), _) => (self.restore_as(&held, name)?, name.to_owned()),
+            (None, Some(_)) => {
+                let target = self.core.subscription_for(&held).map_err(UndoError::Obstacle)?.id;
+                (TrashCommand::Return { id, target }, held.name())
+            }
+            (None, None) => self.way_back(&held)?,
+        };
+        let mut undone = Undone::default();
+        (undone.name, undone.messages) = (name, held.messages);
+        undone.restored = matches!(command, TrashCommand::Restore { .. });
+        self.check_quotas_of_undo(&held, undone.restored)?;
+        let core = self.core.clone();
+        run_to_end(async move {
+            let Undone { name, messages, restored, .. } = &undone;
+            match core.change_trash(command).await? {
+                Ok(_) => tracing::info!(name, messages, restored, "purge or deletion undone"),
+                Err(CatalogueRefusal::Missing) => return Err(UndoError::Missing(id)),
+                Err(refusal) => {
+                    let error =
+                        || catalogue_error(refusal.clone(), name.clone(), name.clone(), core.rules.waits);
+                    return Err(
+                        obstacle(&refusal, name, &held).map_or_else(|| error().into(), UndoError::Obstacle)
+                    );
+                }
+            }
+            Ok(undone)
+        })
+        .await?
+    }
+
+    fn restore_as(&self, held: &Held, name: &str) -> Result<TrashCommand, UndoError> {
+        if self.directory.scope().is_some() {
+            return Err(ServiceError::OutOfScope("choose the name of a restored queue").into());
+        }
+        let is_fifo = held.entry.queue.attributes.kind != QueueKind::Standard;
+        if held.kind() != TrashKind::DeletedQueue {
+            Err(UndoError::Obstacle("only a deleted queue can get a new name; undo this without one".into()))
+        } else if is_fifo != name.ends_with(".fifo") {
+            Err(UndoError::Obstacle("the name of a FIFO queue must end in .fifo, and no other may".into()))
+        } else {
+            Ok(TrashCommand::Restore { id: held.entry.id, name: name.into() })
+        }
+    }
+
+    /// The command for the messages of a queue, and the name of the queue that gets them.
+    fn way_back(&self, held: &Held) -> Result<(TrashCommand, String), UndoError> {
+        let (id, origin, all) = (held.entry.id, &held.entry.queue, &self.core.directory);
+        match all.find_id(origin.id).or_else(|| all.find(&origin.name)) {
+            // A queue of another tenant may have another name by now, which is none of the caller's business.
+            Some(queue) if queue.tenant() != held.tenant() => {
+                Err(UndoError::Obstacle(taken(&origin.name, held)))
+            }
+            Some(queue) => Ok((TrashCommand::Return { id, target: queue.id }, queue.name.to_string())),
+            None if held.kind() == TrashKind::DeletedQueue => {
+                Ok((TrashCommand::Restore { id, name: origin.name.clone() }, origin.name.to_string()))
+            }
+            None => Err(UndoError::Obstacle(format!(
+                "queue {} was deleted after this purge; undo the deletion first, or create the queue again",
+                origin.name
+            ))),
+        }
+    }
+
+    /// The trash counts toward no quota, so a team could otherwise store any amount by turns of purges and undos.
+    fn check_quotas_of_undo(&self, held: &Held, adds_queue: bool) -> Result<(), ServiceError> {
+        let Some(tenant) = held.tenant().filter(|_| self.directory.scope().is_some()) else { return Ok(()) };
+        if adds_queue {
+            self.core.quotas.admit_queue(tenant, self.core.directory.queues_charged_to(tenant))?;
+        }
+        Ok(self.core.quotas.check_backlog(tenant)?)
+    }
+}
+
+fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &Held) -> Option<String> {
+    Some(match refusal {
+        CatalogueRefusal::NameTaken => taken(name, held),
+        CatalogueRefusal::RedriveTargetMissing => {
+            format!("{name} is being deleted and takes no messages; declare it again first")
+        }
+        CatalogueRefusal::RedriveKind => format!(
+            "the new queue {name} is of another kind, or has its message groups on other shards; delete it first{}",
+            other_name(held)
+        ),
+        _ => return None,
+    })
+}
+
+fn taken(name: &str, held: &Held) -> String {
+    format!(
+        "{name} is taken, and messages return only to their own namespace; free the name first{}",
+        other_name(held)
+    )
+}
+
+fn other_name(held: &Held) -> &'static str {
+    if held.kind() == TrashKind::DeletedQueue { ", or restore the old queue under another name" } else { "" }
+}
