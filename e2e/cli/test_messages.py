@@ -77,7 +77,7 @@ def test_rewind_brings_back_what_was_deleted(broker):
     broker.cmq("receive", "work", "--delete")
     broker.cmq("receive", "work", code=NEGATIVE)
     assert "up to 1 deleted message" in broker.error("rewind", "work", "--since", "10m")
-    broker.cmq("rewind", "work", "--since", "10m", "--yes")
+    assert "brought back 1 message." in broker.cmq("rewind", "work", "--since", "10m", "--yes").stdout
     until(lambda: broker.bodies("work") == ["one"])
 
 
