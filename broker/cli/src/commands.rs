@@ -24,6 +24,8 @@ mod test_filter;
 mod topics;
 mod trace;
 mod transfer;
+mod trash;
+mod undo;
 mod upgrade;
 #[cfg(unix)]
 mod work;
@@ -78,6 +80,10 @@ pub(crate) enum Command {
     Delete(remove::Delete),
     /// Delete all messages of a queue, or the parked ones of a subscription
     Purge(remove::Purge),
+    /// List the purges and deletions that can be undone, or erase them
+    Trash(trash::Trash),
+    /// Undo the latest purge or deletion of a queue, or the deletion of a subscription
+    Undo(undo::Undo),
     /// Deliver deleted messages again, if the queue has rewindSeconds
     Rewind(rewind::Rewind),
     /// Create and update queues, topics and subscriptions from manifests
@@ -139,6 +145,8 @@ impl Command {
             Self::Load(command) => command.run(target, terminal).await,
             Self::Delete(command) => command.run(target, terminal).await,
             Self::Purge(command) => command.run(target, terminal).await,
+            Self::Trash(command) => command.run(target, terminal).await,
+            Self::Undo(command) => command.run(target, terminal).await,
             Self::Rewind(command) => command.run(target, terminal).await,
             Self::Apply(command) => command.run(target, terminal).await,
             Self::CanI(command) => command.run(target, terminal).await,

@@ -21,6 +21,7 @@ mod subscription;
 mod target;
 mod terminal;
 mod transport;
+mod trash;
 
 use std::process::ExitCode;
 

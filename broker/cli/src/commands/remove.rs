@@ -14,6 +14,7 @@ use crate::subscription::{self, Subscription};
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::{count, place, place_in};
+use crate::trash;
 
 #[derive(Args)]
 pub(crate) struct Delete {
@@ -42,6 +43,9 @@ impl Delete {
 pub(crate) struct Purge {
     /// Name of the queue, or TOPIC/SUBSCRIPTION for its parked messages
     queue: String,
+    /// Keep nothing in the trash, also not from earlier purges of the queue
+    #[arg(long)]
+    erase: bool,
     #[command(flatten)]
     selection: Selection,
 }
@@ -91,10 +95,15 @@ impl Purge {
         let history =
             if rewindable > 0 { format!(", and {rewindable} kept for a rewind") } else { String::new() };
         let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
+        let prospect = trash::prospect(client, self.erase).await?;
         terminal.confirm(format!(
-            "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. It cannot be undone."
+            "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. {prospect}"
         ))?;
         let done: QueueDone = client.call(Method::POST, &Path::new(["queues", queue, "purge"])).await?;
+        if self.erase {
+            trash::erase_queue(client, &details.name, details.declared_by.as_ref().map(|by| &*by.namespace))
+                .await?;
+        }
         terminal.show(&done, [format!("Purged {queue}, which had {messages}.")])?;
         Ok(Outcome::Success)
     }

@@ -1,0 +1,178 @@
+"""The trash: what SDKs and operators remove, `cmq undo` brings back."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+from support import BROKER, NEGATIVE, aws_client, until
+
+
+def fill(broker, name, *bodies):
+    sqs = aws_client("sqs", broker.client_url)
+    url = sqs.create_queue(QueueName=name, Attributes={"VisibilityTimeout": "77"})["QueueUrl"]
+    for body in bodies:
+        sqs.send_message(QueueUrl=url, MessageBody=body)
+    return sqs, url
+
+
+def trash(broker):
+    return [(entry["name"], entry["kind"], entry["messages"]) for entry in broker.json("trash")]
+
+
+def repair(broker, *flags):
+    command = [BROKER, "repair", f"--data-dir={broker.data_dir}", "--apply", *flags]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    return result.returncode, result.stdout + result.stderr
+
+
+def test_an_sdk_sees_a_deleted_queue_as_gone_until_the_undo(broker):
+    sqs, url = fill(broker, "work", "one", "two")
+    ids = [message["id"] for message in broker.json("peek", "work")]
+    sqs.delete_queue(QueueUrl=url)
+    assert not sqs.list_queues().get("QueueUrls")
+    with pytest.raises(sqs.exceptions.QueueDoesNotExist):
+        sqs.receive_message(QueueUrl=url)
+    assert trash(broker) == [("work", "deleted_queue", 2)]
+    until(lambda: "cmq undo" in broker.cmq("status", code=None).stdout)
+    assert "brings back 2 messages" in broker.error("undo", "work")
+    assert "Restored work with 2 messages" in broker.cmq("undo", "work", "--yes").stdout
+    assert [message["id"] for message in broker.json("peek", "work")] == ids
+    assert sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]["VisibilityTimeout"] == "77"
+    assert "no messages of work" in broker.error("undo", "work", "--yes")
+
+
+def test_a_deleted_queue_goes_into_its_successor_or_gets_a_new_name(broker):
+    for body in ["first", "second"]:
+        sqs, url = fill(broker, "work", body)
+        sqs.delete_queue(QueueUrl=url)
+    fill(broker, "work", "third")
+    assert "Returned 1 message to work" in broker.cmq("undo", "work", "--yes").stdout
+    for bad in ["work", "a b", "old.fifo"]:
+        broker.error("undo", "work", "--yes", "--new-name", bad)
+    broker.cmq("undo", "work", "--yes", "--new-name", "old")
+    assert (sorted(broker.bodies("work")), broker.bodies("old")) == (["second", "third"], ["first"])
+
+
+def test_a_purged_fifo_queue_returns_each_group_in_order_after_a_kill(broker):
+    broker.declare("work.fifo", fifo={"contentBasedDeduplication": True})
+    sent = {group: [f"{group}{number}" for number in range(40)] for group in "ab"}
+    for group, bodies in sent.items():
+        broker.cmq("send", "work.fifo", "--lines", "--group", group, stdin="\n".join(bodies))
+    assert "`cmq undo` can bring them back" in broker.error("purge", "work.fifo")
+    broker.cmq("purge", "work.fifo", "--yes")
+    broker.cmq("receive", "work.fifo", code=NEGATIVE)
+    broker.cmq("send", "work.fifo", "later", "--group=a")
+    broker.kill()
+    broker.launch()
+    assert "Returned 80 messages" in broker.ready().cmq("undo", "work.fifo", "--yes").stdout
+    received = {"a": [], "b": []}
+    while messages := broker.json("receive", "work.fifo", "--limit=16", "--delete", code=None):
+        for message in messages:
+            received[message["group"]].append(message["body"]["text"])
+    assert received == {"a": ["later", *sent["a"]], "b": sent["b"]}
+
+
+def test_the_backlog_of_a_subscription_returns_to_its_successor(broker):
+    def subscribe():
+        broker.admin("PUT", "/topics/news/subscriptions/mail", {"target": {"queue": "work"}, "format": "Raw"})
+
+    fill(broker, "work")
+    broker.admin("PUT", "/topics/news", {})
+    subscribe()
+    broker.admin("POST", "/topics/news/subscriptions/mail/pause")
+    broker.cmq("publish", "news", "one")
+    broker.admin("DELETE", "/topics/news/subscriptions/mail?force=true")
+    assert trash(broker) == [("news/mail", "backlog", 1)]
+    assert "again" in broker.error("undo", "news/mail", "--yes")
+    subscribe()
+    broker.cmq("undo", "news/mail", "--yes")
+    until(lambda: broker.bodies("work") == ["one"])
+
+
+def test_erased_messages_are_in_no_later_backup(broker):
+    for name in ["kept", "purged", "emptied"]:
+        sqs, url = fill(broker, name, f"body of {name}")
+        sqs.purge_queue(QueueUrl=url)
+    fill(broker, "purged", "body of the second purge")
+    assert "cannot be undone" in broker.error("purge", "purged", "--erase")
+    broker.cmq("purge", "purged", "--erase", "--yes")
+    assert "Erased 1 message" in broker.cmq("trash", "empty", "emptied", "--yes").stdout
+    broker.cmq("trash", "empty", "emptied", "--yes", code=NEGATIVE)
+    assert trash(broker) == [("kept", "purged_queue", 1)]
+    broker.cmq("backup", "--to", "saved")
+    saved = Path("saved").read_bytes()
+    assert saved.count(b"body of") == saved.count(b"body of kept") == 1
+
+
+def test_without_a_time_the_trash_is_erased_and_keeps_nothing(broker):
+    fill(broker, "work", "one")
+    broker.cmq("purge", "work", "--yes")
+    broker.kill()
+    broker.flags.append("--undo-seconds=0")
+    broker.launch()
+    until(lambda: not trash(broker.ready()))
+    fill(broker, "work", "two")
+    assert "It cannot be undone" in broker.error("purge", "work")
+    broker.cmq("purge", "work", "--yes")
+    assert "keeps no trash" in broker.cmq("trash").stderr
+
+
+def fill_trash(broker):
+    sqs, url = fill(broker, "purged", "purged body")
+    sqs.purge_queue(QueueUrl=url)
+    fill(broker, "purged", "live body")
+    sqs.delete_queue(QueueUrl=fill(broker, "deleted", "deleted body")[1])
+
+
+def undo_all(broker):
+    assert broker.bodies("purged") == ["live body"]
+    for name in ["purged", "deleted"]:
+        broker.cmq("undo", name, "--yes")
+    assert sorted(broker.bodies("purged") + broker.bodies("deleted")) == ["deleted body", "live body", "purged body"]
+
+
+def test_a_restored_backup_has_the_trash(broker, start):
+    fill_trash(broker)
+    broker.cmq("backup", "--to", "saved")
+    subprocess.run([BROKER, "restore", "--from=saved", "--data-dir=restored"], check=True)
+    undo_all(start("--data-dir=restored").ready())
+
+
+def test_a_repair_keeps_an_intact_trash(broker):
+    fill_trash(broker)
+    broker.stop()
+    (broker.data_dir / "durable").unlink()
+    code, output = repair(broker)
+    assert code == 0, output
+    broker.launch()
+    undo_all(broker.ready())
+
+
+def test_a_repair_reports_a_damaged_trash_and_delivers_none_of_it(broker):
+    fill_trash(broker)
+    broker.stop()
+    (log,) = [file for file in broker.data_dir.glob("db/log/*.log") if b"deleted body" in file.read_bytes()]
+    log.write_bytes(log.read_bytes().replace(b"deleted body", b"damaged body"))
+    code, output = repair(broker)
+    assert code != 0 and "in the trash" in output, output
+    assert repair(broker, "--accept-loss")[0] == 0
+    broker.launch()
+    assert [queue["name"] for queue in broker.ready().json("queues")] == ["purged"]
+    assert (broker.bodies("purged"), trash(broker)) == (["live body"], [])
+
+
+@pytest.mark.parametrize("naming", ["shared", "per-namespace"])
+def test_a_team_has_only_its_own_trash(cluster, naming):
+    names = {"staging": "jobs", "prod": "jobs" if naming == "per-namespace" else "work"}
+    for team, name in names.items():
+        cluster.queue(team, name)
+        cluster.cmq(team, f"send {name} of-{team}")
+        cluster.cmq(team, f"purge {name} --yes")
+    (foreign,) = [entry for entry in cluster.broker.json("trash") if entry["namespace"] == "staging"]
+    assert "staging" not in cluster.cmq("prod", "trash") + cluster.cmq("admin", "-n prod trash")
+    cluster.cmq("prod", f"undo {foreign['name']} --id {foreign['id']} --yes", code=1)
+    cluster.cmq("prod", f"undo {names['prod']} --yes")
+    assert "of-prod" in cluster.cmq("prod", f"peek {names['prod']}")
+    cluster.cmq("prod", f"purge {names['prod']} --erase --yes")
+    assert "Erased 0 messages" in cluster.cmq("prod", "trash empty --yes")
+    assert cluster.broker.json("trash") == [foreign]
