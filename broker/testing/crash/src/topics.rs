@@ -2,11 +2,12 @@
 //! and FIFO targets must get it once and in order. A copy that the broker drops is lost, also if it is counted.
 //!
 //! A message is its number. Publishers repeat it until it is acknowledged, so at the end every number that was drawn is due. During
-//! every second fault two queues are missing and two endpoints fail.
+//! every second fault two queues are missing and two endpoints fail. Queues are also purged and deleted, and that is undone.
 
 mod brokers;
 mod ledger;
 mod target;
+mod undo;
 
 use std::cell::{Cell, RefCell};
 use std::fmt;
@@ -48,6 +49,7 @@ pub(crate) struct Topics {
     brokers: Brokers,
     progress: Rc<Progress>,
     publishers: JoinSet<()>,
+    undos: JoinSet<Result<u64>>,
     steady: [Target; 4],
     flaky: [Target; 2],
     /// One for each of [`WEBHOOKS`].
@@ -67,12 +69,14 @@ struct Progress {
 pub(crate) struct Totals {
     published: u64,
     redriven: u64,
+    undone: u64,
 }
 
 impl fmt::Display for Totals {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "| publishes to each of two topics | {} |", self.published)?;
-        writeln!(f, "| parked copies redriven | {} |", self.redriven)
+        writeln!(f, "| parked copies redriven | {} |", self.redriven)?;
+        writeln!(f, "| purges and deletions undone | {} |", self.undone)
     }
 }
 
@@ -83,6 +87,7 @@ impl Topics {
             brokers: Brokers::new(ports),
             progress: Rc::default(),
             publishers: JoinSet::new(),
+            undos: JoinSet::new(),
             steady: STEADY_QUEUES.map(|name| Target::new(name, ports)),
             flaky: FLAKY_QUEUES.map(|name| Target::new(name, ports)),
             endpoints: Vec::new(),
@@ -90,6 +95,7 @@ impl Topics {
         };
         topics.create().await?;
         topics.toggle_outage().await?;
+        topics.undos.spawn_local(undo::run(ports.to_vec(), topics.progress.clone()));
         for number in 0..PUBLISHERS {
             let addresses = ports.iter().cycle().skip(number).take(ports.len()).map(|ports| ports.client);
             let client = Client::of_cluster(addresses, RESPONSE_WITHIN);
@@ -155,6 +161,7 @@ impl Topics {
         self.progress.is_closing.set(true);
         let late = |_| Error::Timeout { what: "the last publishes".into(), limit: LAST_PUBLISH_WITHIN };
         timeout(LAST_PUBLISH_WITHIN, std::mem::take(&mut self.publishers).join_all()).await.map_err(late)?;
+        let undone = std::mem::take(&mut self.undos).join_all().await.into_iter().sum::<Result<u64>>()?;
         if self.is_outage {
             self.toggle_outage().await?;
         }
@@ -167,7 +174,7 @@ impl Topics {
         }
         let publishers = self.progress.publishers.take();
         self.findings(&publishers).into_iter().for_each(|(finding, text)| book.find(finding, text));
-        Ok(Totals { published: publishers.len() as u64, redriven })
+        Ok(Totals { published: publishers.len() as u64, redriven, undone })
     }
 
     /// Redrives parked copies until no subscription holds any copy, so that a late duplicate is seen too. Returns how many it redrove.

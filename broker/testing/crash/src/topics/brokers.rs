@@ -43,6 +43,10 @@ impl Brokers {
         require(response[list][0]["done"].is_object(), "a declaration failed", &response)
     }
 
+    pub(super) async fn trash(&mut self) -> Result<Value> {
+        admin::call(&mut self.admin, "GET", "trash", &Value::Null).await
+    }
+
     /// The status of each subscription.
     pub(super) async fn subscriptions(&mut self) -> Result<Vec<Value>> {
         let mut page = admin::call(&mut self.admin, "GET", "subscriptions", &Value::Null).await?;

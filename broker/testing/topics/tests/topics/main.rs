@@ -1,5 +1,6 @@
 //! Topics in the simulator: the production service, dispatchers and push loop on tokio's paused clock, over real drivers with the disk
-//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `bounds` and `schedules` have runs of their own.
+//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `bounds`, `schedules` and `trash` have runs of
+//! their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
@@ -17,6 +18,7 @@ mod queue;
 mod run;
 mod schedules;
 mod storm;
+mod trash;
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -91,6 +91,8 @@ pub(crate) struct Plan {
     pub(crate) log_bytes: u64,
     /// Whether brokers have the low bounds and the quota of [`crate::bounds`].
     pub(crate) has_low_bounds: bool,
+    /// Whether purges and deletions can be undone.
+    pub(crate) has_trash: bool,
     pub(crate) subscribers: Vec<Subscriber>,
 }
 
@@ -131,6 +133,7 @@ impl Plan {
             turn_ms_max: rng.u64(30..60),
             log_bytes: rng.choice([3_000, 1 << 30]).unwrap(),
             has_low_bounds: false,
+            has_trash: false,
             subscribers: subscribers.into(),
         }
     }

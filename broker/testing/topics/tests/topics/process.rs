@@ -35,11 +35,13 @@ pub(crate) struct Machine {
     /// A batch has gone to the disk.
     pub(crate) writes: Notify,
     has_low_bounds: bool,
+    has_trash: bool,
 }
 
 impl Machine {
     pub(crate) fn new(plan: &Plan) -> Self {
-        Self { turn_ms_max: plan.turn_ms_max, has_low_bounds: plan.has_low_bounds, ..Self::default() }
+        let Plan { turn_ms_max, has_low_bounds, has_trash, .. } = *plan;
+        Self { turn_ms_max, has_low_bounds, has_trash, ..Self::default() }
     }
 
     pub(crate) fn set_shrunk(&self, is_shrunk: bool) {
@@ -86,6 +88,9 @@ impl Process {
             cmq_push::testing::deliver(outbox, settings, move |push| endpoints.respond(&url, &push))
         };
         let (mut tasks, (stop, stopped)) = (JoinSet::new(), watch::channel(false));
+        if machine.has_trash {
+            service.set_undo_time(crate::trash::UNDO_TIME);
+        }
         if machine.has_low_bounds {
             tasks.spawn(bounds::enforce(service.clone()));
         }

@@ -1,0 +1,306 @@
+//! Purges and deletions are undone or erased while brokers fail. Each round has a queue of its own.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use cmq_admin::trash::Trash;
+use cmq_base::testing::share;
+use cmq_engine::catalogue::Labels;
+use cmq_engine::command::StaleHandle;
+use cmq_engine::faults::LossFault;
+use cmq_engine::head::MessageHead;
+use cmq_engine::ledger::RemovalCause;
+use cmq_service::operator::MessageQuery;
+use cmq_service::topics::{
+    Dialect, Format, LEASE, Publication, SubscriptionKey, SubscriptionSettings, Target, TopicError, testing,
+};
+use cmq_service::types::{MessageId, Outgoing};
+use cmq_sim::finding::{Finding, Verdict};
+use tokio::time::sleep;
+
+use crate::audit::Audit;
+use crate::cluster::{Cluster, SECOND};
+use crate::plan::{Engine, Plan};
+use crate::queue::{AMPLE, Queue};
+use crate::run::simulate;
+use crate::{QUICK_SEEDS, number_in, storm};
+
+const UNDO_RETURNS_ALL: &str = "an undo returns each kept message once, in the order of its group";
+const UNDO_KEEPS_MESSAGES: &str = "a message that returns has its id and its age";
+const NONE_WITHOUT_UNDO: &str = "without an undo, no message comes";
+const TRASH_GIVES_WAY: &str = "the trash gives way on a full disk, and that is counted";
+const ERASED_IS_FREED: &str = "what leaves the trash is freed on every replica";
+/// Longer than the faults of one round.
+pub(crate) const UNDO_TIME: Duration = Duration::from_hours(10 * 24);
+const MESSAGES: u64 = 24;
+const GROUPS: u64 = 4;
+const TOPIC: &str = "events.fifo";
+const KEY: SubscriptionKey<'_> = SubscriptionKey::Name("sub");
+const LONG_SEEDS: Range<u64> = QUICK_SEEDS.end..40;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Round {
+    Purge,
+    Deletion,
+    /// A standard queue is deleted and created again.
+    Successor,
+    Unsubscription,
+    Erasure,
+    FullDisks,
+}
+
+struct Run {
+    cluster: Arc<Cluster>,
+    audit: Audit,
+}
+
+impl Run {
+    async fn script(&self) -> Verdict {
+        use Round::{Deletion, Erasure, FullDisks, Purge, Successor, Unsubscription};
+        self.cluster.start();
+        self.cluster.retry(async |service| service.cluster_id().await).await;
+        sleep(10 * SECOND).await;
+        testing::topic(&self.cluster.service().await, TOPIC).await;
+        [RemovalCause::Purged, RemovalCause::QueueDeleted]
+            .into_iter()
+            .for_each(|cause| self.audit.allow(cause));
+        for round in [Purge, Deletion, Successor, Unsubscription, Erasure, FullDisks] {
+            self.round(round).await?;
+        }
+        self.cluster.network.lock().unwrap().calm();
+        sleep(LEASE + 10 * SECOND).await;
+        for node in self.cluster.machines.keys() {
+            let handle = self.cluster.handle(*node).unwrap();
+            let left = handle.query(|driver| {
+                let left =
+                    driver.shard_machines().map(|it| (it.trash().count(), it.bodies(), it.has_remains()));
+                Vec::from_iter(left.filter(|left| *left != (0, 0, false)))
+            });
+            let left = left.await.unwrap();
+            require(left.is_empty(), ERASED_IS_FREED, || format!("node {node} has {left:?}"))?;
+        }
+        Ok(())
+    }
+
+    async fn round(&self, round: Round) -> Verdict {
+        let name = format!("{round:?}{}", if round == Round::Successor { "" } else { ".fifo" });
+        let (queue, evicted_before) =
+            (Queue::new(&self.cluster, name.clone()), self.trash().await.evicted_messages);
+        queue.create(AMPLE).await;
+        let sent =
+            if round == Round::Unsubscription { self.publish(&name).await } else { self.send(&name).await };
+        self.with_fault(self.remove(round, &queue, &name)).await;
+        if round != Round::Deletion {
+            sleep(30 * SECOND).await;
+            let messages = queue.messages().await;
+            require(messages == 0, NONE_WITHOUT_UNDO, || format!("{name} has {messages}"))?;
+        }
+        match round {
+            Round::Erasure => {
+                self.with_fault(self.cluster.retry(async |service| service.erase_trash(None).await)).await;
+            }
+            Round::FullDisks => self.fill_disks().await?,
+            _ => self.with_fault(self.undo_all()).await,
+        }
+        let evicted = self.trash().await.evicted_messages - evicted_before;
+        if round == Round::Deletion && evicted > 0 {
+            queue.create(AMPLE).await;
+        }
+        sleep(LEASE + 10 * SECOND).await;
+        let (held, numbers) = (queue.messages().await, self.consume(&name, &queue, &sent).await?);
+        // A standard queue stores a send twice if it was repeated.
+        let stored = MESSAGES.max(sent.len() as u64);
+        let due = if round == Round::Erasure { 0 } else { stored.saturating_sub(evicted) };
+        // The service sends copies anew, so a long outage between the send and the delete repeats them.
+        let is_once = held == due || round == Round::Unsubscription;
+        let is_ordered = round == Round::Successor
+            || (0..GROUPS).all(|group| numbers.iter().filter(|number| *number % GROUPS == group).is_sorted());
+        require(numbers.len() as u64 == due.min(MESSAGES) && is_once && is_ordered, UNDO_RETURNS_ALL, || {
+            format!("{name} held {held} after {evicted} gave way, and delivered {numbers:?}")
+        })
+    }
+
+    /// Returns when each message was sent. Some are in flight then.
+    async fn send(&self, name: &str) -> BTreeMap<MessageId, u64> {
+        for number in 0..MESSAGES {
+            let (group, deduplication_id) =
+                (Some((number % GROUPS).to_string().into()), Some(number.to_string().into()));
+            let head = MessageHead { group, deduplication_id, ..MessageHead::default() };
+            let message = Outgoing { head: Some(head.into()), ..Outgoing::text(number.to_string()) };
+            self.cluster.retry(async |service| service.send(name, vec![message.clone()]).await).await;
+        }
+        let page =
+            self.cluster.retry(async |service| service.messages(name, MessageQuery::all(100)).await).await;
+        _ = self
+            .cluster
+            .service()
+            .await
+            .receive(name, 3, Some(SECOND), Some(60 * SECOND), &mut share())
+            .await;
+        page.messages.iter().map(|message| (message.id, message.view.slot.sent_ms)).collect()
+    }
+
+    /// Fills the backlog of a paused subscription. Its copies get their ids only in the queue.
+    async fn publish(&self, name: &str) -> BTreeMap<MessageId, u64> {
+        self.subscribe(name).await;
+        let pause = |settings: &mut SubscriptionSettings, _: &mut Labels| {
+            settings.is_paused = true;
+            Ok::<_, TopicError>(())
+        };
+        self.cluster.retry(async |service| service.update_subscription(TOPIC, KEY, pause).await).await;
+        for number in 0..MESSAGES {
+            let group = Some((number % GROUPS).to_string().into());
+            let message = Publication { group, ..testing::message(&number.to_string()) };
+            let publish = self.cluster.retry(async |service| {
+                Ok::<_, TopicError>(
+                    service.publisher(TOPIC).await?.publish(vec![message.clone()]).await?.remove(0)?,
+                )
+            });
+            publish.await;
+        }
+        sleep(2 * LEASE).await;
+        BTreeMap::new()
+    }
+
+    async fn subscribe(&self, name: &str) {
+        let subscribe = self.cluster.retry(async |service| {
+            let target = Target::Queue(name.into());
+            let mut settings = SubscriptionSettings::new(Dialect::Sns, service.default_origin(), target);
+            settings.format = Format::Raw;
+            service.subscribe(TOPIC, Some("sub"), settings, Labels::default()).await
+        });
+        subscribe.await;
+    }
+
+    async fn remove(&self, round: Round, queue: &Queue, name: &str) {
+        match round {
+            Round::Purge | Round::Erasure | Round::FullDisks => queue.purge().await,
+            Round::Deletion => queue.delete().await,
+            Round::Successor => {
+                queue.delete().await;
+                queue.create(AMPLE).await;
+            }
+            Round::Unsubscription => {
+                let unsubscribe =
+                    self.cluster.retry(async |service| match service.unsubscribe(TOPIC, KEY).await {
+                        Err(TopicError::SubscriptionMissing) => Ok(()),
+                        other => other,
+                    });
+                unsubscribe.await;
+                self.subscribe(name).await;
+            }
+        }
+    }
+
+    async fn undo_all(&self) {
+        for _ in 0..200 {
+            let Some(entry) = self.trash().await.entries.pop() else { return };
+            if !entry.returning {
+                _ = self.cluster.service().await.undo(entry.id, None).await;
+            }
+            sleep(SECOND).await;
+        }
+    }
+
+    async fn fill_disks(&self) -> Verdict {
+        let set = |is_full| {
+            self.cluster.machines.values().for_each(|it| it.is_full.store(is_full, Ordering::Relaxed))
+        };
+        set(true);
+        sleep(10 * SECOND).await;
+        let trash = self.trash().await;
+        set(false);
+        require(trash.entries.is_empty() && trash.evicted_messages >= MESSAGES, TRASH_GIVES_WAY, || {
+            format!("{trash:?}")
+        })
+    }
+
+    /// The numbers in the order of their first delivery.
+    async fn consume(
+        &self,
+        name: &str,
+        queue: &Queue,
+        sent: &BTreeMap<MessageId, u64>,
+    ) -> Result<Vec<u64>, Finding> {
+        let mut numbers = Vec::new();
+        while queue.messages().await > 0 {
+            let service = self.cluster.service().await;
+            let batch = service
+                .receive(name, 16, Some(SECOND), Some(5 * SECOND), &mut share())
+                .await
+                .unwrap_or_default();
+            for message in &batch {
+                let is_same = sent.is_empty() || sent.get(&message.id) == Some(&message.sent_ms);
+                require(is_same, UNDO_KEEPS_MESSAGES, || format!("{message:?} is none of {sent:?}"))?;
+                let number = str::from_utf8(&message.body).unwrap().parse().unwrap();
+                if !numbers.contains(&number) {
+                    numbers.push(number);
+                }
+            }
+            let handles = Vec::from_iter(batch.iter().map(|message| message.receipt_handle.as_str()));
+            _ = service.delete(name, &handles, StaleHandle::Refuse).await;
+        }
+        Ok(numbers)
+    }
+
+    /// Lets a broker fail at one of its next writes, while `work` goes on.
+    async fn with_fault<T>(&self, work: impl Future<Output = T>) {
+        let fault = async {
+            let mut rng = self.cluster.rng();
+            let victim = rng.u64(1..=self.cluster.plan.nodes);
+            for _ in 0..rng.u8(..6) {
+                _ = tokio::time::timeout(SECOND / 2, self.cluster.machines[&victim].writes.notified()).await;
+            }
+            storm::fail(&self.cluster, victim, &mut rng).await;
+            self.cluster.start();
+        };
+        tokio::join!(work, fault);
+    }
+
+    async fn trash(&self) -> Trash {
+        self.cluster.retry(async |service| service.trash().await).await
+    }
+}
+
+fn require(holds: bool, rule: &'static str, detail: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(Finding::new(rule, detail())) }
+}
+
+fn run(seed: u64, fault: Option<LossFault>) -> Option<Finding> {
+    LossFault::activate(fault);
+    let script = |cluster| async {
+        let run = Run { audit: Audit::new(&cluster), cluster };
+        run.audit.watch(run.script()).await
+    };
+    simulate(seed, Plan { engine: Engine::New, has_trash: true, ..Plan::new(seed) }, script).finding
+}
+
+#[test]
+fn a_few_seeds_undo_all_that_was_kept() {
+    for seed in number_in("CMQ_TEST_SEED").map_or(QUICK_SEEDS, |seed| seed..seed + 1) {
+        assert_eq!(run(seed, None), None, "seed {seed}");
+    }
+}
+
+#[test]
+#[ignore = "takes a minute: `.ci/run simulations` runs it"]
+fn many_seeds_undo_all_that_was_kept() {
+    for seed in number_in("CMQ_TEST_SEEDS").map_or(LONG_SEEDS, |count| 0..count) {
+        assert_eq!(run(seed, None), None, "seed {seed}");
+    }
+}
+
+#[test]
+fn each_planted_bug_of_the_trash_breaks_its_rule() {
+    for (fault, rule) in [
+        (LossFault::TrashFiledLate, UNDO_RETURNS_ALL),
+        (LossFault::UndoDropsOrigin, UNDO_KEEPS_MESSAGES),
+        (LossFault::TrashDelivers, NONE_WITHOUT_UNDO),
+        (LossFault::TrashStays, ERASED_IS_FREED),
+    ] {
+        assert_eq!(run(0, Some(fault)).map(|finding| finding.rule), Some(rule), "{fault:?}");
+    }
+}
