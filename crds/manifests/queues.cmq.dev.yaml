@@ -2489,6 +2489,12 @@ spec:
                           reason: FieldValueInvalid
                           rule: has(self.group) || self.kind in ['Issuer', 'ClusterIssuer']
                     type: object
+                  undoSeconds:
+                    description: "Seconds for which `cmq undo` can bring back purged messages, deleted queues and the copies of deleted subscriptions. 0 erases them at once. Nothing brings back a deleted Broker. A change restarts the pods. Default: 86400."
+                    format: int32
+                    maximum: 1296000
+                    minimum: 0
+                    type: integer
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .replicas

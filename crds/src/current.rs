@@ -9,6 +9,7 @@ use std::ops::{Deref, DerefMut};
 
 use cmq_admin::schedules::SCHEDULES_MAX;
 pub use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use cmq_admin::trash::UNDO_SECONDS_MAX;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::CustomResource;
 use kube::core::Rule;
@@ -92,9 +93,14 @@ pub struct OwnBrokerSpec {
     /// restarts the pods.
     #[serde(default, rename = "commonMetadata", skip_serializing_if = "Option::is_none")]
     pub common_metadata: Option<CommonMetadata>,
+    /// Seconds for which `cmq undo` can bring back purged messages, deleted queues and the copies of deleted subscriptions. 0 erases
+    /// them at once. Nothing brings back a deleted Broker. A change restarts the pods. Default: 86400.
+    #[serde(default, rename = "undoSeconds", skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = UNDO_SECONDS_MAX))]
+    pub undo_seconds: Option<i32>,
 }
 
-extends!(OwnBrokerSpec, broker::BrokerSpec, [common_metadata], replaces [backup, restore, push]);
+extends!(OwnBrokerSpec, broker::BrokerSpec, [common_metadata, undo_seconds], replaces [backup, restore, push]);
 
 /// Labels and annotations of a Broker's objects. Those of the operator and of more specific fields take precedence.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]

@@ -29,6 +29,7 @@ const BROKER: &[Guard] = &[
     guard("apiQueues", "clients may create queues"),
     guard("audit", "no audit log").when(|old, _| old["audit"] != "None"),
     guard("quotas", "limits are lifted"),
+    guard("undoSeconds", "the trash keeps messages for a day"),
     guard("push.snsSigningSecretRef", "no signatures"),
     guard("push.paused", "pushes resume").when(|old, _| old["push"]["paused"] == true),
     guard("replicas", "one pod stays, the other volumes are deleted"),

@@ -60,6 +60,7 @@ Broker:
     podTemplate: {metadata: {labels: {team: shop}}}
     stopped: false
     paused: false
+    undoSeconds: 0
     purgeWaitSeconds: 60
     recreateWaitSeconds: 30
   - replicas: 5

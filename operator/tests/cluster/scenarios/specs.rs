@@ -72,6 +72,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_PURGE_WAIT"), "60");
             assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_RECREATE_WAIT"), "30");
             assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_ACCOUNT_ID"), Value::Null);
+            assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_UNDO_SECONDS"), Value::Null);
+        },
+    ),
+    Scenario::new(
+        "spec: an undo time of 0 reaches the pods",
+        &[|world| queue(world, "orders", json!({ "broker": { "undoSeconds": 0 } }))],
+        |world| {
+            ready(world, "Queue", &["orders"]);
+            assert_eq!(world.brokers().setting("shop/orders-cmq-0", "CMQ_UNDO_SECONDS"), "0");
         },
     ),
     Scenario::new(
