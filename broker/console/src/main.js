@@ -14,6 +14,7 @@ import { SearchPage } from "./pages/search.js";
 import { TopicPage } from "./pages/topic.js";
 import { TopicsPage } from "./pages/topics.js";
 import { TracePage } from "./pages/trace.js";
+import { TrashPage } from "./pages/trash.js";
 import { frame } from "./shell/frame.js";
 import { handleShortcut } from "./shell/keyboard.js";
 import { Visit } from "./shell/visit.js";
@@ -31,6 +32,8 @@ function pageFor({ section, name }) {
       return new TracePage();
     case "search":
       return new SearchPage();
+    case "trash":
+      return new TrashPage();
     case "cluster":
       return clusterPage;
     case "access":

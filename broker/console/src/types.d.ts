@@ -58,6 +58,9 @@ export type Trace = Schemas["Trace"];
 export type TraceEvent = Schemas["TraceEvent"];
 export type TraceLocation = Schemas["TraceLocation"];
 export type TraceSwitch = Schemas["TraceSwitch"];
+export type Trash = Schemas["Trash"];
+export type TrashEntry = Schemas["TrashEntry"];
+export type Undone = Schemas["Undone"];
 export type Usage = Schemas["Usage"];
 
 // Fields that several responses have in common.

@@ -13,7 +13,7 @@ import { finder } from "./finder.js";
 import { login } from "./login.js";
 import { openPreferences } from "./preferences.js";
 
-const SECTIONS = { queues: "Queues", topics: "Topics", cluster: "Cluster", access: "Access" };
+const SECTIONS = { queues: "Queues", topics: "Topics", trash: "Trash", cluster: "Cluster", access: "Access" };
 
 /** @param {Visit} visit */
 export function frame(visit) {

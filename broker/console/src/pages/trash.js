@@ -1,0 +1,120 @@
+/** @import { Broker, Trash, TrashEntry, Undone } from "../types.js" */
+import { change, get, path } from "../core/api.js";
+import { bytes, duration, NONE, number, plural, shortTime, zone } from "../core/format.js";
+import { html, nothing } from "../core/screen.js";
+import { openAction } from "../ui/dialog.js";
+import { checkConfirmation, confirmationField, field } from "../ui/form.js";
+import { table } from "../ui/table.js";
+import { badge, button, empty, notice, pageHeader, when } from "../ui/widgets.js";
+
+/** @type {Record<string, string | undefined>} */
+const KINDS = {
+  purged_queue: "Purged queue",
+  deleted_queue: "Deleted queue",
+  backlog: "Backlog of a deleted subscription",
+  parked: "Parked by a deleted subscription",
+};
+
+/** The purges and deletions that can still be undone. */
+export class TrashPage {
+  title = "Trash";
+  /** @type {Trash | undefined} */
+  #trash;
+
+  async load() {
+    this.#trash = await get("trash");
+  }
+
+  /** @param {Broker} broker */
+  view(broker) {
+    if (!this.#trash) return nothing;
+    const { undoSeconds, entries, evictedMessages, evictedMs } = this.#trash;
+    const summary = undoSeconds
+      ? `Purges and deletions can be undone for ${duration(undoSeconds * 1000)}, unless the broker needs the room.`
+      : "This broker keeps no trash: its --undo-seconds is 0, or its upgrade is not finished.";
+    /** @param {number} ms */
+    const evicted = (ms) =>
+      `${plural(evictedMessages, "message")} left the trash early to make room. Latest: ${shortTime(ms, broker.nowMs)}.`;
+    return html`${pageHeader(this.title, summary)} ${when(evictedMs, (ms) => notice("info", evicted(ms)))}
+      <section class="card" aria-label="Trash">
+        ${entries.length ? list(broker, entries) : empty("The trash is empty", "There is nothing to undo.")}
+      </section>`;
+  }
+}
+
+/**
+ * @param {Broker} broker
+ * @param {TrashEntry[]} entries
+ */
+function list(broker, entries) {
+  const { nowMs } = broker;
+  return table(entries, ({ id }) => id, [
+    { title: "Name", style: "lead", cell: ({ name }) => name },
+    { title: "What", cell: ({ kind }) => KINDS[kind] ?? kind },
+    { title: "Namespace", style: "wide", cell: ({ namespace }) => namespace ?? NONE },
+    { title: "Messages", style: "numeric", cell: ({ messages }) => number(messages) },
+    { title: "Size", style: "numeric wide", cell: (entry) => bytes(entry.bytes) },
+    { title: `Removed (${zone(nowMs)})`, style: "numeric", cell: ({ removedMs }) => shortTime(removedMs, nowMs) },
+    {
+      title: "Time left",
+      style: "numeric",
+      cell: ({ returning, untilMs }) => (returning ? badge("Returning") : duration(Math.max(untilMs - nowMs, 0))),
+    },
+    { title: "Actions", cell: (entry) => (broker.allowsChanges ? actions(broker, entry) : NONE) },
+  ]);
+}
+
+/**
+ * @param {Broker} broker
+ * @param {TrashEntry} entry
+ */
+function actions(broker, entry) {
+  return html`<div class="row-actions">
+    ${when(!entry.returning, () => button("Undo", () => openUndo(broker, entry), "link"))}
+    ${button("Erase", () => openErase(broker, entry), "link danger")}
+  </div>`;
+}
+
+/**
+ * @param {Broker} broker
+ * @param {TrashEntry} entry
+ */
+function openUndo(broker, { id, kind, name, messages }) {
+  const isQueueGone = kind === "deleted_queue";
+  openAction({
+    title: `Undo the ${kind === "purged_queue" ? "purge" : "deletion"} of ${name} on ${broker.name}`,
+    verb: "Undo",
+    view: () =>
+      html`<p>
+          This brings back <strong>${plural(messages, "message")}</strong>, and consumers get them again.
+          ${isQueueGone ? "If a new queue has the name, they" : "They"} go behind what has arrived since.
+        </p>
+        ${when(isQueueGone && !broker.namespace, () => field("New name", "newName", { placeholder: name }))}`,
+    async run({ newName = "" }) {
+      /** @type {Undone} */
+      const undone = await change("POST", path`trash/${String(id)}/undo`, { newName: newName.trim() || undefined });
+      const count = plural(undone.messages, "message");
+      return undone.restored ? `Restored ${undone.name} with ${count}.` : `Returning ${count} to ${undone.name}.`;
+    },
+  });
+}
+
+/**
+ * @param {Broker} broker
+ * @param {TrashEntry} entry
+ */
+function openErase(broker, { id, name, messages }) {
+  openAction({
+    title: `Erase messages of ${name} on ${broker.name}`,
+    verb: "Erase",
+    destructive: true,
+    view: () =>
+      html`<p>This erases <strong>${plural(messages, "message")}</strong> from the trash. It cannot be undone.</p>
+        ${confirmationField(name)}`,
+    async run(values) {
+      checkConfirmation(name, values);
+      await change("DELETE", path`trash/${String(id)}`);
+      return `Erased ${plural(messages, "message")}.`;
+    },
+  });
+}

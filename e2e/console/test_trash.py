@@ -1,0 +1,53 @@
+from harness import free_address, resource, wait_until
+from playwright.sync_api import expect
+from pods import Issuer
+
+
+def purge(broker, queue, *bodies):
+    broker.send(queue, *bodies)
+    broker.call("POST", f"queues/{queue}/purge")
+
+
+def test_a_purge_is_undone_or_erased(start, console):
+    broker = start()
+    broker.apply(resource("Queue", "orders"))
+    purge(broker, "orders", "secret")
+    purge(broker, "orders", "one", "two")
+    console.open(broker)
+    console.follow("Trash")
+    expect(console.rows).to_have_count(2)
+    console.check_accessibility("trash")
+    console.click("Erase")
+    console.field("Type orders to confirm").fill("orders")
+    console.confirm("Erase")
+    expect(console.rows).to_have_count(1)
+    console.click("Undo")
+    console.confirm("Undo")
+    console.shows("Returning 2 messages to orders.")
+    console.shows("The trash is empty")
+    wait_until(lambda: sorted(broker.bodies("orders")) == ["one", "two"])
+
+
+def test_a_deleted_queue_is_restored_under_another_name(start, console):
+    broker = start()
+    broker.call("PUT", "queues/orders", delaySeconds=0)
+    broker.send("orders", "one")
+    broker.request("client", "GET", "/v2/index.php?Action=DeleteQueue&queueName=orders")
+    console.open(broker, "trash")
+    console.click("Undo")
+    console.field("New name").fill("rescued")
+    console.confirm("Undo")
+    console.shows("Restored rescued with 1 message.")
+    assert broker.bodies("rescued") == ["one"]
+
+
+def test_a_team_sees_only_its_own_trash(start, console, tmp_path):
+    token, broker = Issuer(tmp_path).token("shop/cmq-console"), start()
+    broker.restart(identity=tmp_path, console_addr=free_address())
+    for team in ["shop", "bank"]:
+        broker.apply(resource("Queue", f"{team}-jobs", team))
+        purge(broker, f"{team}-jobs", "work")
+    console.page.goto(f"{broker.console_url}#key={token}")
+    console.follow("Trash")
+    expect(console.rows).to_contain_text(["shop-jobs"])
+    expect(console.page.locator("body")).not_to_contain_text("bank")
