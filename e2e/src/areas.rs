@@ -25,6 +25,7 @@ mod smoke;
 mod teams;
 mod three_pods;
 mod topics;
+mod undo;
 pub(crate) mod uninstall;
 mod volumes;
 
@@ -164,6 +165,7 @@ pub(crate) const AREAS: &[Area] = &[
         on_call::run,
     )
     .sharing(),
+    area("undo", "a FIFO queue is purged under load, and the purge is undone", true, undo::run).sharing(),
     area(
         "consent",
         "a Queue loses spec.broker under load: keys and replicas stay",
