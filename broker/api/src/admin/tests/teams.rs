@@ -35,6 +35,7 @@ const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory pur
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
     listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters changeVisibility \
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster listProblems \
+    listTrash undo eraseTrashEntry emptyTrash \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";
 
 /// A broker with an open admin port for the operator, and a second one that takes the key and tokens.
@@ -153,6 +154,10 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
     let teams = Teams::start(false).await;
     teams.broker.service.deny(&["bank/thief".parse().unwrap()]);
     let reference = teams.dead_letter("bank").await;
+    teams.broker.service.set_undo_time(Duration::from_hours(1));
+    teams.broker.send("bank", &[b"bank"], None).await;
+    teams.broker.service.purge_queue("bank").await.unwrap();
+    let entry = teams.broker.get("trash").await["entries"][0]["id"].to_string();
     for route in ROUTES.iter() {
         let (query, body) = match route.id {
             "getHistory" | "getTrace" => ("?queue={queue}", ""),
@@ -165,7 +170,9 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
             "acknowledgeMessages" => ("", r#"{"receiptHandles": ["a"]}"#),
             _ => ("", ""),
         };
-        let line = format!("{} {}{query}", route.method, &route.path[1..]).replace("{ref}", &reference);
+        let line = format!("{} {}{query}", route.method, &route.path[1..])
+            .replace("{ref}", &reference)
+            .replace("{entry}", &entry);
         let about = |team: &str| {
             line.replace("{queue}", &format!("{team}-dead"))
                 .replace("{topic}", team)
@@ -174,6 +181,7 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
         let (on_own, on_foreign) = match route.id {
             id if !FOR_TEAMS.split(' ').any(|open| open == id) => ("not_for_teams", "not_for_teams"),
             "rewindQueue" => ("refused", "queue_not_found"),
+            _ if route.path.contains("{entry}") => ("entry_not_found", "entry_not_found"),
             _ if route.path.contains("{ref}") => ("message_not_found", "queue_not_found"),
             _ if line.contains("{queue}") => ("200", "queue_not_found"),
             _ if line.contains("{topic}") => ("200", "topic_not_found"),
@@ -188,6 +196,7 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
         );
     }
     assert_eq!(teams.dead_letter("bank").await, reference);
+    assert_eq!(each(&teams.broker.get("trash").await["entries"], "/name"), ["bank"]);
     assert_eq!(teams.as_shop("GET totals", "").await.1["queues"], 2);
     assert_eq!(teams.as_shop("GET problems?namespace=bank", "").await.1["problems"], json!([]));
     assert_eq!(
