@@ -33,7 +33,8 @@ pub fn staleness(cluster: &Cluster) -> Option<ListedProblem> {
         let lack = if 2 * names.len() < cluster.members.len() { "leader" } else { "quorum" };
         (
             format!("No {lack}: this broker cannot reach {}", names.join(", ")),
-            "Start them, or repair the network. If their volumes are lost, see docs/recover.md#lost-quorum.",
+            "Start them, or repair the network. In Kubernetes, `kubectl describe broker` says why pods are missing. If their \
+             volumes are lost, see docs/recover.md#lost-quorum.",
         )
     };
     let summary = format!("{} without a leader. {cause}.", leaderless(cluster));
@@ -54,7 +55,9 @@ fn leaderless(cluster: &Cluster) -> String {
 fn of_member(member: &ClusterMember) -> Vec<ListedProblem> {
     use ProblemKind::{MemberCorrupt, MemberDiskFull, MemberLagging, MemberUnreachable};
     let Some(health) = member.health else {
-        return vec![about(member, MemberUnreachable, "is unreachable", "Start it, or repair the network.")];
+        let remedy = "In Kubernetes, `kubectl describe broker` says whether its pod or volume was refused. Otherwise start it, \
+                      or repair the network.";
+        return vec![about(member, MemberUnreachable, "is unreachable", remedy)];
     };
     let checks = [
         (health.damaged, MemberCorrupt, "has found corrupt data", "See docs/recover.md#corruption."),
