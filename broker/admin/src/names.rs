@@ -47,6 +47,12 @@ pub fn split(name: &str) -> Option<(&str, &str)> {
     (is_namespace && !short.is_empty()).then_some((namespace, short))
 }
 
+/// The remedy if an object asks for `wanted`, but has the name `stored` that only [`Naming::PerNamespace`] gives it.
+pub fn remedy_for_lost_naming(wanted: &str, stored: &str) -> Option<&'static str> {
+    let remedy = "--naming per-namespace on the broker, as before (spec.naming: PerNamespace in a Broker)";
+    split(stored).is_some_and(|(_, short)| short == wanted).then_some(remedy)
+}
+
 /// The response of `POST /api/v1/declare`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "DeclareAnswer")]

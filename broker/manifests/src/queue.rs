@@ -1,6 +1,7 @@
 //! A Queue as a broker reads it, once its definition has nothing against it.
 
 use cmq_admin::access::Grant;
+use cmq_admin::names::remedy_for_lost_naming;
 use cmq_admin::schedules::Schedule;
 use cmq_admin::settings::{QueueSettings, RetryBackoff};
 use cmq_engine::attributes::{self, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind};
@@ -199,6 +200,11 @@ impl Queue {
 
     /// What this object would change of a queue that exists, and may not.
     pub fn changes(&self, existing: &Existing) -> Vec<FieldError> {
+        if let Some(remedy) = remedy_for_lost_naming(self.wire_name(), &existing.name) {
+            let path = super::field::FieldPath::of(["metadata", "name"]);
+            let problem = format!("its queue is stored as {:?}, a name per namespace", existing.name);
+            return vec![FieldError { path, problem, allowed: remedy.into() }];
+        }
         let same_name = *existing.name == *self.wire_name();
         let name = if same_name { self.spec.queue_name.as_deref() } else { Some(&*existing.name) };
         let before = fixed(name, existing.kind);

@@ -134,12 +134,18 @@ fn clashes(objects: &[Object<Queue>], naming: Naming) -> Vec<Problem> {
                     &["metadata", "name"]
                 };
                 let problem = format!("{name:?} is declared by {} already", taken.get().source());
-                let allowed = "a name on the wire that no other Queue has";
+                let allowed = "a name on the wire that no other Queue has".to_owned()
+                    + naming_hint(object, taken.get());
                 problems.push(object.problem(field, problem, allowed));
             }
         }
     }
     problems
+}
+
+/// What to add to the remedy for two objects with one name on the wire. Names per namespace part those of two namespaces.
+pub(super) fn naming_hint<T>(one: &Object<T>, other: &Object<T>) -> &'static str {
+    if one.namespace == other.namespace { "" } else { ", or --naming per-namespace" }
 }
 
 /// Notes the name of an object; it is a problem when another one of the kind has it.

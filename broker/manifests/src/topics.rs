@@ -66,7 +66,8 @@ impl<'a> Resolver<'a> {
             self.wire_names.insert(naming.new_name(&object.namespace, &topic.topic_name), object)
         {
             let problem = format!("{:?} is declared by {} already", topic.topic_name, other.source());
-            return Err(object.problem(&["spec", "topicName"], problem, "each topic name once"));
+            let allowed = format!("each topic name once{}", super::resolve::naming_hint(object, other));
+            return Err(object.problem(&["spec", "topicName"], problem, allowed));
         }
         check_declared_topic(&topic).map_err(|error| rejected(object, &["spec"], &error))?;
         let mut topic = TopicDeclaration::from(topic);

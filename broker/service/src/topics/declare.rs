@@ -236,10 +236,14 @@ pub(crate) fn check_topic(
 ) -> Result<(), Problem> {
     check_declared_topic(wanted)?;
     check_engine(has_topics)?;
-    if owned.is_some_and(|owned| owned.name != wanted.topic_name) {
-        return Err(TopicError::Immutable("the name of a topic").into());
-    }
-    Ok(())
+    let Some(owned) = owned.filter(|owned| owned.name != wanted.topic_name) else { return Ok(()) };
+    Err(match cmq_admin::names::remedy_for_lost_naming(&wanted.topic_name, &owned.name) {
+        Some(remedy) => Problem {
+            code: ProblemCode::Immutable,
+            message: format!("its topic is stored as {}, a name per namespace; set {remedy}", owned.name),
+        },
+        None => TopicError::Immutable("the name of a topic").into(),
+    })
 }
 
 /// Checks that an object may take the topic of its name from another `owner`, or from the clients.
