@@ -181,6 +181,12 @@ pub struct Consumers {
 pub struct Consumer {
     /// Who it is.
     pub caller: Caller,
+    /// At a broker without keys: the id of the access key that it claims to have.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_id: Option<String>,
+    /// Its `User-Agent`, without the parts in which AWS SDKs describe the platform and the call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub user_agent: Option<String>,
     /// Its receives that wait for a message.
     pub waiting: u64,
     /// Messages that it has received since it came into the list.

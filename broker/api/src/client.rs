@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_access::{Access, Key};
+use cmq_access::Access;
 use cmq_base::answers::AnswerShare;
 use cmq_base::wall_clock;
 use cmq_metrics::{CallMetrics, Metrics};
@@ -122,6 +122,7 @@ impl Handler for Port {
             let is_http2 = head.version == Version::HTTP_2;
             let counted_from = if is_http2 { ANSWER_ALWAYS_BYTES_MAX + 1 } else { ANSWER_COUNTED_BYTES_MIN };
             let other_service = OtherService::of(&head);
+            let who = read.caller(caller.peer(), &head);
             // A long poll keeps nothing of its request.
             drop((head, body));
             let mut share = caller.answer_share();
@@ -134,7 +135,7 @@ impl Handler for Port {
             };
             let audited = Audited::begin(self.0.access.audit(), &read, caller.peer(), &self.0.service);
             let service = audited.as_deref().map_or(&self.0.service, Audited::service);
-            let service = &read.caller(caller.peer()).calling(service);
+            let service = &who.calling(service);
             let mut answer = match read {
                 // Boxed, so that no call holds and copies what the largest protocol needs.
                 Read::Cmq(request, _in_use) => {
@@ -210,7 +211,7 @@ enum Read {
 }
 
 impl Read {
-    fn caller(&self, address: IpAddr) -> trace::Caller {
+    fn caller(&self, address: IpAddr, head: &Parts) -> trace::Caller {
         let key = match self {
             Self::Cmq(request, _) => request.key(),
             Self::Api3(request, _) => request.key(),
@@ -218,8 +219,7 @@ impl Read {
             Self::Sns(request, _) => request.key(),
             Self::Answered(_) | Self::Certificate(_) | Self::Nowhere => None,
         };
-        let name = key.map(|key| key.identity().map_or(key.id(), |identity| identity.as_str()));
-        trace::Caller::new(name, key.and_then(Key::pod), Some(address))
+        crate::caller::identify(key, address, &head.headers)
     }
 }
 

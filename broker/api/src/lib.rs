@@ -9,6 +9,7 @@ pub mod cmq;
 #[doc(hidden)]
 pub mod fuzzing;
 
+mod caller;
 mod escape;
 mod pages;
 mod percent;

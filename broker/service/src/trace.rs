@@ -41,7 +41,7 @@ use log::Log;
 use timeline::Timeline;
 use view::View;
 
-pub use caller::Caller;
+pub use caller::{Caller, Program};
 pub(crate) use notes::{Consuming, Notes, trace_id};
 pub(crate) use record::{Kind, Record};
 pub(crate) use recorder::Recorder;

@@ -203,8 +203,10 @@ pub(super) fn summed(
     let mut sums: BTreeMap<_, Consumer> = BTreeMap::new();
     for (caller, row) in rows {
         let shown = caller::shown(caller.bytes()).unwrap_or_default();
-        let sum = sums.entry((shown.to_string(), caller)).or_default();
-        sum.caller = shown;
+        let sum = sums.entry((shown.to_string(), caller.clone())).or_default();
+        let program = caller.program();
+        (sum.caller, sum.key_id, sum.user_agent) =
+            (shown, program.key_id.map(Into::into), program.user_agent.map(Into::into));
         sum.waiting += if row.idle_ms(now_ms) < WAIT_MS_MAX { row.waiting } else { 0 };
         sum.received += row.received;
         sum.deleted += row.deleted;

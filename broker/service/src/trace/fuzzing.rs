@@ -38,7 +38,7 @@ fn consumers(input: &[u8]) {
     let rows = consumers.rows(QUEUE);
     assert!(rows.len() <= QUEUE_ROWS_MAX + 1, "further callers share a row");
     for (caller, _) in rows {
-        _ = caller::shown(caller.bytes());
+        _ = (caller::shown(caller.bytes()), caller.program(), caller.traced_bytes());
     }
     consumers.expire(u64::MAX);
 }

@@ -56,7 +56,7 @@ impl<'a> Notes<'a> {
     }
 
     pub(crate) fn by_caller(&self, kind: Kind) -> Record<'a> {
-        Record { caller: self.caller.map_or(&[], Caller::bytes), ..self.note(kind) }
+        Record { caller: self.caller.map_or(&[], Caller::traced_bytes), ..self.note(kind) }
     }
 
     pub(crate) fn add<'r>(&self, notes: impl IntoIterator<Item = Record<'r>>) {

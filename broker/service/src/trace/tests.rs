@@ -267,3 +267,18 @@ proptest! {
         prop_assert!(callers.count() + consumers.rows(QueueId(0)).len() <= bytes.len());
     }
 }
+
+#[test]
+fn a_program_follows_the_caller_of_release_0_3_and_stays_out_of_traces() {
+    let (address, agent) = ([10, 0, 0, 7].into(), "é".repeat(500));
+    let program = Program { key_id: Some("key"), user_agent: Some(&agent) };
+    let whole = Caller::of_program(Some("web"), None, address, program);
+    assert_eq!((whole.program().key_id, whole.program().user_agent), (Some("key"), Some(&agent[..128])));
+    let plain = Caller::new(Some("web"), None, Some(address));
+    assert_eq!(whole.traced_bytes().len(), plain.bytes().len() + 12);
+    assert_eq!(
+        [whole.bytes(), whole.traced_bytes()].map(caller::shown),
+        [(); 2].map(|()| caller::shown(plain.bytes()))
+    );
+    assert_eq!((plain.program().user_agent, plain.traced_bytes()), (None, plain.bytes()));
+}
