@@ -103,6 +103,9 @@ pub struct Subject {
     /// A subscription of `topic`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subscription: Option<String>,
+    /// The `alias` of `subscription`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// A member of the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
@@ -134,7 +137,10 @@ impl Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = [&self.queue, &self.topic, &self.member, &self.namespace].into_iter().flatten().next();
         f.write_str(name.map_or("the broker", String::as_str))?;
-        self.subscription.as_ref().map_or(Ok(()), |subscription| write!(f, "/{subscription}"))
+        self.alias
+            .as_ref()
+            .or(self.subscription.as_ref())
+            .map_or(Ok(()), |subscription| write!(f, "/{subscription}"))
     }
 }
 

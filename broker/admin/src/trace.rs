@@ -40,12 +40,16 @@ pub struct Place {
     /// The subscription.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subscription: Option<String>,
+    /// The `alias` of the subscription.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
 }
 
 impl fmt::Display for Place {
     /// `QUEUE`, `TOPIC` or `TOPIC/SUBSCRIPTION`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = [&self.queue, &self.topic, &self.subscription].map(Option::as_deref);
+        let subscription = if self.alias.is_some() { &self.alias } else { &self.subscription };
+        let names = [&self.queue, &self.topic, subscription].map(Option::as_deref);
         f.pad(&Vec::from_iter(names.into_iter().flatten()).join("/"))
     }
 }
@@ -87,7 +91,7 @@ pub struct Event {
     #[serde(flatten)]
     pub place: Place,
     /// What happened, for programs: `sent`, `deduplicated`, `received`, `visibility_changed`, `returned`, `timed_out`, `deleted`,
-    /// `late_delete`, `late_visibility_change`, `expired`, `dead_lettered`, `redriven`, `moved_in`, `removed`, `made_ready`, `purged`,
+    /// `late_delete`, `late_visibility_change`, `expired`, `dead_lettered`, `redriven`, `moved_in`, `removed`, `replaced`, `made_ready`, `purged`,
     /// `rewound`, `queue_deleted`, `published`, `publish_failed`, `published_again`, `filtered_out`, `missed`, `queued`, `delivered`,
     /// `pushed`, `push_failed`, `given_up` or `parked`. Newer brokers may add kinds.
     pub kind: String,
@@ -109,6 +113,9 @@ pub struct Event {
     /// The queue that the message went to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// Of `replaced`: the SQS id under which the edited message went on in `to`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit_id: Option<String>,
     /// Who made the call, if that is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub caller: Option<Caller>,
@@ -123,7 +130,7 @@ pub struct Event {
 #[schemars(rename = "TraceGap")]
 #[non_exhaustive]
 pub struct Gap {
-    /// Whose events.
+    /// Whose events. It has no names if `detail` lists the places.
     #[serde(flatten)]
     pub place: Place,
     /// Its start; null: all time before its end.

@@ -11,5 +11,5 @@ pub use decoded::Decoded;
 pub use groups::{BlockedGroup, BlockedGroups};
 pub use history::{Mark, MarkedHistory};
 pub use topics::{
-    Deleted, FailedCondition, FilterResult, FilterResults, FilterTest, NewSubscription, NewTopic,
+    Deleted, FailedCondition, FilterResult, FilterResults, FilterTest, NewSubscription, NewTopic, Sample,
 };

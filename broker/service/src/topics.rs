@@ -27,6 +27,7 @@
 mod activity;
 mod address;
 mod agreement;
+mod alias;
 mod annotate;
 mod backlogs;
 mod barrier;

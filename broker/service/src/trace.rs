@@ -144,6 +144,7 @@ impl<'a> Tracer<'a> {
         let blocker = search.blocker().await?;
         trace.locations = search.into_locations(&timeline).collect();
         (trace.events, trace.omitted) = (timeline.events, timeline.omitted);
+        self.add_aliases(&mut trace);
         trace.summary = describe::summary(&trace, id.message.is_none(), blocker);
         Ok(trace)
     }
@@ -159,6 +160,7 @@ impl<'a> Tracer<'a> {
         let mut trace = Trace::default();
         (trace.events, trace.omitted, trace.gaps) =
             (timeline.events, timeline.omitted, view.gaps([of].into(), None));
+        self.add_aliases(&mut trace);
         trace.summary = match trace.events.len() {
             0 => "This broker has no events.".into(),
             shown => format!("The latest events: {shown} of {}.", shown as u64 + trace.omitted),
@@ -212,6 +214,15 @@ impl<'a> Tracer<'a> {
                 log.close().await;
             }
         })
+    }
+
+    fn add_aliases(&self, trace: &mut Trace) {
+        let of_events = trace.events.iter_mut().map(|event| &mut event.place);
+        for place in of_events.chain(trace.locations.iter_mut().map(|location| &mut location.place)) {
+            if let Some((topic, subscription)) = place.topic.as_ref().zip(place.subscription.as_ref()) {
+                place.alias = self.service.directory.alias_by_name(topic, subscription);
+            }
+        }
     }
 
     /// Scans on a thread that serves no client. It goes on without a quorum, when a trace is needed most.

@@ -65,6 +65,17 @@ pub struct SubscriptionStatus {
     pub last_matched_ms: Option<u64>,
     /// Whether the broker's `--push-paused` holds its messages. Resuming the subscription does not end that pause.
     pub paused_by_broker: bool,
+    /// What people call a subscription whose name the broker made up: its queue, or the host of its URL. It is absent if that could
+    /// mean another subscription of the topic too. Paths take only the name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
+}
+
+impl SubscriptionStatus {
+    /// Its alias, or else its name.
+    pub fn shown_name(&self) -> &str {
+        self.alias.as_deref().unwrap_or(&self.row.name)
+    }
 }
 
 impl From<SubscriptionRow> for SubscriptionStatus {
@@ -99,6 +110,9 @@ pub struct CopyOrigin {
     pub topic: String,
     /// Name of the subscription.
     pub subscription: String,
+    /// The `alias` of the subscription, if it still exists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// The message id that the publisher got.
     pub publish_id: String,
     /// How often a delivery began.

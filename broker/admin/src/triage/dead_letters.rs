@@ -27,6 +27,9 @@ pub struct DeadLetterGroups {
 pub struct DeadLetterGroup {
     /// A queue, or `TOPIC/SUBSCRIPTION`; null if there is none that the caller sees.
     pub source: Option<String>,
+    /// `TOPIC/ALIAS`, if the source is a subscription with an `alias`. It selects the same messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// The `reason` of their `givenUp` or `origin`; `none` for messages that were sent to this queue.
     pub cause: String,
     /// How many there are.
@@ -87,6 +90,9 @@ pub struct Replacement {
 pub struct Replaced {
     /// The queue that has it, or `TOPIC/SUBSCRIPTION`.
     pub to: String,
+    /// `TOPIC/ALIAS`, if that is a subscription with an `alias`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// In a queue: the id that CMQ clients see.
     pub id: Option<String>,
     /// In a queue: the id that SQS clients see.

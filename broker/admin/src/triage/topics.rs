@@ -43,7 +43,7 @@ impl NewSubscription {
     }
 }
 
-/// A topic or subscription that is gone.
+/// A queue, topic or subscription that is gone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
@@ -63,6 +63,17 @@ pub struct FilterTest {
     pub filter: Option<MessageFilter>,
 }
 
+/// A real message to test filters with.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Sample {
+    /// What filters read of it; null if none was found.
+    pub message: Option<PublishRequest>,
+    /// Where it was found, or why there is none, for people.
+    pub explanation: String,
+}
+
 /// The outcome of a test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -79,6 +90,9 @@ pub struct FilterResults {
 pub struct FilterResult {
     /// Null for the filter of the request.
     pub subscription: Option<String>,
+    /// The `alias` of the subscription.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// Whether the filter lets it through.
     pub matches: bool,
     /// Why it does not; at most 10.

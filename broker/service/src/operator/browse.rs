@@ -152,6 +152,9 @@ impl Service {
         match MessageHead::decode(&head) {
             Ok(mut head) => {
                 listed.origin = take_origin(&mut head);
+                if let Some(origin) = &mut listed.origin {
+                    origin.alias = self.directory.alias_by_name(&origin.topic, &origin.subscription);
+                }
                 if part == BodyPart::Whole {
                     listed.message.group = head.group.as_deref().map(Into::into);
                     listed.message.metadata = view::metadata(head);

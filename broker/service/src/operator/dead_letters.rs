@@ -101,6 +101,7 @@ impl Service {
             groups.entry(self.directory.source_and_cause(view, origin.as_ref())).or_insert_with_key(|key| {
                 let mut group = DeadLetterGroup::default();
                 (group.source, group.cause) = key.clone();
+                group.alias = group.source.as_deref().and_then(|source| self.directory.source_alias(source));
                 (group.explanation, group.oldest_ms) = (explain(&group.cause).into(), arrived_ms);
                 group.obstacle = self
                     .directory
@@ -181,6 +182,12 @@ impl Directory {
             }
             (None, None) => (None, "none".into()),
         }
+    }
+
+    /// `TOPIC/ALIAS` for a `TOPIC/SUBSCRIPTION`.
+    pub(super) fn source_alias(&self, source: &str) -> Option<String> {
+        let (topic, subscription) = source.split_once('/')?;
+        Some(format!("{topic}/{}", self.alias_by_name(topic, subscription)?))
     }
 
     fn obstacle(

@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 use super::moves::IfInFlight;
 use super::{BodyPart, MessageName, MessageQuery, OperatorError, SeenMessage, StoredMessage};
 use crate::topics::take_origin;
+use crate::trace::{Kind, Notes, Record};
 use crate::types::{Outgoing, ServiceError};
 use crate::{Core, Service, run_to_end, send};
 
@@ -122,6 +123,7 @@ impl Service {
             ..Outgoing::text(body)
         };
         let id = self.send(&target.name, vec![edited]).await?.pop().ok_or(ServiceError::Unknown)?;
+        self.note_edit(&original.seen, |note| Record { to: Some(target.id), number: id.0, ..note });
         let mut replaced = Replaced::default();
         (replaced.to, replaced.id, replaced.sqs_id) =
             (target.name.to_string(), Some(id.0.to_string()), Some(uuids.of(id)));
@@ -141,7 +143,17 @@ impl Service {
         let origin = self.send_edited_copy(queue, &original.seen, &encoded, body).await?;
         let mut replaced = Replaced::default();
         replaced.to = format!("{}/{}", origin.topic, origin.subscription);
+        replaced.alias = self.directory.source_alias(&replaced.to);
+        // Whoever reads the trace of the queue may not see the subscription.
+        self.note_edit(&original.seen, |note| Record { text: "the subscription that gave it up", ..note });
         Ok(replaced)
+    }
+
+    /// Tells the trace of `original` where its edit went, which has another id.
+    fn note_edit(&self, original: &SeenMessage, with_target: impl FnOnce(Record<'_>) -> Record<'_>) {
+        if let Some(notes) = Notes::begin(&self.core, self.caller.as_ref(), original.view.id.queue.queue) {
+            notes.add([with_target(Record { message: original.id.0, ..notes.by_caller(Kind::Replaced) })]);
+        }
     }
 }
 

@@ -163,7 +163,10 @@ impl Sieve {
         let origin = take_origin(&mut head);
         if source.is_some() || cause.is_some() {
             let (found_source, found_cause) = self.directory.source_and_cause(view, origin.as_ref());
-            require(source, &|source| source == found_source.as_deref().unwrap_or(NO_SOURCE))?;
+            let found_source = found_source.as_deref().unwrap_or(NO_SOURCE);
+            require(source, &|source| {
+                source == found_source || self.directory.source_alias(found_source).as_deref() == Some(source)
+            })?;
             require(cause, &|cause| cause == found_cause)?;
         }
         let body = match body {

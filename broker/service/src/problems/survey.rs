@@ -150,7 +150,8 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     for one in &subscriptions {
         consume_budget().await;
         let (status, parts) = (&one.status, Vec::from_iter(one.queues().map(|queue| readings[&queue])));
-        let subject = Subject::topic(status.tenant.as_deref(), &status.row.topic, Some(&status.row.name));
+        let mut subject = Subject::topic(status.tenant.as_deref(), &status.row.topic, Some(&status.row.name));
+        subject.alias.clone_from(&status.alias);
         findings.check_subscription(&subject, status, &parts);
         findings.check_missed(&subject, status, one.suspension_reported_ms);
         holders.push(Holder::new(one.outbox.id, subject, &one.outbox.attributes, &parts, now_ms));

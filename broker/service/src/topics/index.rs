@@ -205,6 +205,17 @@ impl Index {
         self.read().by_topic.get(&topic.id).map(|all| all.values().cloned().collect()).unwrap_or_default()
     }
 
+    /// Whether `holds` for any subscription of the topic that has `one`. The index is locked meanwhile.
+    pub(super) fn any_of_same_topic(
+        &self,
+        one: &Subscription,
+        holds: impl Fn(&Subscription) -> bool,
+    ) -> bool {
+        let state = self.read();
+        let all = one.entry.role.topic().and_then(|topic| state.by_topic.get(&topic));
+        all.is_some_and(|all| all.values().any(|other| holds(other)))
+    }
+
     /// Those of all topics, in the order of ids.
     pub(crate) fn subscriptions(&self) -> Vec<Arc<Subscription>> {
         self.read().subscriptions.values().cloned().collect()

@@ -175,6 +175,7 @@ impl Core {
         let (usage, (_, allowance)) =
             (self.usage(subscription, backlogs), subscription.activity.measurement());
         let mut status = SubscriptionStatus::from(self.subscription_row(subscription, backlogs));
+        status.alias = self.directory.alias_of(subscription);
         status.tenant = subscription.tenant().map(Into::into);
         status.paused_by_broker = self.is_paused_by_broker(subscription);
         status.parked = stored(&usage.parked);

@@ -36,6 +36,7 @@ impl Service {
         let results = self.directory.visible_subscriptions(topic).into_iter().map(|subscription| {
             let mut result = test(subscription.filter());
             result.subscription = Some(subscription.name.clone());
+            result.alias = self.directory.alias_of(&subscription);
             result.obstacle = self.core.delivery_obstacle(topic, &subscription).map(Into::into);
             result
         });

@@ -9,6 +9,10 @@ use super::store::Cause;
 use super::view::View;
 use crate::types::MessageId;
 
+const OFF: &str = "the trace is off; set spec.trace: true, or without a manifest run `cmq trace --on` with --queue or --topic";
+/// Queues and topics without a trace that one gap names.
+const UNTRACED_NAMED_MAX: usize = 5;
+
 /// `nobody` stands for a caller that the record lacks.
 pub(super) fn event(view: &View, record: &Record<'_>, nobody: &str) -> Event {
     use Kind::*;
@@ -20,6 +24,9 @@ pub(super) fn event(view: &View, record: &Record<'_>, nobody: &str) -> Event {
     (event.id, event.sqs_id) = message.map(|id| (id.0.to_string(), view.uuids.of(id))).unzip();
     event.publish_id = record.publish.map(|id| id.to_string());
     event.to = record.to.and_then(|id| view.place(view.entry(id)?.id).queue);
+    if record.kind == Replaced && event.to.is_some() {
+        event.edit_id = Some(view.uuids.of(MessageId(record.number)));
+    }
     event.caller = caller::shown(record.caller);
     if matches!(record.kind, Sent | Deduplicated | SendCall | Published)
         && view.shows_bodies
@@ -61,6 +68,11 @@ fn circumstances(view: &View, record: &Record<'_>, event: &Event) -> String {
         Redriven | Delivered => format!("to {to}"),
         Removed if event.place.queue.is_none() => "by a redrive, a purge or a bound of the backlog".into(),
         Removed => "deleted or replaced by an operator".into(),
+        Replaced => match &event.edit_id {
+            Some(id) => format!("the edited message went to {to} as {id}"),
+            None if text.is_empty() => format!("the edited message went to {to}"),
+            None => format!("the edited message went to {text}"),
+        },
         MadeReady => "by an operator".into(),
         MovedIn => format!(
             "from {}",
@@ -83,7 +95,7 @@ fn circumstances(view: &View, record: &Record<'_>, event: &Event) -> String {
 
 pub(super) fn gap(place: Place, cause: Cause, from_ms: Option<u64>, to_ms: Option<u64>) -> Gap {
     let (cause, detail) = match cause {
-        Cause::Off => ("off", "the trace is off; set spec.trace: true, or switch it on in the console"),
+        Cause::Off => ("off", OFF),
         Cause::NotStarted => ("not_started", "the trace or this broker had not started"),
         Cause::Evicted => ("evicted", "newer events took their memory; raise --trace-memory"),
         Cause::Behind => {
@@ -100,6 +112,18 @@ pub(super) fn gap(place: Place, cause: Cause, from_ms: Option<u64>, to_ms: Optio
     gap
 }
 
+/// The one gap for all queues and topics without a trace. None: there are none.
+pub(super) fn untraced(places: impl Iterator<Item = Place>) -> Option<Gap> {
+    let mut names = Vec::from_iter(places.map(|place| place.to_string()));
+    names.sort_unstable();
+    let others = names.len().saturating_sub(UNTRACED_NAMED_MAX);
+    names.truncate(UNTRACED_NAMED_MAX);
+    let rest = if others > 0 { format!(" and {others} more") } else { String::new() };
+    let mut gap = gap(Place::default(), Cause::Off, None, None);
+    gap.detail = format!("for {}{rest}, {OFF}", names.join(", "));
+    (!names.is_empty()).then_some(gap)
+}
+
 /// `blocker` is the id of the message that holds up the one that was found.
 pub(super) fn summary(trace: &Trace, is_publish: bool, blocker: Option<String>) -> String {
     let subject = if is_publish { "A copy" } else { "The message" };
@@ -114,11 +138,14 @@ pub(super) fn summary(trace: &Trace, is_publish: bool, blocker: Option<String>) 
         }
         ([], None) => {
             "No message with this id was found, and this broker has no events of it. It may have been \
-                       deleted, purged or expired. To find text in messages: cmq peek QUEUE --search TEXT."
+                       deleted, purged or expired. To find text in messages: cmq search TEXT."
                 .into()
         }
         (copies, _) => format!("{} copies were found.", copies.len()),
     };
+    if let Some((to, id)) = trace.events.iter().rev().find_map(|it| it.to.as_ref().zip(it.edit_id.as_ref())) {
+        text += &format!(" It was edited, and went on in {to} as {id}.");
+    }
     if is_publish && trace.events.iter().all(|event| event.publish_id.is_none()) {
         text += " Raw copies can be found only with a trace of the topic or of their queue.";
     }

@@ -57,6 +57,7 @@ kinds! {
     GivenUp "given_up",
     MovedIn "moved_in",
     PublishedAgain "published_again",
+    Replaced "replaced",
 }
 
 impl Kind {
@@ -99,7 +100,7 @@ pub(crate) struct Record<'a> {
     pub(crate) delivery: u64,
     pub(crate) publish: Option<PublishId>,
     pub(crate) to: Option<QueueId>,
-    /// A count, a duration or a source, by the kind.
+    /// A count, a duration, a source or the id of an edit, by the kind.
     pub(crate) number: u64,
     /// A reason, or the trace id of a send or publish.
     pub(crate) text: &'a str,

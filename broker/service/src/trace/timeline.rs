@@ -137,7 +137,7 @@ fn follow(records: &mut Vec<Record<'_>>) -> BTreeMap<u64, QueueId> {
             if matches!(record.kind, Kind::Delivered | Kind::Pushed | Kind::Parked | Kind::GivenUp) {
                 latest.retain(|_, (outbox, _)| *outbox != record.place);
             }
-            if record.message != 0 && record.kind != Kind::Deduplicated {
+            if record.message != 0 && !matches!(record.kind, Kind::Deduplicated | Kind::Replaced) {
                 latest.insert(record.message, (record.to.unwrap_or(record.place), record.kind));
             }
             return true;

@@ -115,7 +115,7 @@ impl View {
         place
     }
 
-    /// The gaps of some places, or the gravest of all traced ones. Those before a message `began_ms` do not concern it.
+    /// The gaps of some places, or else of all untraced ones and the gravest of the traced. Those before a message `began_ms` do not concern it.
     pub(super) fn gaps(&self, places: BTreeSet<QueueId>, began_ms: Option<u64>) -> Vec<Gap> {
         let mut roots = BTreeSet::from_iter(places.into_iter().map(|id| self.root(id)));
         let is_unrelated = roots.is_empty();
@@ -139,9 +139,18 @@ impl View {
             gaps.sort_by_key(|(_, cause, ..)| Reverse(*cause));
             gaps.truncate(UNRELATED_MAX);
         }
-        gaps.into_iter()
-            .map(|(root, cause, from_ms, to_ms)| describe::gap(self.place(root), cause, from_ms, to_ms))
-            .collect()
+        let gaps = gaps
+            .into_iter()
+            .map(|(root, cause, from_ms, to_ms)| describe::gap(self.place(root), cause, from_ms, to_ms));
+        let untraced = is_unrelated.then(|| describe::untraced(self.untraced())).flatten();
+        untraced.into_iter().chain(gaps).collect()
+    }
+
+    /// The queues and topics of which this broker has no trace.
+    fn untraced(&self) -> impl Iterator<Item = Place> {
+        let is_root = |id: &QueueId| matches!(self.entries[id].role, Role::Queue | Role::Topic(_));
+        let ids = self.ids().filter(is_root).filter(|id| !self.store.subjects().contains_key(id));
+        ids.map(|id| self.place(id))
     }
 
     /// Whether a queue was traced until its deletion.

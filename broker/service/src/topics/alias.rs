@@ -1,0 +1,41 @@
+//! What people call a subscription that an SDK made. Its name is a hash of its target, which nobody recognizes.
+
+use super::{Subscription, Target};
+use crate::directory::Directory;
+
+impl Directory {
+    /// The queue or host of a subscription with a made-up name. None if `TOPIC/ALIAS` could also mean another subscription, because
+    /// remedies print it in commands.
+    pub(crate) fn alias_of(&self, subscription: &Subscription) -> Option<String> {
+        let alias = Some(short_target(subscription)).filter(|_| has_made_up_name(subscription))?;
+        let is_plain = alias.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte));
+        let is_rival = |other: &Subscription| other.id != subscription.id && answers_to(other, alias);
+        (is_plain && !self.topics().any_of_same_topic(subscription, is_rival)).then(|| alias.into())
+    }
+
+    /// As [`Directory::alias_of`], for a subscription that the caller sees.
+    pub(crate) fn alias_by_name(&self, topic: &str, subscription: &str) -> Option<String> {
+        self.alias_of(&*self.visible_subscription(topic, subscription)?)
+    }
+}
+
+fn has_made_up_name(subscription: &Subscription) -> bool {
+    let hash = subscription.name.strip_prefix("sns-").and_then(|rest| rest.get(..32));
+    hash.is_some_and(|hash| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+/// An alias goes into the log, and the path of a webhook may be its secret. So only the host stands for a URL.
+fn short_target(subscription: &Subscription) -> &str {
+    match &subscription.settings.target {
+        Target::Queue(name) => name,
+        Target::Http(http) => http.url.split(['/', '?', '#']).nth(2).unwrap_or(&http.url),
+    }
+}
+
+/// Whether `cmq` would take `name` for this subscription.
+fn answers_to(subscription: &Subscription, name: &str) -> bool {
+    let is_object = subscription.owner.as_ref().is_some_and(|object| {
+        *object.name == *name || name.split_once('.') == Some((&*object.namespace, &*object.name))
+    });
+    is_object || subscription.name == name || short_target(subscription) == name
+}
