@@ -1,27 +1,20 @@
-//! Listing, describing and creating queues.
+//! Listing and describing queues.
+
+pub(super) mod manage;
 
 use cmq_admin::removals::RemovalCount;
 use cmq_admin::triage::MarkedHistory;
-use cmq_admin::{QueueDetails, QueueList, QueueSettings, ShardCounts, Totals};
+use cmq_admin::{QueueDetails, QueueList, ShardCounts, Totals};
 use cmq_base::wall_clock;
-use cmq_engine::attributes::{DeadLetterPolicy, QueueAttributes, QueueId};
-use cmq_engine::catalogue::Labels;
-use cmq_manifests::Queue;
 use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
 
 use super::call::Call;
-use super::error::{ApiError, shortened};
+use super::error::ApiError;
 use super::query::Values::{Flag, OneOf, Text};
 use super::query::{CURSOR, LIMIT, Parameter, SEARCH, TEXT_MAX, cursor_after};
-
-/// The spec of a Queue, which its resource definition validates.
-pub(super) type Spec = Map<String, Value>;
-
-const SPEC_FORM: &str = "nothing, or the settings, fifo and deadLetter of a Queue's spec";
 
 pub(super) const LIST: &[Parameter] = &[
     SEARCH,
@@ -78,6 +71,10 @@ pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
 pub(super) struct Details {
     #[serde(flatten)]
     base: QueueDetails,
+    /// What SQS clients call it, at the broker's `clientUrl`. They may use any address of the broker instead.
+    url: String,
+    /// What redrive policies and SNS subscriptions call it.
+    arn: String,
     /// Whether a client has asked for server-side encryption, which the broker does not do.
     asks_for_encryption: bool,
     /// The messages that went although no consumer had deleted them, for each cause that has occurred.
@@ -85,6 +82,10 @@ pub(super) struct Details {
 }
 
 pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
+    describe(&call).await
+}
+
+async fn describe(call: &Call) -> Result<Details, ApiError> {
     let (service, name) = (call.service()?, call.path("queue"));
     let (queue, details) = (service.describe_queue(name).await?, service.details(name).await?);
     let entry = service.find(name).await?;
@@ -95,6 +96,9 @@ pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
         .iter()
         .map(|(shard, counts)| ShardCounts { shard: shard.0, counts: view::counts(counts, now_ms) });
     let asks_for_encryption = crate::sqs::asks_for_encryption(&queue);
+    let (account, client_url) = (service.account(), &call.console.options().client_url);
+    let url = format!("{}/{account}/{}", client_url.trim_end_matches('/'), queue.name);
+    let arn = account.arn("sqs", service.region().unwrap_or(&service.default_origin().region), &queue.name);
     let base = QueueDetails {
         name: queue.name,
         id: queue.id.0,
@@ -115,43 +119,5 @@ pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
         waiting_here: stats.waiting,
         at_ms: wall_clock::now_ms(),
     };
-    Ok(Details { base, asks_for_encryption, removals: service.removal_counts(entry.id).await? })
-}
-
-pub(super) async fn create(call: Call) -> Result<Details, ApiError> {
-    let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
-    // The first validation compiles the rules of the definition.
-    let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
-    call.service()?
-        .create_queue(call.path("queue"), attributes, Labels::default(), target.as_deref())
-        .await?;
-    get(call).await
-}
-
-/// The attributes of a new queue, and the name of its dead-letter queue.
-pub(super) fn read_spec(name: String, mut spec: Spec) -> Result<(QueueAttributes, Option<String>), ApiError> {
-    let settings = json!(QueueSettings::default());
-    let applies = |field: &str| matches!(field, "fifo" | "deadLetter") || settings.get(field).is_some();
-    if let Some(field) = spec.keys().find(|field| !applies(field)) {
-        return Err(ApiError::body(
-            format!("{} is unknown, or only for declared queues", shortened(field)),
-            SPEC_FORM,
-        ));
-    }
-    if name.ends_with(".fifo") {
-        spec.entry("fifo").or_insert(json!({}));
-    }
-    spec.insert("queueName".into(), name.into());
-    // Here the reference is a name on the wire, which the definition might refuse as the name of an object.
-    let target = match spec.get_mut("deadLetter").and_then(|policy| policy.pointer_mut("/queueRef/name")) {
-        Some(Value::String(name)) => Some(std::mem::replace(name, "target".into())),
-        _ => None,
-    };
-    let queue = Queue::read_spec("default", "queue", spec.into()).map_err(|errors| {
-        let first = &errors[0];
-        ApiError::body(format!("{}: {}", first.path, first.problem), &first.allowed)
-    })?;
-    // The catalogue fills in the id that belongs to the name.
-    let dead_letter = queue.dead_letter().map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule });
-    Ok((QueueAttributes { dead_letter, ..queue.attributes() }, target))
+    Ok(Details { base, url, arn, asks_for_encryption, removals: service.removal_counts(entry.id).await? })
 }

@@ -11,7 +11,7 @@ use cmq_admin::{
 };
 
 use super::query::{CURSOR, LIMIT};
-use super::queues::Spec;
+use super::queues::manage::Spec;
 use super::route::Need::{Backup, Change, Operate, Read};
 use super::route::Route;
 use super::topics::manage;
@@ -31,12 +31,22 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .about("Describe a queue. The counts are those of the whole cluster, except `waitingHere`. For a rate, read the \
                 `counters` twice at the same broker."),
-        Route::new("PUT /queues/{queue}", "createQueue", Change, queues::create)
+        Route::new("PUT /queues/{queue}", "createQueue", Change, queues::manage::create)
             .optional_body::<Spec>()
             .about(
                 "Create a queue, as a client would. The body has the settings, `fifo` and `deadLetter` \
                  of a Queue's spec. A name that ends in `.fifo` makes a FIFO queue.",
             ),
+        Route::new("PATCH /queues/{queue}", "changeQueue", Change, queues::manage::change)
+            .query(queues::manage::FORCE)
+            .body::<Spec>()
+            .about("Change a queue that no object declares. The body has any of `delaySeconds`, `maxMessageBytes`, `maxMessages`, \
+                `pollingWaitSeconds`, `retentionSeconds`, `rewindSeconds`, `visibilityTimeoutSeconds` and `deadLetter`, as in a \
+                Queue's spec. A null restores the default. A retention below the age of the oldest message needs `force`."),
+        Route::new("DELETE /queues/{queue}", "deleteQueue", Change, queues::manage::delete)
+            .query(queues::manage::FORCE)
+            .about("Delete a queue that no object declares, and that is no other queue's dead-letter queue. It needs `force` if it \
+                has messages when the call begins."),
         Route::new("GET /totals", "getTotals", Read, queues::totals)
             .for_teams()
             .about("Sum up all queues. With more than 256 queues, the sums are up to two seconds old."),
@@ -223,6 +233,12 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .large_body::<FilterTest>()
             .about("Explain which subscriptions would get a message. It is not published."),
+        Route::new("GET /topics/{topic}/sample", "getSample", Read, topics::sample::get)
+            .for_teams()
+            .walks()
+            .about("Find a real message to test filters with. A topic keeps none, so this reads the backlogs and target queues of its \
+                subscriptions. A raw copy cannot be told from a message that was sent to the queue. Copies have no routing key, so a \
+                topic that filters by it has no sample."),
         Route::new("POST /topics/{topic}/messages", "publishMessage", Change, traffic::publish)
             .for_teams()
             .large_body::<PublishRequest>()

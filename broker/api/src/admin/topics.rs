@@ -1,6 +1,7 @@
 //! The calls about topics and subscriptions.
 
 pub(super) mod manage;
+pub(super) mod sample;
 
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 
 use super::call::Call;
 use super::error::ApiError;
-use super::queues::{Spec, read_spec};
+use super::queues::manage::{Spec, read_spec};
 
 pub(super) async fn list(call: Call) -> Result<Trash, ApiError> {
     Ok(call.service()?.trash().await?)

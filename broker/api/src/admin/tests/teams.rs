@@ -33,7 +33,7 @@ const KEY: &str = "0123456789abcdef";
 const FOR_TEAMS: &str = "listQueues getQueue getTotals listQuotas getHistory purgeQueue rewindQueue getRedrive startRedrive \
     stopRedrive listMessages sendMessages receiveMessages acknowledgeMessages getMessage deleteMessage returnMessage redriveMessage \
     listTopics getTopic publishMessage listAllSubscriptions listSubscriptions getSubscription listOutbox listParked redriveParked \
-    listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters changeVisibility \
+    listBlockedGroups groupDeadLetters redriveSelected replaceMessage testFilters getSample changeVisibility \
     purgeParked redriveDeadLetters redriveCopies getAccess canI getBroker getCluster listProblems \
     listTrash undo eraseTrashEntry emptyTrash \
     getTrace listConsumers getQueueTrace getTopicTrace listSchedules getSchedules getOpenApi";

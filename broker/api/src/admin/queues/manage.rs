@@ -1,0 +1,140 @@
+//! Creating, changing and deleting the queues that no object declares.
+
+use cmq_admin::triage::Deleted;
+use cmq_admin::{MessageCounts, QueueDetails, QueueSettings};
+use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, DeadLetterPolicy, QueueAttributes, QueueId};
+use cmq_engine::catalogue::Labels;
+use cmq_manifests::Queue;
+use cmq_service::types::IfInUse;
+use hyper::StatusCode;
+use serde_json::{Map, Value, json};
+
+use super::{Details, describe};
+use crate::admin::call::Call;
+use crate::admin::error::{ApiError, shortened};
+use crate::admin::query::{Parameter, Values};
+
+/// The spec of a Queue, which its resource definition validates.
+pub(in crate::admin) type Spec = Map<String, Value>;
+
+pub(in crate::admin) const FORCE: &[Parameter] =
+    &[Parameter::new("force", Values::Flag, "Also if that removes messages.")];
+
+const SPEC_FORM: &str = "nothing, or the settings, fifo and deadLetter of a Queue's spec";
+/// The settings that SDKs can change too.
+const CHANGEABLE: [&str; 8] = [
+    "deadLetter",
+    "delaySeconds",
+    "maxMessageBytes",
+    "maxMessages",
+    "pollingWaitSeconds",
+    "retentionSeconds",
+    "rewindSeconds",
+    "visibilityTimeoutSeconds",
+];
+
+pub(in crate::admin) async fn create(call: Call) -> Result<Details, ApiError> {
+    let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
+    // The first validation compiles the rules of the definition.
+    let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
+    call.service()?
+        .create_queue(call.path("queue"), attributes, Labels::default(), target.as_deref())
+        .await?;
+    describe(&call).await
+}
+
+pub(in crate::admin) async fn change(call: Call) -> Result<Details, ApiError> {
+    let form = CHANGEABLE.join(", ");
+    let changes: Spec = call.json(&form)?;
+    if let Some(field) = changes.keys().find(|field| !CHANGEABLE.contains(&field.as_str())) {
+        return Err(ApiError::body(
+            format!("{} is unknown, or this call cannot change it", shortened(field)),
+            form,
+        ));
+    }
+    let queue = describe(&call).await?.base;
+    let (oldest_age_ms, is_declared) = (queue.counts.oldest_age_ms, queue.declared_by.is_some());
+    let old_retention = queue.attributes.settings.retention_seconds;
+    let patch = tokio::task::spawn_blocking(move || read_changes(&queue, &changes)).await??;
+    let expires = |seconds| seconds < old_retention && oldest_age_ms >= Some(u64::from(seconds) * 1_000);
+    if patch.retention_seconds.is_some_and(expires) && !is_declared && !call.query.flag("force") {
+        return Err(needs_force("the queue has messages that are older than this retention"));
+    }
+    call.service()?.change_queue(call.path("queue"), patch, Vec::new()).await?;
+    describe(&call).await
+}
+
+pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {
+    let QueueDetails { counts: MessageCounts { ready, in_flight, delayed, .. }, declared_by, name, .. } =
+        describe(&call).await?.base;
+    let messages = ready + in_flight + delayed;
+    // The service refuses a declared queue, and `force` would not help there.
+    if messages > 0 && declared_by.is_none() && !call.query.flag("force") {
+        return Err(needs_force(&format!("the queue has messages ({messages})")));
+    }
+    call.service()?.delete_queue(call.path("queue"), IfInUse::Refuse).await?;
+    let mut response = Deleted::default();
+    response.deleted = name;
+    Ok(response)
+}
+
+fn needs_force(reason: &str) -> ApiError {
+    ApiError::new(StatusCode::CONFLICT, "refused", format!("{reason}; force=true removes them"))
+}
+
+/// Validates the changes together with the settings that stay. The patch has only the changes, so it undoes no concurrent one.
+fn read_changes(queue: &QueueDetails, changes: &Spec) -> Result<AttributesPatch, ApiError> {
+    let present = json!(queue.attributes.settings);
+    let value =
+        |field: &str| changes.get(field).or(present.get(field)).filter(|value| !value.is_null()).cloned();
+    let spec = CHANGEABLE.into_iter().filter_map(|field| Some((field.to_owned(), value(field)?)));
+    // The catalogue checks what depends on the kind of the queue.
+    let (new, target) = read_spec("queue".into(), spec.collect())?;
+    let has = |field| changes.contains_key(field);
+    Ok(AttributesPatch {
+        delay_seconds: has("delaySeconds").then_some(new.delay_seconds),
+        max_message_bytes: has("maxMessageBytes").then_some(new.max_message_bytes),
+        max_messages: has("maxMessages").then_some(new.max_messages),
+        polling_wait_seconds: has("pollingWaitSeconds").then_some(new.polling_wait_seconds),
+        retention_seconds: has("retentionSeconds").then_some(new.retention_seconds),
+        rewind_seconds: has("rewindSeconds").then_some(new.rewind_seconds),
+        visibility_timeout_seconds: has("visibilityTimeoutSeconds").then_some(new.visibility_timeout_seconds),
+        dead_letter: match target.zip(new.dead_letter) {
+            Some((queue, policy)) => DeadLetterChange::Bind { queue: queue.into(), rule: policy.rule },
+            None if has("deadLetter") => DeadLetterChange::Unbind,
+            None => DeadLetterChange::Keep,
+        },
+        ..AttributesPatch::default()
+    })
+}
+
+/// The attributes of a new queue, and the name of its dead-letter queue.
+pub(in crate::admin) fn read_spec(
+    name: String,
+    mut spec: Spec,
+) -> Result<(QueueAttributes, Option<String>), ApiError> {
+    let settings = json!(QueueSettings::default());
+    let applies = |field: &str| matches!(field, "fifo" | "deadLetter") || settings.get(field).is_some();
+    if let Some(field) = spec.keys().find(|field| !applies(field)) {
+        return Err(ApiError::body(
+            format!("{} is unknown, or only for declared queues", shortened(field)),
+            SPEC_FORM,
+        ));
+    }
+    if name.ends_with(".fifo") {
+        spec.entry("fifo").or_insert(json!({}));
+    }
+    spec.insert("queueName".into(), name.into());
+    // Here the reference is a name on the wire, which the definition might refuse as the name of an object.
+    let target = match spec.get_mut("deadLetter").and_then(|policy| policy.pointer_mut("/queueRef/name")) {
+        Some(Value::String(name)) => Some(std::mem::replace(name, "target".into())),
+        _ => None,
+    };
+    let queue = Queue::read_spec("default", "queue", spec.into()).map_err(|errors| {
+        let first = &errors[0];
+        ApiError::body(format!("{}: {}", first.path, first.problem), &first.allowed)
+    })?;
+    // The catalogue fills in the id that belongs to the name.
+    let dead_letter = queue.dead_letter().map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule });
+    Ok((QueueAttributes { dead_letter, ..queue.attributes() }, target))
+}
