@@ -37,6 +37,7 @@ def test_status_names_the_member_that_is_down(start):
     until(lambda: third.bodies("work") == ["one"])
     third.kill()
     until(lambda: re.search(f"{peers[2]} .* unreachable", first.cmq("status", code=None).stdout))
+    until(lambda: "`kubectl describe broker` says whether its pod" in first.cmq("status", code=None).stdout)
     second.kill()
     until(lambda: "without a leader" in first.cmq("status", code=NEGATIVE).stdout)
     assert "Connection refused" in third.error("status")

@@ -95,11 +95,21 @@ impl Client {
     }
 
     pub(crate) async fn post<T: DeserializeOwned>(&self, path: &Path, request: &impl Serialize) -> Result<T> {
-        self.decode(self.stream(Method::POST, path, serde_json::to_vec(request)?.into()).await?).await
+        self.send(Method::POST, path, request).await
     }
 
     pub(crate) async fn put<T: DeserializeOwned>(&self, path: &Path, request: &impl Serialize) -> Result<T> {
-        self.decode(self.stream(Method::PUT, path, serde_json::to_vec(request)?.into()).await?).await
+        self.send(Method::PUT, path, request).await
+    }
+
+    /// A call with a request body.
+    pub(crate) async fn send<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &Path,
+        request: &impl Serialize,
+    ) -> Result<T> {
+        self.decode(self.stream(method, path, serde_json::to_vec(request)?.into()).await?).await
     }
 
     /// As [`Self::post`], for a caller that decides by itself what to retry.
@@ -169,7 +179,7 @@ impl Client {
                 })
                 .into()
             }
-            "unknown_call" => UnknownCall.into(),
+            "unknown_call" | "method_not_allowed" => UnknownCall.into(),
             _ => match error.message.strip_prefix("unknown parameter ") {
                 Some(name) => UnknownParameter(name.into()).into(),
                 None => ApiError(error).into(),

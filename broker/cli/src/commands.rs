@@ -9,8 +9,10 @@ mod consumers;
 mod dead_letters;
 mod edit;
 mod export;
+mod history;
 mod import;
 mod load;
+mod manage;
 mod peek;
 mod queues;
 mod receive;
@@ -18,6 +20,7 @@ mod redrive;
 mod remove;
 mod rewind;
 mod schedules;
+mod search;
 mod send;
 mod status;
 mod test_filter;
@@ -47,6 +50,8 @@ pub(crate) enum Command {
     Topics(topics::Topics),
     /// List schedules with their last and next tick
     Schedules(schedules::Schedules),
+    /// Show the backlog and traffic of the last hour or day, with expiries, dead letters and purges
+    History(history::History),
     /// Send messages to a queue
     Send(send::SendMessages),
     /// Publish a message to a topic
@@ -58,6 +63,8 @@ pub(crate) enum Command {
     Work(work::Work),
     /// Read and search the messages of a queue, or the parked ones of a subscription, without receiving them
     Peek(peek::Peek),
+    /// Search the messages of all queues for a text, without receiving them
+    Search(search::Search),
     /// Show where a message is, and what happened to it
     Trace(trace::Trace),
     /// Show who receives from a queue, and which messages they hold
@@ -88,6 +95,15 @@ pub(crate) enum Command {
     Rewind(rewind::Rewind),
     /// Create and update queues, topics and subscriptions from manifests
     Apply(apply::Apply),
+    /// Create, change or delete a queue that no manifest declares
+    #[command(subcommand)]
+    Queue(manage::queue::Queue),
+    /// Create or delete a topic that no manifest declares
+    #[command(subcommand)]
+    Topic(manage::topic::Topic),
+    /// Create, pause, resume or delete a subscription that no manifest declares
+    #[command(subcommand)]
+    Subscription(manage::subscription::Subscription),
     /// Check whether an identity has a right on a queue or topic
     CanI(can_i::CanI),
     /// Print the link to the web console; in Kubernetes, also forward its port
@@ -128,12 +144,14 @@ impl Command {
             Self::Queues(command) => command.run(target, terminal).await,
             Self::Topics(command) => command.run(target, terminal).await,
             Self::Schedules(command) => command.run(target, terminal).await,
+            Self::History(command) => command.run(target, terminal).await,
             Self::Send(command) => command.run(target, terminal).await,
             Self::Publish(command) => command.run(target, terminal).await,
             Self::Receive(command) => command.run(target, terminal).await,
             #[cfg(unix)]
             Self::Work(command) => command.run(terminal).await,
             Self::Peek(command) => command.run(target, terminal).await,
+            Self::Search(command) => command.run(target, terminal).await,
             Self::Trace(command) => command.run(target, terminal).await,
             Self::Consumers(command) => command.run(target, terminal).await,
             Self::Blocked(command) => command.run(target, terminal).await,
@@ -149,6 +167,9 @@ impl Command {
             Self::Undo(command) => command.run(target, terminal).await,
             Self::Rewind(command) => command.run(target, terminal).await,
             Self::Apply(command) => command.run(target, terminal).await,
+            Self::Queue(command) => command.run(target, terminal).await,
+            Self::Topic(command) => command.run(target, terminal).await,
+            Self::Subscription(command) => command.run(target, terminal).await,
             Self::CanI(command) => command.run(target, terminal).await,
             Self::Console(command) => command.run(target, terminal).await,
             Self::Backup(command) => command.run(target, terminal).await,

@@ -61,7 +61,8 @@ pub(crate) fn matches_nothing(status: &SubscriptionStatus) -> bool {
     status.matched == 0 && status.filtered > 0
 }
 
-/// The subscription with exactly this name, or else the only one whose object has it, as `NAME` or `NAMESPACE.NAME`.
+/// The subscription with exactly this name. Or else the only one whose object has it, as `NAME` or `NAMESPACE.NAME`, or else the only
+/// one with this target.
 fn choose(
     mut candidates: Vec<SubscriptionStatus>,
     namespace: Option<&Namespace>,
@@ -74,10 +75,17 @@ fn choose(
     }
     let is_named =
         |object: &DeclaredBy| object.name == name || format!("{}.{}", object.namespace, object.name) == name;
-    candidates.retain(|one| one.row.declared_by.as_ref().is_some_and(is_named));
+    let has_object = |one: &SubscriptionStatus| one.row.declared_by.as_ref().is_some_and(is_named);
+    let several = if candidates.iter().any(has_object) {
+        candidates.retain(has_object);
+        "several namespaces have a subscription"
+    } else {
+        candidates.retain(|one| one.row.endpoint == name || one.alias.as_deref() == Some(name));
+        "several subscriptions deliver to"
+    };
     if candidates.len() > 1 {
         let names = Vec::from_iter(candidates.iter().map(|one| format!("{topic}/{}", one.row.name)));
-        bail!("several namespaces have a subscription {name}; name one of {}", names.join(", "));
+        bail!("{several} {name}; name one of {}", names.join(", "));
     }
     candidates
         .pop()
@@ -105,6 +113,6 @@ impl Subscription {
 
 impl Display for Subscription {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.topic, self.status.row.name)
+        write!(f, "{}/{}", self.topic, self.status.shown_name())
     }
 }

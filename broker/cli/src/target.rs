@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tokio::sync::watch;
 
 use crate::client::{Client, Endpoint};
 use crate::input;
-use crate::kubernetes::{self, Subject};
+use crate::kubernetes::{self, Namespace, Subject};
 use crate::transport::{Tls, parse_url};
 
 const LOCAL_URL: &str = "http://127.0.0.1:9326";
@@ -59,6 +59,17 @@ impl Target {
     /// A client for a command that names no queue or topic.
     pub(crate) async fn connect(&self) -> Result<Client> {
         self.connect_through(0, Subject::Broker).await
+    }
+
+    /// A client for a command that creates a queue or topic. What no object declares belongs to no team.
+    pub(crate) async fn connect_to_create(&self) -> Result<Client> {
+        let client = self.connect().await?;
+        if let Some(team) = client.namespace().and_then(Namespace::confinement) {
+            bail!(
+                "namespace {team} gets its queues and topics from manifests; for one without a manifest, name the Broker's namespace with -n"
+            );
+        }
+        Ok(client)
     }
 
     /// A client of the broker that has a queue. `name` becomes what that broker calls it.

@@ -12,6 +12,7 @@ use super::Outcome;
 use crate::client::{ApiError, Client, Path, UnknownCall};
 use crate::target::Target;
 use crate::terminal::format::count;
+use crate::terminal::message::known_id;
 use crate::terminal::{Terminal, note};
 
 /// Each queue of a survey takes one call.
@@ -44,7 +45,8 @@ impl Blocked {
     }
 
     fn describe(&self, group: &BlockedGroup, target: &Target, client: &Client) -> Vec<String> {
-        let (id, state) = (&group.blocker.id, if group.stuck { "stuck" } else { "blocked" });
+        let (cmq_id, state) = (&group.blocker.id, if group.stuck { "stuck" } else { "blocked" });
+        let id = known_id(cmq_id, &group.blocker.sqs_id);
         let rest = if group.waiting > 0 {
             count(group.waiting, "message")
         } else {
@@ -52,7 +54,7 @@ impl Blocked {
         };
         let mut lines = vec![
             String::new(),
-            format!("Group {} is {state}: {rest} behind {id}", group.group),
+            format!("Group {} is {state}: {rest} behind {id} (CMQ id {cmq_id})", group.group),
             format!("  {}", group.explanation),
             format!("  {}", group.remedy),
         ];

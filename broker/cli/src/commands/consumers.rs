@@ -7,7 +7,7 @@ use cmq_admin::trace::{Consumer, Consumers as ConsumerList};
 use super::Outcome;
 use crate::client::Path;
 use crate::target::Target;
-use crate::terminal::format::{age, cell, time};
+use crate::terminal::format::{age, cell, labels, time};
 use crate::terminal::{Terminal, note, table};
 
 #[derive(Args)]
@@ -29,14 +29,15 @@ impl Consumers {
             ));
             return Ok(Outcome::Negative);
         }
-        let header = ["CALLER", "POD", "ADDRESS", "WAITING", "RECEIVED", "DELETED", "LAST CALL", "HOLDS"];
+        let header =
+            ["CALLER", "POD", "ADDRESS", "WAITING", "RECEIVED", "DELETED", "LAST CALL", "HOLDS", "PROGRAM"];
         terminal
             .show_all(&consumers, table(header, consumers.iter().map(|consumer| row(consumer, now_ms))))?;
         Ok(Outcome::Success)
     }
 }
 
-fn row(consumer: &Consumer, now_ms: u64) -> [String; 8] {
+fn row(consumer: &Consumer, now_ms: u64) -> [String; 9] {
     let holds = consumer.holds.split_first().map(|(first, others)| match others.len() {
         0 => first.clone(),
         others => format!("{first} and at least {others} more"),
@@ -50,5 +51,9 @@ fn row(consumer: &Consumer, now_ms: u64) -> [String; 8] {
         consumer.deleted.to_string(),
         age(now_ms.saturating_sub(consumer.last_call_ms)),
         cell(holds),
+        cell(labels([
+            (consumer.key_id.is_some(), &format!("key {}", cell(consumer.key_id.as_ref()))),
+            (consumer.user_agent.is_some(), &cell(consumer.user_agent.as_ref())),
+        ])),
     ]
 }

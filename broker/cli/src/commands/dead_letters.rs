@@ -44,7 +44,7 @@ impl DeadLetters {
     }
 
     fn describe(&self, group: &DeadLetterGroup, target: &Target, client: &Client) -> Vec<String> {
-        let (source, cause) = (group.source.as_deref(), &group.cause);
+        let (source, cause) = (group.alias.as_deref().or(group.source.as_deref()), &group.cause);
         let command = |verb| {
             target.command_line(
                 client,

@@ -133,9 +133,11 @@ impl Edit {
         let path =
             Path::new(["queues", queue, "messages", &find_reference(client, queue, id).await?, "replace"]);
         let replaced: Replaced = client.post(&path, edit).await?;
-        let new_id = replaced.id.as_ref().map(|id| format!(" as {id}")).unwrap_or_default();
+        let ids = replaced.sqs_id.as_ref().zip(replaced.id.as_ref());
+        let new_id = ids.map(|(id, cmq_id)| format!(" as {id} (CMQ id {cmq_id})")).unwrap_or_default();
+        let to = replaced.alias.as_ref().unwrap_or(&replaced.to);
         let fate = replaced.warning.as_deref().unwrap_or("The original is deleted.");
-        terminal.show(&replaced, [format!("Sent the edited message to {}{new_id}. {fate}", replaced.to)])?;
+        terminal.show(&replaced, [format!("Sent the edited message to {to}{new_id}. {fate}")])?;
         Ok(Outcome::success_if(replaced.warning.is_none()))
     }
 }

@@ -12,7 +12,7 @@ use crate::listing::{Listing, Pages};
 use crate::target::Target;
 use crate::terminal::{Terminal, message, note, progress};
 
-const PREVIEW_BYTES: usize = 2 << 10;
+pub(super) const PREVIEW_BYTES: usize = 2 << 10;
 
 #[derive(Args)]
 pub(crate) struct Peek {

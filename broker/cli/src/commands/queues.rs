@@ -46,12 +46,22 @@ struct QueueEntry {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Details {
+pub(super) struct Details {
     #[serde(flatten)]
-    queue: QueueDetails,
+    pub(super) queue: QueueDetails,
+    /// None: the broker is older than 0.4.
+    #[serde(flatten)]
+    pub(super) address: Option<Address>,
     /// None: the broker is older than 0.4, and counts none.
     #[serde(skip_serializing_if = "Option::is_none")]
     removals: Option<Vec<RemovalCount>>,
+}
+
+/// What SDKs call a queue.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Address {
+    pub(super) url: String,
+    pub(super) arn: String,
 }
 
 impl Queues {

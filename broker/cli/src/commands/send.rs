@@ -2,11 +2,12 @@
 
 use std::io::{IsTerminal, Stdin, stdin};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
+use cmq_admin::topics::{FilterType, TopicRow};
 use cmq_admin::{
-    Attribute, Body, Message, NewMessage, PublishRequest, PublishResponse, SendRequest, SendResponse,
-    SendResult,
+    Attribute, Body, Message, NewMessage, PublishRequest, PublishResponse, QueueDetails, QueueKind,
+    SendRequest, SendResponse, SendResult,
 };
 
 use super::Outcome;
@@ -88,8 +89,17 @@ impl SendMessages {
             trace_header: None,
         };
         let request = SendRequest { messages: bodies.into_iter().map(message).collect() };
-        let response: SendResponse =
-            client.post(&Path::new(["queues", &self.queue, "messages"]), &request).await?;
+        let path = Path::new(["queues", &self.queue, "messages"]);
+        let response: SendResponse = match client.post(&path, &request).await {
+            Err(error)
+                if ApiError::code_of(&error) == Some("invalid_body") && self.content.group.is_none() =>
+            {
+                let queue = client.get::<QueueDetails>(&Path::new(["queues", &self.queue])).await;
+                let is_fifo = queue.is_ok_and(|queue| queue.kind == QueueKind::Fifo);
+                return Err(with_flag(error, is_fifo.then_some("--group")));
+            }
+            response => response?,
+        };
         let mut refusal = None;
         for result in response.results {
             match result {
@@ -127,7 +137,24 @@ impl Publish {
         let request =
             PublishRequest { body, subject, attributes, group, deduplication_id, tags, routing_key };
         let response: PublishResponse =
-            client.post(&Path::new(["topics", &topic, "messages"]), &request).await?;
+            match client.post(&Path::new(["topics", &topic, "messages"]), &request).await {
+                Err(error) if ApiError::code_of(&error) == Some("invalid_body") => {
+                    let topic =
+                        client.get::<TopicRow>(&Path::new(["topics", &topic])).await.unwrap_or_default();
+                    let needs = [
+                        (topic.fifo && request.group.is_none(), "--group"),
+                        (
+                            topic.filter_type == FilterType::RoutingKey && request.routing_key.is_none(),
+                            "--routing-key",
+                        ),
+                    ];
+                    return Err(with_flag(
+                        error,
+                        needs.into_iter().find_map(|(lacks, flag)| lacks.then_some(flag)),
+                    ));
+                }
+                response => response?,
+            };
         terminal.show(&response, [&response.id])?;
         if response.matched == 0 {
             note("warning: no subscription matches this message; `cmq test-filter` says why");
@@ -151,6 +178,14 @@ impl Content {
             );
         }
         to_body(body)
+    }
+}
+
+/// The broker's refusals name fields of its API, so this adds the flag that a message lacks.
+fn with_flag(refusal: anyhow::Error, forgotten: Option<&str>) -> anyhow::Error {
+    match forgotten {
+        Some(flag) => anyhow!("{refusal}\nPass {flag}."),
+        None => refusal,
     }
 }
 

@@ -3,12 +3,12 @@
 use anyhow::Result;
 use clap::Args;
 use cmq_admin::topics::MessageFilter;
-use cmq_admin::triage::{FilterResult, FilterResults, FilterTest};
+use cmq_admin::triage::{FilterResult, FilterResults, FilterTest, Sample};
 use cmq_admin::{Attribute, Body, PublishRequest};
 
 use super::Outcome;
 use super::send::parse_attribute;
-use crate::client::Path;
+use crate::client::{Client, Path, UnknownCall};
 use crate::target::Target;
 use crate::terminal::{Terminal, note};
 use crate::{input, subscription};
@@ -17,7 +17,7 @@ use crate::{input, subscription};
 pub(crate) struct TestFilter {
     /// Name of the topic, or TOPIC/SUBSCRIPTION for one of its subscriptions
     topic: String,
-    /// The body; - for standard input [default: empty]
+    /// The body; - for standard input [default: empty, or a real message of the topic if you describe none]
     body: Option<String>,
     /// Add a message attribute; its type is String (default), String.Array, Number, or Binary in base64
     #[arg(short, long = "attribute", value_name = "NAME[:TYPE]=VALUE", value_parser = parse_attribute)]
@@ -45,13 +45,17 @@ impl TestFilter {
             (target.connect_to_topic(&mut topic).await?, None)
         };
         let topic = only.as_ref().map_or(topic.as_str(), |only| only.topic());
-        let body = match body.as_deref() {
-            Some("-") => input::text("-".as_ref())?,
-            _ => body.unwrap_or_default(),
-        };
         let mut test = FilterTest::default();
-        test.message =
-            PublishRequest { body: Body::Text(body), attributes, tags, routing_key, ..Default::default() };
+        test.message = if body.is_none() && attributes.is_empty() && tags.is_empty() && routing_key.is_none()
+        {
+            real_message(&client, topic).await?
+        } else {
+            let body = match body.as_deref() {
+                Some("-") => input::text("-".as_ref())?,
+                _ => body.unwrap_or_default(),
+            };
+            PublishRequest { body: Body::Text(body), attributes, tags, routing_key, ..Default::default() }
+        };
         test.filter =
             policy.map(MessageFilter::AttributePolicy).or(body_policy.map(MessageFilter::BodyPolicy));
         let FilterResults { mut results, .. } =
@@ -69,8 +73,29 @@ impl TestFilter {
     }
 }
 
+/// A message that the topic has delivered. Without one it is the empty message, and a warning says that its causes prove nothing.
+async fn real_message(client: &Client, topic: &str) -> Result<PublishRequest> {
+    let Sample { message, explanation, .. } = match client.get(&Path::new(["topics", topic, "sample"])).await
+    {
+        Err(error) if error.is::<UnknownCall>() => Sample::default(),
+        sample => sample?,
+    };
+    if message.is_some() {
+        note(format_args!("Testing a real message. {explanation}"));
+    } else {
+        let advice = "Give the body, --attribute, --tag or --routing-key that your publisher sends.";
+        note(
+            format!(
+                "warning: testing an empty message, so the causes may not be yours. {advice} {explanation}"
+            )
+            .trim_end(),
+        );
+    }
+    Ok(message.unwrap_or_default())
+}
+
 fn describe(result: &FilterResult) -> impl Iterator<Item = String> {
-    let name = result.subscription.as_deref().unwrap_or("The policy");
+    let name = result.alias.as_deref().or(result.subscription.as_deref()).unwrap_or("The policy");
     let verdict = format!("{name} {}", if result.matches { "matches" } else { "does not match" });
     let reasons = result.failed.iter().map(|condition| &condition.explanation).chain(&result.obstacle);
     [verdict].into_iter().chain(reasons.map(|reason| format!("  {reason}")))

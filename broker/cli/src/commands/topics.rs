@@ -89,7 +89,7 @@ fn brief_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 5] {
     let mut state = state(status, freshness);
     state.extend(row.failure.as_ref().map(|failure| format!(": {}", failure.last_error)));
     state.extend((status.parked > 0).then(|| format!("; {}", count(status.parked, "parked message"))));
-    [row.topic.clone(), row.name.clone(), row.endpoint.clone(), row.backlog.to_string(), state]
+    [row.topic.clone(), status.shown_name().into(), row.endpoint.clone(), row.backlog.to_string(), state]
 }
 
 fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8] {
@@ -97,7 +97,7 @@ fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8
     // A broker of 0.2 counts nothing, which must not read as zero.
     let is_counted = status.matched > 0 || status.filtered > 0;
     [
-        row.name.clone(),
+        status.shown_name().into(),
         row.endpoint.clone(),
         cell(is_counted.then_some(status.matched)),
         cell(is_counted.then_some(status.filtered)),

@@ -110,5 +110,7 @@ fn location_row(Location { place, parked, message, holder, .. }: &Location) -> [
 fn gap(gap: &Gap) -> String {
     let bounds = [("from", gap.from_ms), ("until", gap.to_ms)];
     let period = bounds.into_iter().filter_map(|(word, ms)| Some(format!(" {word} {}", exact_time(ms?))));
-    format!("{}: events{} may be missing: {}", gap.place, String::from_iter(period), gap.detail)
+    let place = gap.place.to_string();
+    let subject = if place.is_empty() { "Events".into() } else { format!("{place}: events") };
+    format!("{subject}{} may be missing: {}", String::from_iter(period), gap.detail)
 }

@@ -10,7 +10,7 @@ use super::format::{count, time, word};
 pub(crate) fn stored(listed: &ListedMessage, preview_bytes: Option<usize>) -> Vec<String> {
     let message = &listed.message;
     let history = history(message.sent_ms, message.receive_count);
-    let mut lines = vec![format!("{}  {}, {history}", message.id, word(&message.state))];
+    let mut lines = heading(&message.id, &message.sqs_id, &format!("{}, {history}", word(&message.state)));
     lines.extend(field("ready at", message.visible_again_ms.or(message.due_ms).map(time).as_deref()));
     if let Some(origin) = &message.given_up {
         let source = origin.by.as_deref().unwrap_or("a deleted queue");
@@ -39,14 +39,26 @@ pub(crate) fn stored(listed: &ListedMessage, preview_bytes: Option<usize>) -> Ve
 
 /// A message that was received. Its body is never cut, because the message may be deleted next.
 pub(crate) fn received(message: &ReceivedMessage) -> Vec<String> {
-    let mut lines = vec![format!("{}  {}", message.id, history(message.sent_ms, message.receive_count))];
+    let mut lines = heading(&message.id, &message.sqs_id, &history(message.sent_ms, message.receive_count));
     lines.extend(metadata(message.group.as_deref(), &message.metadata));
     lines.extend(body(&message.body, None));
     lines
 }
 
+/// The `MessageId` that SQS clients log. An old broker gives only the CMQ id.
+pub(crate) fn known_id<'a>(cmq_id: &'a str, sqs_id: &'a str) -> &'a str {
+    if sqs_id.is_empty() { cmq_id } else { sqs_id }
+}
+
+fn heading(cmq_id: &str, sqs_id: &str, summary: &str) -> Vec<String> {
+    let mut lines = vec![format!("{}  {summary}", known_id(cmq_id, sqs_id))];
+    lines.extend(field("CMQ id", (!sqs_id.is_empty()).then_some(cmq_id)));
+    lines
+}
+
 fn origin(origin: &CopyOrigin) -> Vec<String> {
-    let CopyOrigin { topic, subscription, publish_id, attempts, reason, last_error, .. } = origin;
+    let CopyOrigin { topic, subscription, alias, publish_id, attempts, reason, last_error, .. } = origin;
+    let subscription = alias.as_ref().unwrap_or(subscription);
     let attempts = count((*attempts).into(), "attempt");
     let mut lines = vec![format!("  given up: by {topic}/{subscription} after {attempts}, {}", word(reason))];
     lines.extend(field("last error", (!last_error.is_empty()).then_some(last_error.as_str())));
