@@ -54,8 +54,8 @@ class Console:
         self.click("Search")
 
     def find(self, text):
-        self.field("Find a message").fill(text)
-        self.field("Find a message").press("Enter")
+        self.field("Find a queue or message").fill(text)
+        self.field("Find a queue or message").press("Enter")
 
     def check_accessibility(self, name):
         """Runs axe-core on a dark phone and a light desktop, and leaves their screenshots."""

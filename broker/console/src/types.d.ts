@@ -47,6 +47,7 @@ export type ReceivedMessage = Schemas["ReceivedMessage"];
 export type Redrive = Schemas["Redrive"];
 export type RemovalCount = Schemas["RemovalCount"];
 export type Replaced = Schemas["Replaced"];
+export type Sample = Schemas["Sample"];
 export type Schedule = Schemas["ScheduleStatus"];
 export type SendResults = Schemas["SendResponse"];
 export type Subscription = Schemas["SubscriptionStatus"];
@@ -66,4 +67,4 @@ export type Usage = Schemas["Usage"];
 // Fields that several responses have in common.
 export type Activity = Pick<Queue, "counts" | "counters">;
 export type Declared = Pick<Queue, "name" | "declaredBy">;
-export type Place = Pick<TraceEvent, "queue" | "topic" | "subscription">;
+export type Place = Pick<TraceEvent, "queue" | "topic" | "subscription" | "alias">;

@@ -93,7 +93,7 @@ export async function getCached(maxAgeSeconds, resource, query = {}) {
 
 /**
  * @template T
- * @param {"POST" | "PUT" | "DELETE"} method
+ * @param {"POST" | "PUT" | "PATCH" | "DELETE"} method
  * @param {string} resource
  * @param {object} [body]
  * @returns {Promise<T>}

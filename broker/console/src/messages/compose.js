@@ -73,7 +73,7 @@ export function openSend(queue, onChange, original) {
 export function openReplace({ broker, queue, onChange }, original) {
   const draft = new Draft(original);
   const { givenUp, origin, decoded, ref } = original;
-  const source = origin ? `${origin.topic}/${origin.subscription}` : givenUp ? givenUp.by : queue.name;
+  const source = origin ? `${origin.topic}/${origin.alias ?? origin.subscription}` : givenUp ? givenUp.by : queue.name;
   openAction({
     title: `Replace a message of ${queue.name} on ${broker.name}`,
     verb: "Replace",
@@ -86,19 +86,24 @@ export function openReplace({ broker, queue, onChange }, original) {
         </p>`,
     async run(values) {
       /** @type {Replaced} */
-      const { to, warning } = await change("POST", path`queues/${queue.name}/messages/${ref}/replace`, {
+      const { to, alias, warning } = await change("POST", path`queues/${queue.name}/messages/${ref}/replace`, {
         ...draft.content,
         to: values.to.trim() || undefined,
       });
       onChange();
-      return `Sent to ${to}. ${warning ?? "The original is deleted."}`;
+      return `Sent to ${alias ?? to}. ${warning ?? "The original is deleted."}`;
     },
   });
 }
 
-/** @param {Topic} topic */
-export function routingField({ filterType }) {
-  return filterType === "Tags" ? field("Tags, separated by commas", "tags") : field("Routing key", "routingKey");
+/**
+ * @param {Topic} topic
+ * @param {string[]} [tags]
+ */
+export function routingField({ filterType }, tags) {
+  return filterType === "Tags"
+    ? field("Tags, separated by commas", "tags", { value: tags?.join(", ") })
+    : field("Routing key", "routingKey");
 }
 
 /**
@@ -146,7 +151,7 @@ export class Draft {
   /** @type {Set<Attribute>} */
   #attributes;
 
-  /** @param {Message} [original] */
+  /** @param {Pick<Message, "body" | "attributes">} [original] */
   constructor(original) {
     this.#body = { text: EXAMPLE_BODY, ...original?.body };
     this.#attributes = new Set(structuredClone(original?.attributes));
@@ -156,7 +161,7 @@ export class Draft {
     return { body: this.#body, attributes: [...this.#attributes] };
   }
 
-  view(rows = 8) {
+  view(rows = 8, { mayBeEmpty = false } = {}) {
     const add = () => {
       this.#attributes.add({ name: "", type: "String", value: "" });
       redraw();
@@ -164,7 +169,7 @@ export class Draft {
     return html`<label class="field"
         >Body<textarea
           rows=${rows}
-          required
+          ?required=${!mayBeEmpty}
           spellcheck="false"
           .value=${this.#body.text}
           @input=${writeTo(this.#body, "text")}

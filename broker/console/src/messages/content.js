@@ -77,12 +77,12 @@ function encodings({ encodings, truncated }) {
 }
 
 /** @param {Origin} origin */
-function origin({ topic, subscription, publishId, attempts, reason, lastError }) {
+function origin({ topic, subscription, alias, publishId, attempts, reason, lastError }) {
   return html`<div>
     <h3>Origin</h3>
     ${facts({
       Topic: html`<a href=${topicHref(topic)}>${topic}</a>`,
-      Subscription: subscription,
+      Subscription: alias ?? subscription,
       "Given up": reason.replaceAll("_", " "),
       Attempts: attempts,
       "Last error": lastError,

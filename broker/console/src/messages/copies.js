@@ -30,7 +30,7 @@ export function rateField() {
 /** @param {Selection} selection */
 export function openRedriveParked({ broker, subscription, query, onChange }) {
   openAction({
-    title: `Redrive ${subscription.topic}/${subscription.name} on ${broker.name}`,
+    title: `Redrive ${subscription.topic}/${subscription.alias ?? subscription.name} on ${broker.name}`,
     verb: "Redrive",
     view: () =>
       html`<p>
@@ -45,7 +45,7 @@ export function openRedriveParked({ broker, subscription, query, onChange }) {
 
 /** @param {Selection} selection */
 export function openPurgeParked({ broker, subscription, query, onChange }) {
-  const { topic, name } = subscription;
+  const [topic, name] = [subscription.topic, subscription.alias ?? subscription.name];
   openAction({
     title: `Purge ${topic}/${name} on ${broker.name}`,
     verb: "Purge",

@@ -16,10 +16,11 @@ const TONES = /** @type {const} */ ({ ready: "good", in_flight: "info", delayed:
  * @param {Message} message
  * @param {BlockedGroups} [blocked]
  */
-export function stateBadge({ id, state, group }, blocked) {
+export function stateBadge({ id, state, group, givenUp, origin }, blocked) {
   if (state === "deleted") return badge("Deleted");
   const blockage = blocked?.groups.find((candidate) => candidate.group === group);
   if (blockage?.blocker.id === id && blockage.stuck) return badge("Blocks its group", "bad");
+  if (state === "ready" && (givenUp ?? origin)) return badge("Dead letter", "bad");
   if (blockage && blockage.blocker.id !== id && state === "ready")
     return badge("Blocked", blockage.stuck ? "warning" : undefined);
   return badge(STATES[state], TONES[state]);

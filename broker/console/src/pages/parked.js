@@ -53,7 +53,7 @@ export class ParkedPage {
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#subscription || !this.#snapshot) return nothing;
-    const { topic, name, parked, backlog, failure } = this.#subscription;
+    const { topic, name, alias, parked, backlog, failure } = this.#subscription;
     const { search, results } = this.#snapshot;
     const { messages, isSearching } = results;
     const selection = { broker, subscription: this.#subscription, query: { search }, onChange: this.#reload };
@@ -62,7 +62,7 @@ export class ParkedPage {
     const extent = search ? "found" : `of ${plural(Math.max(parked, messages.length), "parked message")}`;
     const open = messages.find(({ id }) => id === route().params.message);
     return html`${pageHeader(
-        name,
+        alias ?? name,
         summary,
         when(messages.length, () => actions(selection, search ? " matches" : " all")),
       )}

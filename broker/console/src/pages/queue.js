@@ -1,5 +1,5 @@
 /** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, ProblemList, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
-import { get, getCached, path } from "../core/api.js";
+import { get, getCached, mayManage, path } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
@@ -12,6 +12,7 @@ import { Causes } from "../queue/causes.js";
 import { consumersCard } from "../queue/consumers.js";
 import { blockedGroupsCard, stuckGroupsCard } from "../queue/groups.js";
 import { Guide } from "../queue/guide.js";
+import { openChange, openDelete } from "../queue/manage.js";
 import { queueManifest } from "../queue/manifest.js";
 import { RedriveBar } from "../queue/redrive.js";
 import { removalsCard } from "../queue/removals.js";
@@ -19,6 +20,7 @@ import { schedulesView } from "../queue/schedules.js";
 import { LatestEvents } from "../trace/events.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
+import { copy } from "../ui/save.js";
 import { badge, button, card, codeBlock, notice, pageHeader, queueLink, tabs, when } from "../ui/widgets.js";
 import { problemNotice } from "./attention.js";
 import { grantsCard } from "./grants.js";
@@ -82,6 +84,7 @@ export class QueuePage {
     const title = [queue.name, when(queue.kind === "fifo", () => badge("FIFO"))];
     return [
       pageHeader(title, summary(this.#data), this.#actions(broker, queue)),
+      address(queue),
       warnings(this.#data),
       blocked && when(route().params.tab !== "groups", () => stuckGroupsCard(scope, blocked, consumers)),
       this.#guide.view(broker, queue),
@@ -116,10 +119,27 @@ export class QueuePage {
       case "trace":
         return this.#events.view(broker, queue);
       case "settings":
-        return access && html`<div class="columns">${settings(data)}${grantsCard(queue, access)}</div>`;
+        return (
+          access &&
+          html`<div class="columns">
+            ${settings(data, this.#management(broker, queue))}${grantsCard(queue, access)}
+          </div>`
+        );
       default:
         return this.#list.view(broker, queue);
     }
+  }
+
+  /**
+   * @param {Broker} broker
+   * @param {Queue} queue
+   */
+  #management(broker, queue) {
+    if (!mayManage(broker, queue)) return nothing;
+    return html`<div class="actions">
+      ${button("Delete queue", () => openDelete(broker, () => this.queue ?? queue), "danger")}
+      ${button("Change settings", () => openChange(broker, queue))}
+    </div>`;
   }
 
   /**
@@ -178,6 +198,14 @@ function summary({ queue: { counts, waitingHere }, deadLetterQueue, blocked }) {
   ];
 }
 
+/** @param {Queue} queue */
+function address({ url, arn }) {
+  const parts = Object.entries({ URL: url, ARN: arn }).map(
+    ([label, text]) => html`<span><code>${text}</code> ${button(`Copy ${label}`, () => copy(text), "link")}</span>`,
+  );
+  return html`<p class="address muted">${parts}</p>`;
+}
+
 /** @param {Data} data */
 function warnings({ queue, problems: { problems } }) {
   // Stuck groups and dead letters have cards of their own.
@@ -192,8 +220,11 @@ function warnings({ queue, problems: { problems } }) {
   ];
 }
 
-/** @param {Data} data */
-function settings({ queue, deadLetterQueue, tracing, scheduled }) {
+/**
+ * @param {Data} data
+ * @param {unknown} actions
+ */
+function settings({ queue, deadLetterQueue, tracing, scheduled }, actions) {
   const schedules = scheduled?.schedules ?? [];
   const hidden = schedules.some(({ body }) => !body) ? "This broker hides the bodies of schedules." : "";
   const advice = queue.declaredBy
@@ -205,5 +236,6 @@ function settings({ queue, deadLetterQueue, tracing, scheduled }) {
       <p class="muted">${advice} Placement and deletion policy are not shown. ${hidden}</p>
       ${codeBlock("Manifest", queueManifest(queue, tracing?.trace ?? false, schedules, deadLetterQueue))}
     </div>`,
+    actions,
   );
 }

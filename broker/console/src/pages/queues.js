@@ -6,7 +6,7 @@ import { duration, number, plural, rate } from "../core/format.js";
 import { queueHref, route, setParams } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog, Traffic } from "../core/traffic.js";
-import { openCreate } from "../queue/actions.js";
+import { openCreate } from "../queue/manage.js";
 import { manifest } from "../queue/manifest.js";
 import { sparkline } from "../ui/chart.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
@@ -94,11 +94,11 @@ export class QueuesPage {
 }
 
 /** @param {Row} queue */
-function nameCell({ name, kind, paused, isDeadLetterQueue }) {
+function nameCell({ name, kind, paused, isDeadLetterQueue, counts }) {
   return [
     rowLink(queueHref(name), name),
     when(kind === "fifo", () => badge("FIFO")),
-    when(isDeadLetterQueue, () => badge("Dead letters")),
+    when(isDeadLetterQueue, () => badge("Dead letters", backlog(counts) ? "bad" : undefined)),
     when(paused, () => badge("Paused", "warning")),
   ];
 }

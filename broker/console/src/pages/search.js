@@ -1,4 +1,4 @@
-/** @import { BlockedGroups, Broker, Message, QueueList } from "../types.js" */
+/** @import { BlockedGroups, Broker, Message, QueueList, TopicPage } from "../types.js" */
 /**
  * @typedef {object} Part The search in one queue.
  * @property {string} name
@@ -7,9 +7,9 @@
  * @property {Snapshot<BlockedGroups>} [blocked] Present for a FIFO queue.
  * @property {string} [failure]
  */
-import { errorText, get, path, withQuery } from "../core/api.js";
+import { errorText, get, getCached, path, withQuery } from "../core/api.js";
 import { number, plural, shortTime, zone } from "../core/format.js";
-import { messageHref, queueHref, route, traceHref } from "../core/route.js";
+import { messageHref, queueHref, route, topicHref, traceHref } from "../core/route.js";
 import { html, nothing, refresh } from "../core/screen.js";
 import { Snapshot } from "../core/snapshot.js";
 import { backlog } from "../core/traffic.js";
@@ -17,20 +17,25 @@ import { preview } from "../messages/body.js";
 import { stateBadge } from "../messages/detail.js";
 import { decodingWarning, Results, SEARCH_SCOPE, searchProgress } from "../messages/results.js";
 import { rowLink, table } from "../ui/table.js";
-import { button, card, empty, notice, pageHeader, when } from "../ui/widgets.js";
+import { badge, button, card, empty, notice, pageHeader, when } from "../ui/widgets.js";
 
 const MAX_QUEUES = 100;
 const MATCHES_PER_QUEUE = 10;
+const MAX_NAMES = 10;
+const PART_OF_NAME = /^[\w.-]{1,80}$/;
 
-/** A search for text in all queues that hold messages. */
+/** A search for text in the names of queues and topics, and in all queues that hold messages. */
 export class SearchPage {
   title = "Search";
   /** @type {{ text: string, parts: Part[], hasOthers: boolean, isStopped: boolean } | undefined} */
   #run;
+  /** @type {{ text: string, lists: [QueueList, TopicPage] } | undefined} */
+  #names;
 
   /** @param {Broker} broker */
   async load({ showsBodies }) {
     const { text } = route().params;
+    if (text && PART_OF_NAME.test(text)) this.#names = { text, lists: await findNames(text) };
     if (!text || !showsBodies) return;
     if (text !== this.#run?.text) this.#run = await plan(text);
     const part = this.#next;
@@ -53,7 +58,8 @@ export class SearchPage {
       this.#run = undefined;
       refresh();
     };
-    return html`${pageHeader(`Messages with “${text}”`, SEARCH_SCOPE, button("Refresh", restart))}
+    return html`${pageHeader(`Search for “${text}”`, SEARCH_SCOPE, button("Refresh", restart))}
+      ${this.#names?.text === text ? namesCard(text, ...this.#names.lists) : nothing}
       ${showsBodies ? this.#matches(text, nowMs) : notice("info", "This broker hides bodies, so it finds messages only by ID.")}
       <p><a href=${traceHref(text)}>Trace this text as a message ID</a></p>`;
   }
@@ -71,7 +77,7 @@ export class SearchPage {
     );
     const searched = parts.reduce((sum, { results }) => sum + results.search.searched, 0);
     const total = parts.reduce((sum, { size }) => sum + size, 0);
-    const none = empty("Nothing found", "Deleted messages, and those that subscriptions hold, are not searched.");
+    const none = empty("No message found", "Deleted messages, and those that subscriptions hold, are not searched.");
     const extent = isStopped
       ? `Stopped after ${number(searched)} of ${plural(total, "message")}`
       : `Searched ${plural(searched, "message")} in ${plural(parts.length, "queue")}`;
@@ -89,6 +95,46 @@ export class SearchPage {
       parts.map((part) => remainder(part, text)),
     ];
   }
+}
+
+/**
+ * @param {string} search
+ * @returns {Promise<[QueueList, TopicPage]>}
+ */
+function findNames(search) {
+  const query = { search, limit: MAX_NAMES };
+  return Promise.all([getCached(5, "queues", query), getCached(5, "topics", query)]);
+}
+
+/**
+ * @param {string} search
+ * @param {QueueList} queues
+ * @param {TopicPage} topics
+ */
+function namesCard(search, queues, topics) {
+  const rows = [
+    ...queues.queues.map(({ name, counts }) => ({
+      name,
+      kind: "Queue",
+      href: queueHref(name),
+      holds: plural(backlog(counts), "message"),
+    })),
+    ...topics.topics.map(({ name, subscriptions }) => ({
+      name,
+      kind: "Topic",
+      href: topicHref(name),
+      holds: plural(subscriptions, "subscription"),
+    })),
+  ];
+  if (!rows.length) return nothing;
+  const list = table(rows, ({ href }) => href, [
+    { title: "Name", style: "lead", cell: ({ name, kind, href }) => [rowLink(href, name), badge(kind)] },
+    { title: "Has", style: "numeric", cell: ({ holds }) => holds },
+  ]);
+  const more = Object.entries({ queues, topics })
+    .filter(([, { cursor }]) => cursor)
+    .map(([section]) => html`<a href=${withQuery(`#/${section}`, { search })}>More ${section}</a>`);
+  return card("Queues and topics", [list, when(more.length, () => html`<footer>${more}</footer>`)]);
 }
 
 /** @param {string} text */

@@ -134,8 +134,9 @@ function columns(broker, topic) {
  * An endpoint's URL comes from a client, so it never becomes a link.
  * @param {Subscription} subscription
  */
-function target({ name, endpoint }) {
-  return html`<strong>${name}</strong><small>${isUrl(endpoint) ? endpoint : ["Queue ", queueLink(endpoint)]}</small>`;
+function target({ name, alias, endpoint }) {
+  return html`<strong>${alias ?? name}</strong
+    ><small>${isUrl(endpoint) ? endpoint : ["Queue ", queueLink(endpoint)]}</small>`;
 }
 
 /**
@@ -145,7 +146,10 @@ function target({ name, endpoint }) {
  */
 function state(subscription, topic, nowMs) {
   const { failure, pending, paused, draining, suspendedSinceMs, missed, matched, filtered } = subscription;
-  if (pending) return badge("Awaiting confirmation", "warning");
+  if (pending) {
+    const status = failure?.lastError ?? "The endpoint must open the SubscribeURL that it is sent.";
+    return [badge("Awaiting confirmation", failure ? "bad" : "warning"), html`<small>${status}</small>`];
+  }
   const matchesNothing = !matched && filtered > 0;
   return [
     when(!paused && !suspendedSinceMs && !failure && !matchesNothing, () => badge("Delivering", "good")),
@@ -169,7 +173,7 @@ function state(subscription, topic, nowMs) {
  * @param {Broker} broker
  * @param {Subscription} subscription
  */
-async function openOutbox(broker, { topic, name, backlog }) {
+async function openOutbox(broker, { topic, name, alias, backlog }) {
   /** @type {MessagePage} */
   const { messages } = await get(path`topics/${topic}/subscriptions/${name}/messages`, {
     body: broker.showsBodies ? "prefix" : "none",
@@ -180,7 +184,11 @@ async function openOutbox(broker, { topic, name, backlog }) {
     { title: "Attempts", style: "numeric", cell: ({ receiveCount }) => receiveCount },
     { title: "Published", style: "numeric", cell: ({ sentMs }) => timestamp(sentMs) },
   ]);
-  openDialog(`Waiting for ${name}`, () => card(`${messages.length} of ${plural(backlog, "message")}`, list), "drawer");
+  openDialog(
+    `Waiting for ${alias ?? name}`,
+    () => card(`${messages.length} of ${plural(backlog, "message")}`, list),
+    "drawer",
+  );
 }
 
 /** @param {Topic} topic */

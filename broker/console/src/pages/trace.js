@@ -79,8 +79,7 @@ function whereabouts({ summary, locations, partial }, nowMs, blocked) {
  * @param {BlockedGroups} [blocked]
  */
 function state({ parked, message }, blocked) {
-  if (parked) return badge("Parked", "bad");
-  return message.givenUp && message.state === "ready" ? badge("Dead letter", "bad") : stateBadge(message, blocked);
+  return parked ? badge("Parked", "bad") : stateBadge(message, blocked);
 }
 
 /** @param {TraceLocation} location */

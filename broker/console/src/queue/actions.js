@@ -1,37 +1,12 @@
-// Dialogs that change a whole queue.
+// Dialogs that change all messages of a queue.
 
 /** @import { Broker, Queue } from "../types.js" */
 import { change, path } from "../core/api.js";
 import { dateTime, duration, number, parseDateTime, plural, zone } from "../core/format.js";
-import { queueHref } from "../core/route.js";
 import { html } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field } from "../ui/form.js";
-
-export function openCreate(suggestedName = "") {
-  openAction({
-    title: "Create a queue",
-    verb: "Create",
-    view: () =>
-      html`${field("Name", "name", { value: suggestedName, required: true })}
-        <p class="muted">A name that ends in <code>.fifo</code> makes a FIFO queue.</p>
-        <div class="fields">
-          ${field("Visibility timeout (s)", "timeout", { type: "number", value: 30, required: true })}
-          ${field("Dead-letter queue", "target", { placeholder: "None" })}
-          ${field("After receives", "receives", { type: "number", value: 5, required: true })}
-        </div>`,
-    async run({ name, timeout, target, receives }) {
-      /** @type {Queue} */
-      const queue = await change("PUT", path`queues/${name.trim()}`, {
-        visibilityTimeoutSeconds: Number(timeout),
-        deadLetter: target ? { queueRef: { name: target.trim() }, maxReceiveCount: Number(receives) } : undefined,
-      });
-      location.hash = queueHref(queue.name);
-      return `Created ${queue.name}.`;
-    },
-  });
-}
 
 /**
  * @param {Broker} broker

@@ -60,7 +60,9 @@ export class Causes {
  * @param {Scope} scope
  * @param {DeadLetterGroup} group
  */
-function row(scope, { source, cause, count, oldestMs, newestMs, explanation, lastError, obstacle }) {
+function row(scope, group) {
+  const { cause, count, oldestMs, newestMs, explanation, lastError, obstacle } = group;
+  const source = group.alias ?? group.source;
   const { broker, queue } = scope;
   const filters = { source: source ?? NO_SOURCE, cause };
   const times = new Set([oldestMs, newestMs].map((ms) => shortTime(ms, broker.nowMs)));

@@ -7,7 +7,7 @@ import { card, empty } from "../ui/widgets.js";
 
 /** @param {Consumers} consumers */
 export function consumersCard({ consumers, nowMs, sinceMs }) {
-  const list = table(consumers, ({ caller }) => JSON.stringify(caller), [
+  const list = table(consumers, ({ caller, keyId, userAgent }) => JSON.stringify([caller, keyId, userAgent]), [
     { title: "Caller", style: "lead", cell: identity },
     { title: "Holds", cell: held },
     { title: "Long polls", style: "numeric", cell: ({ waiting }) => number(waiting) },
@@ -25,8 +25,9 @@ export function consumersCard({ consumers, nowMs, sinceMs }) {
 }
 
 /** @param {Consumer} consumer */
-function identity({ caller: { name, pod, address } }) {
-  return html`<strong>${name}</strong><small>${[pod && `pod ${pod}`, address].filter(Boolean).join(" · ")}</small>`;
+function identity({ caller: { name, pod, address }, keyId, userAgent }) {
+  const details = [pod && `pod ${pod}`, address, keyId && `key ${keyId}`, userAgent].filter(Boolean);
+  return html`<strong>${name}</strong><small>${details.join(" · ")}</small>`;
 }
 
 /** @param {Consumer} consumer */

@@ -6,7 +6,7 @@ import { icon } from "../ui/icons.js";
 /** A UUID or a long number. The guess may be wrong, so the pages of trace and search link to each other. */
 const LOOKS_LIKE_ID = /^([\da-f-]{36}|\d{15,})$/i;
 
-/** The box of the top bar: it traces an ID, and searches for other text. */
+/** The box of the top bar: it traces an ID, and searches names and messages for other text. */
 export function finder() {
   const { section, params } = route();
   const find = withValues(({ wanted }) => {
@@ -19,8 +19,8 @@ export function finder() {
       name="wanted"
       maxlength="256"
       autocomplete="off"
-      aria-label="Find a message"
-      placeholder="Find a message by ID or text"
+      aria-label="Find a queue or message"
+      placeholder="Queue, message ID or text"
       .value=${(section === "trace" ? params.id : params.text) ?? ""}
     />
   </form>`;

@@ -104,11 +104,12 @@ export function subscriptionActions(broker, subscription) {
  * @param {Broker} broker
  * @param {Subscription} subscription
  */
-function openUnsubscribe(broker, { topic, name, backlog, parked }) {
+function openUnsubscribe(broker, { topic, name, alias, backlog, parked }) {
+  const shown = alias ?? name;
   // Without `force` the broker refuses to delete messages that arrive while the dialog says that there are none.
   const force = backlog + parked > 0;
   openAction({
-    title: `Delete ${topic}/${name} on ${broker.name}`,
+    title: `Delete ${topic}/${shown} on ${broker.name}`,
     verb: "Delete",
     destructive: true,
     view: () =>
@@ -116,11 +117,11 @@ function openUnsubscribe(broker, { topic, name, backlog, parked }) {
           This deletes the subscription, with
           <strong>${number(backlog)} waiting and ${plural(parked, "parked message")}</strong>.
         </p>
-        ${when(force, () => confirmationField(name))}`,
+        ${when(force, () => confirmationField(shown))}`,
     async run(values) {
-      if (force) checkConfirmation(name, values);
+      if (force) checkConfirmation(shown, values);
       await change("DELETE", withQuery(path`topics/${topic}/subscriptions/${name}`, { force }));
-      return `Deleted ${name}.`;
+      return `Deleted ${shown}.`;
     },
   });
 }

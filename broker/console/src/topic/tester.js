@@ -1,6 +1,6 @@
-/** @import { FilterResult, FilterResults, Topic } from "../types.js" */
+/** @import { FilterResult, FilterResults, Sample, Topic } from "../types.js" */
 /** @import { Values } from "../ui/form.js" */
-import { change, errorText, path } from "../core/api.js";
+import { change, errorText, get, path } from "../core/api.js";
 import { html, nothing, redraw } from "../core/screen.js";
 import { Draft, routing, routingField } from "../messages/compose.js";
 import { openDialog } from "../ui/dialog.js";
@@ -13,8 +13,10 @@ import { FilterFields } from "./filter.js";
  * Shows which subscriptions would get a message, and which condition fails for the others.
  * @param {Topic} topic
  */
-export function openTester(topic) {
-  const draft = new Draft();
+export async function openTester(topic) {
+  const { message, explanation } = await findSample(topic);
+  const draft = new Draft(message ?? { body: { text: "" } });
+  const advice = message ? explanation : `${explanation} Enter what your publisher sends.`;
   const filter = new FilterFields(topic, "That of each subscription");
   /** @type {unknown} */
   let verdict;
@@ -47,7 +49,8 @@ export function openTester(topic) {
     `Test the filters of ${topic.name}`,
     () =>
       html`<form class="stack" @submit=${withValues(test)} @input=${() => show(nothing)}>
-        ${draft.view(4)} ${when(!topic.fifo, () => routingField(topic))} ${filter.view()}
+        ${notice("info", advice)} ${draft.view(4, { mayBeEmpty: true })}
+        ${when(!topic.fifo, () => routingField(topic, message?.tags))} ${filter.view()}
         <footer class="actions">
           <span class="muted">Nothing is published.</span><button class="primary">Test</button>
         </footer>
@@ -55,6 +58,20 @@ export function openTester(topic) {
       </form>`,
     "drawer",
   );
+  if (message) await test({ tags: message.tags?.join(",") ?? "" });
+}
+
+/**
+ * A made-up message would fail for causes that the real ones do not have.
+ * @param {Topic} topic
+ * @returns {Promise<Sample>}
+ */
+async function findSample({ name }) {
+  try {
+    return await get(path`topics/${name}/sample`);
+  } catch (error) {
+    return { message: null, explanation: `No real message could be read: ${errorText(error)}.` };
+  }
 }
 
 /** @param {FilterResult[]} results */
@@ -65,7 +82,7 @@ function resultsCard(results) {
       {
         title: "Subscription",
         style: "lead",
-        cell: ({ subscription }) => html`<strong>${subscription ?? "Your filter"}</strong>`,
+        cell: ({ subscription, alias }) => html`<strong>${alias ?? subscription ?? "Your filter"}</strong>`,
       },
       {
         title: "Result",

@@ -71,7 +71,7 @@ function events({ summary, events, gaps }, nowMs) {
     {
       title: "Details",
       style: "lead",
-      cell: ({ subscription, detail }) => [subscription, detail].filter(Boolean).join(": "),
+      cell: ({ subscription, alias, detail }) => [alias ?? subscription, detail].filter(Boolean).join(": "),
     },
     {
       title: "Message",

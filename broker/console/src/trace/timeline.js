@@ -16,8 +16,8 @@ export function callerText({ name, pod, address }) {
 }
 
 /** @param {Place} place */
-export function placeName({ queue, topic, subscription }) {
-  return [queue, topic, subscription].filter(Boolean).join("/");
+export function placeName({ queue, topic, subscription, alias }) {
+  return [queue, topic, alias ?? subscription].filter(Boolean).join("/");
 }
 
 /**
@@ -52,7 +52,7 @@ export function timeline({ events, omitted, gaps }, nowMs) {
         <time>${preciseTime(event.atMs, nowMs)}</time>
         <strong>${event.title}</strong>
         <span>${placeLink(event)}</span>
-        <p>${event.detail}</p>
+        <p>${event.detail} ${when(event.editId, (id) => html`<a href=${traceHref(id)}>Follow the edit</a>`)}</p>
         <span class="numeric muted">${when(index, () => elapsed(event.atMs - events[index - 1].atMs))}</span>
       </li>`,
   );

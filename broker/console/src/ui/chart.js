@@ -6,13 +6,34 @@
 import { dateTime, duration, NONE, number, plural, rate, timestamp } from "../core/format.js";
 import { html, nothing, svg } from "../core/screen.js";
 
-/** @type {Record<Metric, { label: string, format: (value: number) => string }>} */
+/** @type {Record<Metric, { label: string, format: (value: number) => string, ceiling: (peak: number) => number }>} */
 const METRICS = {
-  backlog: { label: "Backlog", format: number },
-  sent: { label: "Sent", format: rate },
-  received: { label: "Received", format: rate },
-  ageMs: { label: "Oldest message", format: duration },
+  backlog: { label: "Backlog", format: number, ceiling: (peak) => roundUp(Math.max(peak, 2)) },
+  sent: { label: "Sent", format: rate, ceiling: roundRateUp },
+  received: { label: "Received", format: rate, ceiling: roundRateUp },
+  ageMs: { label: "Oldest message", format: duration, ceiling: roundAgeUp },
 };
+const SECONDS_SHOWN_BELOW_MS = 5 * 60_000;
+
+/**
+ * The top of an axis: a round number whose half is round too.
+ * @param {number} value Above 0.
+ */
+function roundUp(value) {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return power * ([1, 2, 4, 6, 8].find((step) => step * power >= value) ?? 10);
+}
+
+/** @param {number} perSecond */
+function roundRateUp(perSecond) {
+  return roundUp(Math.max(perSecond, 0.2));
+}
+
+/** @param {number} ms */
+function roundAgeUp(ms) {
+  const unit = [86_400_000, 3_600_000, 60_000].find((length) => ms > 2 * length) ?? 1000;
+  return unit * roundUp(Math.max(ms / unit, 2));
+}
 
 /** @type {Record<string, { symbol: string, noun: string }>} */
 export const MARKS = {
@@ -56,7 +77,9 @@ export function sparkline({ points }) {
  * @param {Mark[]} marks
  */
 function chart(points, metrics, marks) {
-  const top = peak(points, metrics);
+  const highest = peak(points, metrics);
+  const { format, ceiling } = METRICS[metrics[0]];
+  const top = ceiling(highest);
   const latest = points[points.length - 1];
   return html`<figure class="card chart">
     <div class="readings">
@@ -67,28 +90,28 @@ function chart(points, metrics, marks) {
           </div>`,
       )}
     </div>
-    <svg role="img" aria-label=${metrics.map((metric) => sentence(points, metric)).join(" ")}>
-      <svg viewBox="0 0 100 100" preserveAspectRatio="none">
-        <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
-        ${metrics.map((metric) => series(points, metric, top))}${tooltips(points, metrics)}
+    <div class="plot">
+      <div class="axis vertical">${[top, top / 2, 0].map((value) => html`<span>${format(value)}</span>`)}</div>
+      <svg role="img" aria-label=${metrics.map((metric) => sentence(points, metric)).join(" ")}>
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none">
+          <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
+          ${metrics.map((metric) => series(points, metric, top))}${tooltips(points, metrics)}
+        </svg>
+        ${marks.map((mark) => pin(points, mark))}
       </svg>
-      ${marks.map((mark) => pin(points, mark))}
-    </svg>
-    ${axis(points)}
+      ${timeAxis(points)}
+    </div>
     <figcaption>
-      ${
-        points.length > 1
-          ? `Last ${duration(spanMs(points))} · peak ${METRICS[metrics[0]].format(top)}`
-          : "Collecting data…"
-      }
+      ${points.length > 1 ? `Last ${duration(spanMs(points))} · peak ${format(highest)}` : "Collecting data…"}
     </figcaption>
   </figure>`;
 }
 
 /** @param {Point[]} points */
-function axis(points) {
-  const times = [0, 0.5, 1].map((share) => dateTime(points[0].atMs + share * spanMs(points)).slice(11, 16));
-  return html`<div class="axis">
+function timeAxis(points) {
+  const end = spanMs(points) < SECONDS_SHOWN_BELOW_MS ? 19 : 16;
+  const times = [0, 0.5, 1].map((share) => dateTime(points[0].atMs + share * spanMs(points)).slice(11, end));
+  return html`<div class="axis horizontal">
     ${times.map((time, index) => html`<span>${time === times[index - 1] ? "" : time}</span>`)}
   </div>`;
 }
