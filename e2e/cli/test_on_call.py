@@ -120,7 +120,7 @@ def test_a_queue_is_created_changed_and_deleted(broker, sqs):
     assert "--no-dead-letter-queue" in broker.error("queue", "delete", "dead", "--yes")
     assert broker.json("queue", "change", "jobs", "--no-dead-letter-queue")[0]["deadLetter"] is None
     broker.cmq("send", "jobs", "x")
-    assert "with 1 message (0 in flight). Pass --yes" in broker.error("queue", "delete", "jobs")
+    assert "with 1 message (0 in flight). `cmq undo` can" in broker.error("queue", "delete", "jobs")
     for queue in ["jobs", "dead"]:
         broker.cmq("queue", "delete", queue, "--yes")
     assert broker.json("queues") == []
@@ -135,7 +135,7 @@ def test_a_retention_that_drops_messages_is_confirmed(start):
     broker.cmq("send", "jobs", "x")
     broker.admin("POST", "/clock?advance=10m")
     broker.cmq("queue", "change", "jobs", "--retention=3600")
-    assert "The oldest is 10m old. Pass --yes" in broker.error("queue", "change", "jobs", "--retention=60")
+    assert "The oldest is 10m old. It cannot be undone" in broker.error("queue", "change", "jobs", "--retention=60")
     assert broker.backlog("jobs") == 1
     broker.cmq("queue", "change", "jobs", "--retention=60", "--yes")
     until(lambda: broker.backlog("jobs") == 0)

@@ -58,7 +58,7 @@ def test_a_purged_fifo_queue_returns_each_group_in_order_after_a_kill(broker):
     sent = {group: [f"{group}{number}" for number in range(40)] for group in "ab"}
     for group, bodies in sent.items():
         broker.cmq("send", "work.fifo", "--lines", "--group", group, stdin="\n".join(bodies))
-    assert "`cmq undo` can bring them back" in broker.error("purge", "work.fifo")
+    assert "`cmq undo` can bring the messages back" in broker.error("purge", "work.fifo")
     broker.cmq("purge", "work.fifo", "--yes")
     broker.cmq("receive", "work.fifo", code=NEGATIVE)
     broker.cmq("send", "work.fifo", "later", "--group=a")
@@ -96,6 +96,9 @@ def test_erased_messages_are_in_no_later_backup(broker):
     fill(broker, "purged", "body of the second purge")
     assert "cannot be undone" in broker.error("purge", "purged", "--erase")
     broker.cmq("purge", "purged", "--erase", "--yes")
+    fill(broker, "deleted", "body of deleted")
+    broker.cmq("queue", "delete", "deleted", "--erase", "--yes")
+    assert "It cannot be undone" in broker.error("queue", "delete", "kept")
     assert "Erased 1 message" in broker.cmq("trash", "empty", "emptied", "--yes").stdout
     broker.cmq("trash", "empty", "emptied", "--yes", code=NEGATIVE)
     assert trash(broker) == [("kept", "purged_queue", 1)]

@@ -39,6 +39,8 @@ def test_a_queue_is_changed_and_deleted(broker, console):
     assert broker.call("GET", "queues/orders")["deadLetter"] is None
     console.click("Delete queue")
     expect(console.dialog).to_contain_text("2 messages")
+    expect(console.dialog).to_contain_text("bring the messages back from the trash")
+    console.check_accessibility("queue-delete")
     console.field("Type orders to confirm").fill("orders")
     # A poll of the queue's page may be on its way.
     console.allow_errors("404")

@@ -51,3 +51,13 @@ def test_a_team_sees_only_its_own_trash(start, console, tmp_path):
     console.follow("Trash")
     expect(console.rows).to_contain_text(["shop-jobs"])
     expect(console.page.locator("body")).not_to_contain_text("bank")
+
+
+def test_without_a_trash_no_dialog_promises_an_undo(start, console):
+    broker = start(undo_seconds="0")
+    broker.call("PUT", "queues/orders")
+    broker.send("orders", "one")
+    console.open(broker, "queues/orders")
+    console.click("Purge")
+    expect(console.dialog).to_contain_text("It cannot be undone")
+    expect(console.dialog).not_to_contain_text("trash")

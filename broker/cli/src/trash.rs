@@ -1,9 +1,11 @@
 //! The trash as the user of a command sees it.
 
 use anyhow::{Context, Result};
+use cmq_admin::QueueDetails;
 use cmq_admin::names::qualify;
 use cmq_admin::trash::{Erased, Trash, TrashEntry};
 use http::Method;
+use serde::Deserialize;
 
 use crate::client::{ApiError, Client, Path, UnknownCall};
 use crate::kubernetes::Namespace;
@@ -55,8 +57,9 @@ pub(crate) async fn erase(client: &Client, entries: &[&TrashEntry]) -> Result<u6
     Ok(messages)
 }
 
-/// Erases all that the trash has of a queue, by the broker's name for it.
-pub(crate) async fn erase_queue(client: &Client, queue: &str, namespace: Option<&str>) -> Result<()> {
+/// Erases all that the trash has of a queue.
+pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Result<()> {
+    let (queue, namespace) = (details.name.as_str(), details.declared_by.as_ref().map(|by| &*by.namespace));
     let erase_all = async {
         let entries = read(client).await?.entries;
         let is_own = |entry: &&TrashEntry| {
@@ -70,12 +73,20 @@ pub(crate) async fn erase_queue(client: &Client, queue: &str, namespace: Option<
     erase_all.await.map(drop).with_context(remedy)
 }
 
-/// The sentence that ends the question before a purge or deletion.
-pub(crate) async fn prospect(client: &Client, erases: bool) -> Result<String> {
-    Ok(match read(client).await?.undo_seconds {
-        0 => "It cannot be undone.".into(),
-        _ if erases => "It also erases what the trash has of this queue, and cannot be undone.".into(),
-        seconds => format!("`cmq undo` can bring them back for up to {}.", age(seconds * 1_000)),
+/// The sentence that ends the question before a purge or deletion of so many messages. The trash keeps nothing that is empty.
+pub(crate) async fn prospect(client: &Client, messages: u64, erases: bool) -> Result<String> {
+    /// A broker from before the trash lacks the field.
+    #[derive(Default, Deserialize)]
+    #[serde(default, rename_all = "camelCase")]
+    struct Status {
+        undo_seconds: u64,
+    }
+    Ok(match client.get::<Status>(&Path::new(["broker"])).await?.undo_seconds {
+        1.. if erases => "It also erases what the trash has of this queue, and cannot be undone.".into(),
+        seconds @ 1.. if messages > 0 => {
+            format!("`cmq undo` can bring the messages back for up to {}.", age(seconds * 1_000))
+        }
+        _ => "It cannot be undone.".into(),
     })
 }
 

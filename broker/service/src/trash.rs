@@ -100,21 +100,24 @@ impl Service {
         _ = self.core.trash.undo_time.set(time);
     }
 
+    /// For how many seconds a purge or deletion can be undone under this engine version. 0: not at all.
+    pub fn undo_seconds(&self, engine: u32) -> u64 {
+        if engine >= TRASH_SINCE { self.core.undo_time().as_secs() } else { 0 }
+    }
+
     /// What the caller can bring back.
     ///
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn trash(&self) -> Result<Trash, ServiceError> {
         let (held, undo_time) = (self.own_trash().await?, self.core.undo_time());
-        let look = |driver: &Driver<Token>| {
-            let catalogue = driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE);
-            catalogue.map(|catalogue| catalogue.trash_evictions())
-        };
-        let evictions = self.core.query_for_client(look).await?;
+        let look =
+            |driver: &Driver<Token>| driver.catalogue().map(|it| (it.engine().number, it.trash_evictions()));
+        let (engine, evictions) = self.core.query_for_client(look).await?.unwrap_or_default();
         let mut trash = Trash::default();
-        trash.undo_seconds = evictions.map_or(0, |_| undo_time.as_secs());
+        trash.undo_seconds = self.undo_seconds(engine);
         let Tally { messages, latest_ms, .. } =
-            evictions.filter(|_| self.directory.scope().is_none()).unwrap_or_default();
+            if self.directory.scope().is_none() { evictions } else { Tally::default() };
         (trash.evicted_messages, trash.evicted_ms) = (messages, (messages > 0).then_some(latest_ms));
         for held in held.iter().filter(|held| held.messages > 0) {
             let (entry, mut listed) = (&held.entry, ListedEntry::default());

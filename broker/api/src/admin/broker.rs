@@ -17,6 +17,9 @@ pub(super) struct Status {
     base: BrokerStatus,
     /// The namespace to which the caller is confined.
     namespace: Option<String>,
+    /// For how long a purge or deletion can be undone. 0: not at all.
+    #[serde(rename = "undoSeconds")]
+    undo_seconds: u64,
 }
 
 pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
@@ -32,7 +35,8 @@ pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
         creates_queues: service.rules().creates_queues && call.namespace().is_none(),
         now_ms: service.clock().0,
     };
-    Ok(Status { base, namespace: call.namespace().map(Into::into) })
+    let undo_seconds = service.undo_seconds(base.info.engine.version);
+    Ok(Status { base, namespace: call.namespace().map(Into::into), undo_seconds })
 }
 
 pub(super) async fn cluster(call: Call) -> Result<Cluster, ApiError> {

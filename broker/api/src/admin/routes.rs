@@ -46,7 +46,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("DELETE /queues/{queue}", "deleteQueue", Change, queues::manage::delete)
             .query(queues::manage::FORCE)
             .about("Delete a queue that no object declares, and that is no other queue's dead-letter queue. It needs `force` if it \
-                has messages when the call begins."),
+                has messages when the call begins. Those go to the trash."),
         Route::new("GET /totals", "getTotals", Read, queues::totals)
             .for_teams()
             .about("Sum up all queues. With more than 256 queues, the sums are up to two seconds old."),

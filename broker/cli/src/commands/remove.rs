@@ -95,14 +95,13 @@ impl Purge {
         let history =
             if rewindable > 0 { format!(", and {rewindable} kept for a rewind") } else { String::new() };
         let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
-        let prospect = trash::prospect(client, self.erase).await?;
+        let prospect = trash::prospect(client, ready + in_flight + delayed, self.erase).await?;
         terminal.confirm(format!(
             "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. {prospect}"
         ))?;
         let done: QueueDone = client.call(Method::POST, &Path::new(["queues", queue, "purge"])).await?;
         if self.erase {
-            trash::erase_queue(client, &details.name, details.declared_by.as_ref().map(|by| &*by.namespace))
-                .await?;
+            trash::erase_queue(client, &details).await?;
         }
         terminal.show(&done, [format!("Purged {queue}, which had {messages}.")])?;
         Ok(Outcome::Success)

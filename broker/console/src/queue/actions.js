@@ -7,6 +7,7 @@ import { html } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field } from "../ui/form.js";
+import { prospect } from "../ui/prospect.js";
 
 /**
  * @param {Broker} broker
@@ -23,9 +24,9 @@ export function openPurge(broker, current, onChange) {
       const { counts } = current();
       return html`<p>
           This deletes <strong>${plural(backlog(counts), "message")}</strong>, ${number(counts.inFlight)} of them in
-          flight. A rewind will not bring them back.
+          flight.
         </p>
-        ${confirmationField(name)}`;
+        ${prospect(broker, backlog(counts) > 0)} ${confirmationField(name)}`;
     },
     async run(values) {
       checkConfirmation(name, values);

@@ -9,6 +9,7 @@ import { html, redraw } from "../core/screen.js";
 import { backlog } from "../core/traffic.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field } from "../ui/form.js";
+import { prospect } from "../ui/prospect.js";
 import { notice, when } from "../ui/widgets.js";
 
 const DEFAULTS = { visibilityTimeoutSeconds: 30, retentionSeconds: 345_600, delaySeconds: 0 };
@@ -56,7 +57,7 @@ export function openChange(broker, { name, attributes, deadLetter, counts }) {
         ${when(expires(), () => [
           notice(
             "warning",
-            `This drops the messages that are older. The oldest has waited ${duration(counts.oldestAgeMs)}.`,
+            `This drops the messages that are older, for good. The oldest has waited ${duration(counts.oldestAgeMs)}.`,
           ),
           confirmationField(name),
         ])}`,
@@ -93,7 +94,7 @@ export function openDelete(broker, current) {
           This deletes the queue with <strong>${plural(backlog(counts), "message")}</strong>, ${number(counts.inFlight)}
           of them in flight.
         </p>
-        ${confirmationField(name)}`;
+        ${prospect(broker, backlog(counts) > 0)} ${confirmationField(name)}`;
     },
     async run(values) {
       checkConfirmation(name, values);

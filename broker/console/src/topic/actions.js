@@ -7,6 +7,7 @@ import { topicHref } from "../core/route.js";
 import { html } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field, select } from "../ui/form.js";
+import { prospect } from "../ui/prospect.js";
 import { attempt } from "../ui/toast.js";
 import { button, when } from "../ui/widgets.js";
 import { FilterFields } from "./filter.js";
@@ -44,7 +45,7 @@ export function openDeleteTopic(broker, { name, subscriptions }) {
           This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their waiting and
           parked messages. Queues keep what was delivered.
         </p>
-        ${confirmationField(name)}`,
+        ${prospect(broker, subscriptions > 0)} ${confirmationField(name)}`,
     async run(values) {
       checkConfirmation(name, values);
       await change("DELETE", withQuery(path`topics/${name}`, { force: subscriptions > 0 }));
@@ -117,7 +118,7 @@ function openUnsubscribe(broker, { topic, name, alias, backlog, parked }) {
           This deletes the subscription, with
           <strong>${number(backlog)} waiting and ${plural(parked, "parked message")}</strong>.
         </p>
-        ${when(force, () => confirmationField(shown))}`,
+        ${prospect(broker, force)} ${when(force, () => confirmationField(shown))}`,
     async run(values) {
       if (force) checkConfirmation(shown, values);
       await change("DELETE", withQuery(path`topics/${topic}/subscriptions/${name}`, { force }));

@@ -15,6 +15,7 @@ use crate::commands::queues::Details;
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::{age, count};
+use crate::trash;
 
 /// The receives of a new dead-letter policy, as in the console.
 const RECEIVES_DEFAULT: u32 = 5;
@@ -42,6 +43,9 @@ pub(crate) enum Queue {
     Delete {
         /// Name of the queue
         queue: String,
+        /// Keep nothing in the trash, also not from earlier purges of the queue
+        #[arg(long)]
+        erase: bool,
     },
 }
 
@@ -84,9 +88,9 @@ impl Queue {
                 }
                 change(&client, &queue, &present, &spec, terminal).await?;
             }
-            Self::Delete { mut queue } => {
+            Self::Delete { mut queue, erase } => {
                 let (client, present) = connect(target, &mut queue).await?;
-                delete(&client, &queue, &present, terminal).await?;
+                delete(&client, &queue, &present, erase, terminal).await?;
             }
         }
         Ok(Outcome::Success)
@@ -144,14 +148,20 @@ async fn change(
     if let Some(seconds) = expiring {
         let (broker, oldest) = (client.broker().await?.name, age(oldest_ms));
         terminal.confirm(format!(
-            "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old."
+            "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old. It cannot be undone."
         ))?;
     }
     let path = Path::new(["queues", queue]).with("force", expiring.is_some());
     show(terminal, "Changed", &client.send(Method::PATCH, &path, spec).await?)
 }
 
-async fn delete(client: &Client, queue: &str, present: &QueueDetails, terminal: &Terminal) -> Result<()> {
+async fn delete(
+    client: &Client,
+    queue: &str,
+    present: &QueueDetails,
+    erases: bool,
+    terminal: &Terminal,
+) -> Result<()> {
     if let Some(source) = present.dead_letter_sources.first() {
         bail!(
             "{queue} is the dead-letter queue of {source}; delete that queue first, or change it with --no-dead-letter-queue"
@@ -160,12 +170,16 @@ async fn delete(client: &Client, queue: &str, present: &QueueDetails, terminal: 
     let MessageCounts { ready, in_flight, delayed, .. } = present.counts;
     let (messages, broker) = (ready + in_flight + delayed, client.broker().await?.name);
     terminal.confirm(format!(
-        "This deletes the queue {queue} on {broker}, with {} ({in_flight} in flight).",
-        count(messages, "message")
+        "This deletes the queue {queue} on {broker}, with {} ({in_flight} in flight). {}",
+        count(messages, "message"),
+        trash::prospect(client, messages, erases).await?
     ))?;
     // Without `force`, the broker keeps messages that came while the question said that there are none.
     let path = Path::new(["queues", queue]).with("force", messages > 0);
     let deleted: Deleted = client.call(Method::DELETE, &path).await?;
+    if erases {
+        trash::erase_queue(client, present).await?;
+    }
     terminal.show(&deleted, [format!("Deleted {queue}.")])
 }
 

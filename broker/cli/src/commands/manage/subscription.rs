@@ -13,6 +13,7 @@ use crate::subscription::{self, Subscription as Existing};
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::count;
+use crate::trash;
 
 #[derive(Subcommand)]
 pub(crate) enum Subscription {
@@ -135,10 +136,11 @@ impl Named {
         let (client, existing) = self.connect(target).await?;
         let SubscriptionStatus { row, parked, .. } = existing.status();
         terminal.confirm(format!(
-            "This deletes the subscription {existing} on {}, with {} waiting and {}.",
+            "This deletes the subscription {existing} on {}, with {} waiting and {}. {}",
             client.broker().await?.name,
             row.backlog,
-            count(*parked, "parked message")
+            count(*parked, "parked message"),
+            trash::prospect(&client, row.backlog + parked, false).await?
         ))?;
         // Without `force`, the broker keeps messages that came while the question said that there are none.
         let path = Path::new(["topics", existing.topic(), "subscriptions", &row.name]);

@@ -9,10 +9,10 @@ use http::Method;
 use super::refuse_declared;
 use crate::client::Path;
 use crate::commands::Outcome;
-use crate::subscription;
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::count;
+use crate::{subscription, trash};
 
 #[derive(Subcommand)]
 pub(crate) enum Topic {
@@ -53,11 +53,13 @@ async fn delete(target: &Target, mut name: String, terminal: &Terminal) -> Resul
     let path = Path::new(["topics", &name]);
     refuse_declared(&name, client.get::<TopicRow>(&path).await?.declared_by.as_ref())?;
     let all = subscription::list(&client, Path::new(["topics", &name, "subscriptions"])).await?;
+    let messages = all.iter().map(|one| one.row.backlog + one.parked).sum();
     terminal.confirm(format!(
-        "This deletes the topic {name} on {}, with {} and {}. Queues keep what was delivered.",
+        "This deletes the topic {name} on {}, with {} and {}. Queues keep what was delivered. {}",
         client.broker().await?.name,
         count(all.len() as u64, "subscription"),
-        count(all.iter().map(|one| one.row.backlog + one.parked).sum(), "undelivered message"),
+        count(messages, "undelivered message"),
+        trash::prospect(&client, messages, false).await?,
     ))?;
     let deleted: Deleted = client.call(Method::DELETE, &path.with("force", !all.is_empty())).await?;
     terminal.show(&deleted, [format!("Deleted {name}.")])
