@@ -86,6 +86,25 @@ def test_a_subscription_of_an_sdk_is_called_by_its_target(broker, subscribe):
     assert broker.json("peek", "dead", "--source=events/billing", code=NEGATIVE) == []
 
 
+@pytest.mark.parametrize("successor", ["sdk", "cmq"])
+def test_the_trash_calls_a_subscription_by_its_target(broker, subscribe, successor):
+    broker.cmq("queue", "create", "billing")
+    subscribe("billing", RawMessageDelivery="true")
+    broker.cmq("subscription", "pause", "events/billing")
+    broker.cmq("publish", "events", "one")
+    broker.cmq("subscription", "delete", "events/billing", "--yes")
+    for command in ["trash", "status"]:
+        shown = broker.cmq(command).stdout
+        assert "events/billing " in shown and "sns-" not in shown, shown
+    assert "subscribe again" in broker.error("undo", "events/billing", "--yes")
+    if successor == "sdk":
+        subscribe("billing", RawMessageDelivery="true")
+    else:
+        broker.cmq("subscription", "create", "events", "billing")
+    assert broker.cmq("undo", "events/billing", "--yes").stdout == "Returned 1 message to events/billing.\n"
+    until(lambda: broker.bodies("billing") == ["one"])
+
+
 def test_a_target_never_stands_for_another_subscription(broker, subscribe):
     for queue in ["billing", "other"]:
         broker.cmq("queue", "create", queue)

@@ -36,6 +36,9 @@ pub struct TrashEntry {
     pub kind: TrashKind,
     /// The queue, or `TOPIC/SUBSCRIPTION`.
     pub name: String,
+    /// `TOPIC/TARGET` for a subscription whose name the broker made up, if a queue or a new subscription shows its target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// The namespace that it belonged to.
     pub namespace: Option<String>,
     /// How many messages it holds now. They still expire at the end of their retention.
@@ -48,6 +51,13 @@ pub struct TrashEntry {
     pub until_ms: u64,
     /// Whether an undo is under way. The entry is gone when the last message has returned.
     pub returning: bool,
+}
+
+impl TrashEntry {
+    /// Its alias, or else its name.
+    pub fn shown_name(&self) -> &str {
+        self.alias.as_deref().unwrap_or(&self.name)
+    }
 }
 
 /// What an entry of the trash holds.

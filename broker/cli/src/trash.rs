@@ -1,6 +1,6 @@
 //! The trash as the user of a command sees it.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use cmq_admin::QueueDetails;
 use cmq_admin::names::qualify;
 use cmq_admin::trash::{Erased, Trash, TrashEntry};
@@ -27,20 +27,22 @@ pub(crate) async fn read(client: &Client) -> Result<Trash> {
 pub(crate) fn named<'a>(entries: &'a [TrashEntry], name: &str) -> Result<Vec<&'a TrashEntry>> {
     let is_short_for = |entry: &&TrashEntry| {
         let Some(own) = &entry.namespace else { return false };
-        match (entry.name.split_once('/'), name.split_once('/')) {
+        match (entry.shown_name().split_once('/'), name.split_once('/')) {
             (Some((topic, stored)), Some((given_topic, given))) => {
                 qualify(own, topic) == qualify(own, given_topic)
-                    && (stored == given || stored == format!("{own}.{given}"))
+                    && (qualify(own, stored) == qualify(own, given) || stored == format!("{own}.{given}"))
             }
             _ => qualify(own, &entry.name) == qualify(own, name),
         }
     };
-    let mut found = Vec::from_iter(entries.iter().filter(|entry| entry.name == name));
+    let mut found =
+        Vec::from_iter(entries.iter().filter(|entry| entry.name == name || entry.shown_name() == name));
     if found.is_empty() {
         found.extend(entries.iter().filter(is_short_for));
     }
-    if let Some(other) = found.iter().find(|entry| entry.name != found[0].name) {
-        anyhow::bail!("{name} may mean {} or {}; give the whole name", found[0].name, other.name);
+    if let Some(other) = found.iter().find(|entry| entry.shown_name() != found[0].shown_name()) {
+        let (one, other) = (found[0].shown_name(), other.shown_name());
+        bail!("{name} may mean {one} or {other}; give the whole name");
     }
     Ok(found)
 }

@@ -119,11 +119,15 @@ impl Service {
         let Tally { messages, latest_ms, .. } =
             if self.directory.scope().is_none() { evictions } else { Tally::default() };
         (trash.evicted_messages, trash.evicted_ms) = (messages, (messages > 0).then_some(latest_ms));
+        let alias_of = self.directory.former_aliases();
         for held in held.iter().filter(|held| held.messages > 0) {
             let (entry, mut listed) = (&held.entry, ListedEntry::default());
             (listed.id, listed.kind, listed.name) = (entry.id, held.kind(), held.name());
             (listed.namespace, listed.returning) =
                 (held.tenant().map(Into::into), entry.returns_to.is_some());
+            listed.alias = held
+                .subscription()
+                .and_then(|(topic, name)| Some(format!("{topic}/{}", alias_of(topic, name)?)));
             (listed.messages, listed.bytes) = (held.messages, held.bytes);
             (listed.removed_ms, listed.until_ms) = (entry.at_ms, entry.at_ms + undo_time.as_millis() as u64);
             trash.entries.push(listed);

@@ -52,7 +52,7 @@ async fn list(client: &Client, terminal: &Terminal) -> Result<Outcome> {
     }
     let row = |entry: &TrashEntry| {
         [
-            entry.name.clone(),
+            entry.shown_name().into(),
             word(&entry.kind),
             entry.messages.to_string(),
             time(entry.removed_ms),
@@ -71,7 +71,7 @@ async fn empty(client: &Client, name: Option<&str>, terminal: &Terminal) -> Resu
     let entries = name.map_or_else(|| Ok(all.iter().collect()), |name| trash::named(&all, name))?;
     if !entries.is_empty() {
         let messages = count(entries.iter().map(|entry| entry.messages).sum(), "message");
-        let of = name.map(|_| format!(" of {}", entries[0].name)).unwrap_or_default();
+        let of = name.map(|_| format!(" of {}", entries[0].shown_name())).unwrap_or_default();
         let broker = client.broker().await?.name;
         terminal.confirm(format!(
             "This erases {messages}{of} from the trash of {broker}. It cannot be undone."

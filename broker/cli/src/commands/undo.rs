@@ -40,7 +40,7 @@ impl Undo {
         terminal.confirm(format!(
             "This brings back {} that {} on {} lost by its {} at {}.",
             count(messages, "message"),
-            first.name,
+            first.shown_name(),
             place_in(&client.broker().await?.name, first.namespace.as_deref()),
             if first.kind == TrashKind::PurgedQueue { "purge" } else { "deletion" },
             time(first.removed_ms),

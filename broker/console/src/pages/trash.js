@@ -49,7 +49,7 @@ export class TrashPage {
 function list(broker, entries) {
   const { nowMs } = broker;
   return table(entries, ({ id }) => id, [
-    { title: "Name", style: "lead", cell: ({ name }) => name },
+    { title: "Name", style: "lead", cell: ({ name, alias }) => alias ?? name },
     { title: "What", cell: ({ kind }) => KINDS[kind] ?? kind },
     { title: "Namespace", style: "wide", cell: ({ namespace }) => namespace ?? NONE },
     { title: "Messages", style: "numeric", cell: ({ messages }) => number(messages) },
@@ -60,7 +60,11 @@ function list(broker, entries) {
       style: "numeric",
       cell: ({ returning, untilMs }) => (returning ? badge("Returning") : duration(Math.max(untilMs - nowMs, 0))),
     },
-    { title: "Actions", cell: (entry) => (broker.allowsChanges ? actions(broker, entry) : NONE) },
+    {
+      title: "Actions",
+      style: "tight unlabelled",
+      cell: (entry) => (broker.allowsChanges ? actions(broker, entry) : NONE),
+    },
   ]);
 }
 
@@ -79,10 +83,10 @@ function actions(broker, entry) {
  * @param {Broker} broker
  * @param {TrashEntry} entry
  */
-function openUndo(broker, { id, kind, name, messages }) {
+function openUndo(broker, { id, kind, name, alias, messages }) {
   const isQueueGone = kind === "deleted_queue";
   openAction({
-    title: `Undo the ${kind === "purged_queue" ? "purge" : "deletion"} of ${name} on ${broker.name}`,
+    title: `Undo the ${kind === "purged_queue" ? "purge" : "deletion"} of ${alias ?? name} on ${broker.name}`,
     verb: "Undo",
     view: () =>
       html`<p>
@@ -103,7 +107,8 @@ function openUndo(broker, { id, kind, name, messages }) {
  * @param {Broker} broker
  * @param {TrashEntry} entry
  */
-function openErase(broker, { id, name, messages }) {
+function openErase(broker, { id, name: stored, alias, messages }) {
+  const name = alias ?? stored;
   openAction({
     title: `Erase messages of ${name} on ${broker.name}`,
     verb: "Erase",

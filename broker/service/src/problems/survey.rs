@@ -70,7 +70,12 @@ impl Survey {
             findings.check_schedules(&queue);
         }
         let query = core.node.query(|driver| (readings::deleted(driver), readings::all_removals(driver)));
-        let (deleted, removals) = query.await?;
+        let (mut deleted, removals) = query.await?;
+        let alias_of = core.directory.former_aliases();
+        for Deleted { subject, .. } in deleted.values_mut() {
+            let names = subject.topic.as_ref().zip(subject.subscription.as_ref());
+            subject.alias = names.and_then(|(topic, name)| alias_of(topic, name));
+        }
         findings.check_deleted(deleted.values());
         let (quotas, now_ms) = (core.quotas.stats(), findings.now_ms());
         let mut refusals = core.problems.refusals.lock().unwrap_or_else(PoisonError::into_inner);

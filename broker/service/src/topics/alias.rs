@@ -1,5 +1,11 @@
 //! What people call a subscription that an SDK made. Its name is a hash of its target, which nobody recognizes.
 
+use std::cell::LazyCell;
+use std::collections::HashMap;
+
+use cmq_base::hex;
+use sha2::{Digest, Sha256};
+
 use super::{Subscription, Target};
 use crate::directory::Directory;
 
@@ -7,7 +13,7 @@ impl Directory {
     /// The queue or host of a subscription with a made-up name. None if `TOPIC/ALIAS` could also mean another subscription, because
     /// remedies print it in commands.
     pub(crate) fn alias_of(&self, subscription: &Subscription) -> Option<String> {
-        let alias = Some(short_target(subscription)).filter(|_| has_made_up_name(subscription))?;
+        let alias = Some(short_target(subscription)).filter(|_| is_made_up(&subscription.name))?;
         let is_plain = alias.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte));
         let is_rival = |other: &Subscription| other.id != subscription.id && answers_to(other, alias);
         (is_plain && !self.topics().any_of_same_topic(subscription, is_rival)).then(|| alias.into())
@@ -17,10 +23,26 @@ impl Directory {
     pub(crate) fn alias_by_name(&self, topic: &str, subscription: &str) -> Option<String> {
         self.alias_of(&*self.visible_subscription(topic, subscription)?)
     }
+
+    /// The same for deleted subscriptions, by topic and name. Their settings are gone, so it takes the alias of a successor, or else the
+    /// queue whose hash is the name.
+    pub(crate) fn former_aliases(&self) -> impl Fn(&str, &str) -> Option<String> {
+        let by_name = || HashMap::from_iter(self.all().into_iter().map(|it| (made_up_name(&it.name), it)));
+        let queues = LazyCell::<HashMap<_, _>, _>::new(by_name);
+        move |topic, name| {
+            let name = Some(name).filter(|name| is_made_up(name))?;
+            self.alias_by_name(topic, name).or_else(|| Some(queues.get(name)?.name.to_string()))
+        }
+    }
 }
 
-fn has_made_up_name(subscription: &Subscription) -> bool {
-    let hash = subscription.name.strip_prefix("sns-").and_then(|rest| rest.get(..32));
+/// The name of a subscription to this queue or URL that was given none.
+pub(super) fn made_up_name(endpoint: &str) -> String {
+    format!("sns-{}", hex::encode(&Sha256::digest(endpoint)[..16]))
+}
+
+fn is_made_up(name: &str) -> bool {
+    let hash = name.strip_prefix("sns-").and_then(|rest| rest.get(..32));
     hash.is_some_and(|hash| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 

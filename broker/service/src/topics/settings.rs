@@ -1,10 +1,9 @@
 //! What callers set on topics and subscriptions. The catalogue stores it as JSON, so a new field needs a default.
 
 use cmq_admin::DeduplicationScope;
-use cmq_base::hex;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
+use super::alias::made_up_name;
 use super::{FilterType, Format, MessageFilter, Retry, Target};
 use crate::AccountId;
 use crate::account::partition;
@@ -128,7 +127,7 @@ impl SubscriptionSettings {
 
     /// The name of a subscription that was given none. It depends on the target alone, so concurrent calls create one subscription.
     pub(super) fn default_name(&self) -> String {
-        format!("sns-{}", hex::encode(&Sha256::digest(self.target.endpoint())[..16]))
+        made_up_name(self.target.endpoint())
     }
 }
 

@@ -21,17 +21,20 @@ use crate::{Core, Service};
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 impl Core {
-    /// The subscription that may get the copies of an entry of the trash, or what the user must do first.
-    pub(crate) fn subscription_for(&self, held: &Held) -> Result<Arc<Subscription>, String> {
+    /// The subscription that may get the copies of an entry of the trash, or what the user must do first. It has the name of the deleted
+    /// one, or the target from which that name was made up.
+    pub(crate) fn subscription_for(&self, held: &Held) -> Result<Arc<Subscription>, &'static str> {
         let (topic, name) = held.subscription().unwrap_or_default();
-        let found =
-            self.directory.visible_subscription(topic, name).filter(|it| it.tenant() == held.tenant());
-        match found {
-            None => Err(format!("{topic}/{name} does not exist in its namespace; subscribe again first")),
+        let mut own =
+            self.index().topic(topic).map(|it| self.index().subscriptions_of(&it)).unwrap_or_default();
+        own.retain(|it| it.tenant() == held.tenant());
+        let by_target = || own.iter().find(|it| it.settings.default_name() == name);
+        match own.iter().find(|it| it.name == name).or_else(by_target) {
+            None => Err("the subscription does not exist; subscribe again first, in the same namespace"),
             Some(found) if found.is_draining() || !found.takes_redrive(&held.entry.queue) => {
-                Err(format!("{topic}/{name} is not confirmed, or is being deleted; make it active first"))
+                Err("the new subscription is not confirmed, or is being deleted; make it active first")
             }
-            Some(found) => Ok(found),
+            Some(found) => Ok(found.clone()),
         }
     }
 }

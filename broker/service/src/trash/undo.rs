@@ -36,9 +36,11 @@ impl Service {
         let held = self.own_entry(id).await?;
         let (command, name) = match (new_name, held.subscription()) {
             (Some(name), _) => (self.restore_as(&held, name)?, name.to_owned()),
-            (None, Some(_)) => {
-                let target = self.core.subscription_for(&held).map_err(UndoError::Obstacle)?.id;
-                (TrashCommand::Return { id, target }, held.name())
+            (None, Some((topic, _))) => {
+                let target =
+                    self.core.subscription_for(&held).map_err(|it| UndoError::Obstacle(it.into()))?;
+                let name = self.directory.alias_of(&target).unwrap_or_else(|| target.name.clone());
+                (TrashCommand::Return { id, target: target.id }, format!("{topic}/{name}"))
             }
             (None, None) => self.way_back(&held)?,
         };
