@@ -31,6 +31,9 @@ fn of_shard(command: &Command) -> Value {
 
 fn of_catalogue(command: &CatalogueCommand) -> Value {
     let about = |command: &str, queue: &str| json!({"command": command, "queue": queue});
+    if let Some(command) = command.for_trash() {
+        return json!({"command": "changeTrash", "change": format!("{command:?}")});
+    }
     match command {
         // Its handle key is a secret, and what is shown here gets into reports.
         CatalogueCommand::Found { members, .. } => json!({"command": "found", "members": members.len()}),
