@@ -341,6 +341,8 @@ fn bench(options: &Options) -> Result<Bench> {
     Ok(Bench {
         broker: Program {
             arguments: options.broker_arguments.clone(),
+            // The backlog of a round must not stay on the disk for the next. Older releases would refuse the flag.
+            environment: vec![("CMQ_UNDO_SECONDS".into(), "0".into())],
             ..Program::new(beside(&options.broker, "cmq-broker")?)
         },
         floor: beside(&options.floor, "floor")?,

@@ -65,7 +65,9 @@ pub async fn measure(bench: &Bench, soak: &Soak) -> Result<[Section; 2]> {
     println!("{}\n", verdict::bounds());
     let lanes = lanes();
     let [keys, manifests] = grants::write_files(bench.dir.path(), &lanes)?;
-    let mut broker = bench.start_broker_with("soak", &[keys.as_str(), manifests.as_str()]).await?;
+    // The trash must reach its size within the settling, or it would count as growth.
+    let flags = [keys.as_str(), manifests.as_str(), "--undo-seconds=120"];
+    let mut broker = bench.start_broker_with("soak", &flags).await?;
     let world = Rc::new(World::new(broker.client, lanes));
     let mut caller = Caller::new(&world);
     for lane in world.lanes.iter().filter(|lane| !lane.subscribes) {
