@@ -38,6 +38,21 @@ def publish_into_old_queue(brokers):
     assert sorted(third.drain("purged")) == ["after the purge", "published"]
 
 
+def undo_purge_of_old_messages(brokers: list[Broker]) -> None:
+    """What was removed before the finish is gone. The backlog was stored under the old engine version."""
+    first, second, third = brokers
+
+    def ids() -> list[str]:
+        return sorted(message["id"] for message in third.messages("backlog"))
+
+    before = ids()
+    first.cmq("ClearQueue", queueName="backlog")
+    (entry,) = [it for it in second.admin("GET", "/trash")["entries"] if it["name"] in ("backlog", "purged", "deleted")]
+    assert (entry["name"], entry["messages"]) == ("backlog", scenario.BACKLOG)
+    second.admin("POST", f"/trash/{entry['id']}/undo")
+    until("the backlog is back", lambda: ids() == before)
+
+
 def declare_grants(broker):
     """Returns the codes of the problems."""
     queue = {
@@ -114,6 +129,7 @@ def main(old, new, stack):
         parked.assert_redrives_arrive(first)
         schedules.assert_each_tick_once(first)
     publish_into_old_queue(brokers)
+    undo_purge_of_old_messages(brokers)
     assert declare_grants(first) == []
     print("the upgrade is finished, and a topic delivers into a queue of the old release")
 
