@@ -58,7 +58,7 @@ def test_one_command_delivers_what_a_webhook_refused(broker, webhook):
     attributes = {"RawMessageDelivery": "true", "DeliveryPolicy": json.dumps(policy)}
     sns.subscribe(TopicArn=topic, Protocol="http", Endpoint=webhook.url, Attributes=attributes)
     sns.confirm_subscription(TopicArn=topic, Token=json.loads(until(lambda: webhook.bodies).pop())["Token"])
-    name = "news/" + broker.json("topics", "news")[0]["subscriptions"][0]["name"]
+    name = "news/" + webhook.url.split("/")[2]
     webhook.status = 404
     ids = {sns.publish(TopicArn=topic, Message=body)["MessageId"] for body in "abc"}
     until(lambda: counts(broker) == [(0, 3)])

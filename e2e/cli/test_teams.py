@@ -154,6 +154,7 @@ def test_a_team_has_the_subscriptions_of_its_service_accounts(cluster):
 
     name = "staging__news/" + json.loads(cluster.cmq("admin", "-n prod topics -o json"))["subscriptions"][0]["name"]
     until(lambda: "largelarge" in cluster.cmq("prod", f"peek {name}", code=None))
-    assert "sns-" in cluster.cmq("prod", "topics")
+    assert "1 parked message" in cluster.cmq("prod", "topics")
+    assert "largelarge" in cluster.cmq("prod", "peek staging__news/jobs")
     assert "owned by namespace prod" in cluster.cmq("prod", f"purge {name}", code=1)
     assert "has no subscription" in cluster.cmq("admin", f"-n staging -b platform/main peek {name}", code=1)

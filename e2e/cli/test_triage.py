@@ -78,7 +78,7 @@ def test_status_leads_to_the_message_that_blocks_a_group(start):
 def test_a_group_that_fails_as_one_batch_is_stuck(start):
     broker = start("--clock=manual").ready()
     broker.declare("work.fifo", fifo={})
-    first = broker.json("send", "work.fifo", "--lines", "--group=a", stdin="poison\ngood")[0]["id"]
+    first = broker.json("send", "work.fifo", "--lines", "--group=a", stdin="poison\ngood")[0]["sqsId"]
     assert "delivered before it" in broker.error("edit", "work.fifo", first, "--body=good")
     sqs = aws_client("sqs", broker.client_url)
     for held in broker.json("receive", "work.fifo", "--limit=10"):
