@@ -74,6 +74,7 @@ fn circumstances(view: &View, record: &Record<'_>, event: &Event) -> String {
             None => format!("the edited message went to {text}"),
         },
         MadeReady => "by an operator".into(),
+        MovedIn if record.source() == Some(record.place) => "from the trash, by an undo".into(),
         MovedIn => format!(
             "from {}",
             record.source().and_then(|id| view.entry(id)).map_or("another queue", |it| &it.name)
