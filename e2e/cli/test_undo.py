@@ -4,7 +4,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support import BROKER, NEGATIVE, aws_client, until
+from support import BROKER, NEGATIVE, aws_client, free_address, until
 
 
 def fill(broker, name, *bodies):
@@ -70,6 +70,14 @@ def test_a_purged_fifo_queue_returns_each_group_in_order_after_a_kill(broker):
         for message in messages:
             received[message["group"]].append(message["body"]["text"])
     assert received == {"a": ["later", *sent["a"]], "b": sent["b"]}
+
+
+def test_a_trace_shows_the_undo(broker):
+    broker.declare("work", trace=True)
+    sent = broker.cmq("send", "work", "one").stdout
+    broker.cmq("purge", "work", "--yes")
+    broker.cmq("undo", "work", "--yes")
+    assert "from the trash, by an undo" in broker.cmq("trace", sent).stdout
 
 
 def test_the_backlog_of_a_subscription_returns_to_its_successor(broker):
@@ -179,3 +187,19 @@ def test_a_team_has_only_its_own_trash(cluster, naming):
     cluster.cmq("prod", f"purge {names['prod']} --erase --yes")
     assert "Erased 0 messages" in cluster.cmq("prod", "trash empty --yes")
     assert cluster.broker.json("trash") == [foreign]
+
+
+def test_a_new_member_copies_the_trash_and_undoes_alone(start):
+    *peers, address = (free_address() for _ in range(4))
+    old = [start("--peers", ",".join(peers), "--peer-addr", peer, "--shards=2") for peer in peers]
+    fill_trash(old[0].ready())
+    new = start("--join", "--peer-addr", address)
+    new.wait_ready(lambda: new.request("admin", "GET", "/api/v1/members")[0] == 200)
+    joined = {"slot": 4, "volume": new.admin("GET", "/members")["volume"], "address": address, "zone": ""}
+    members = [{key: it.get(key, "") for key in joined} for it in old[0].admin("GET", "/members")["members"]]
+    for broker, wanted in [(old[0], [*members, joined]), (new, [joined])]:
+        broker.ready().admin("PUT", "/members", {"members": wanted})
+        until(lambda broker=broker: broker.admin("GET", "/members")["settled"])
+    for broker in old:
+        broker.kill()
+    undo_all(new.ready())
