@@ -12,6 +12,7 @@ mod log_fields;
 mod log_filter;
 mod parts;
 mod signals;
+mod workers;
 
 use std::io::IsTerminal;
 use std::net::SocketAddr;
@@ -107,7 +108,7 @@ fn run_once(
     metrics: Metrics,
     signals: &mut Option<Signals>,
 ) -> Result<(), Failure> {
-    let workers = std::thread::available_parallelism().map_or(2, |cores| cores.get().clamp(1, 4));
+    let workers = workers::count(&config, options);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::System("start the runtime", error))?;
     // Heard from here on: a recovery may take a while, and a container's first process ignores what nobody listens for.

@@ -21,6 +21,11 @@ pub struct Options {
     #[arg(long, env = "CMQ_REGION", value_name = "NAME")]
     pub region: Option<Region>,
 
+    /// Serve connections on this many threads, from 1 to 256. Default: one for each core that the CPU limit allows, up to 16, and beyond four
+    /// only one for each 32MiB of --memory.
+    #[arg(long, env = "CMQ_WORKERS", value_name = "COUNT", value_parser = cmq_base::flags::whole(1..=256_u32))]
+    pub workers: Option<u32>,
+
     /// Use this much memory for the events of traced queues and topics, on top of --memory. The minimum is 1MiB. Default: a sixteenth of
     /// --memory.
     #[arg(long, env = "CMQ_TRACE_MEMORY", value_name = "SIZE", value_parser = |text: &str| super::size_from(1 << 20, text))]
