@@ -2,17 +2,23 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use cmq_admin::access::Identity;
 use cmq_service::Scope;
 use hmac::{Hmac, Mac};
+use ring::hmac::{HMAC_SHA256, Key as SigningKey};
 use sha1::Sha1;
 use sha2::Sha256;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::KnownForms;
 use crate::exchange::{Exchange, Holder};
+
+/// Credential scopes of one access key whose signing keys are kept. Its clients may name several regions and services, and around
+/// midnight two days.
+const SCOPES_MAX: usize = 8;
 
 /// The keys of a broker, by id.
 #[derive(Debug, Default)]
@@ -140,8 +146,8 @@ pub struct Secret {
     sha256: Hmac<Sha256>,
     aws4: Hmac<Sha256>,
     tc3: Hmac<Sha256>,
-    /// The credential scope that was used last, and its signing key.
-    derived: Mutex<Option<(String, Hmac<Sha256>)>>,
+    /// Credential scopes of SigV4 with their signing keys, the newest first.
+    derived: ArcSwap<Vec<(String, SigningKey)>>,
 }
 
 impl Secret {
@@ -152,7 +158,7 @@ impl Secret {
             sha256: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             aws4: Hmac::new_from_slice(["AWS4", key].concat().as_bytes()).expect(ANY),
             tc3: Hmac::new_from_slice(["TC3", key].concat().as_bytes()).expect(ANY),
-            derived: Mutex::default(),
+            derived: ArcSwap::default(),
         }
     }
 
@@ -173,11 +179,25 @@ impl Secret {
 
     /// A fresh HMAC-SHA256 under the SigV4 signing key of `scope`, which is `DATE/REGION/SERVICE/aws4_request`.
     pub fn hmac_of_scope(&self, scope: &str) -> Hmac<Sha256> {
-        let mut derived = self.derived.lock().unwrap_or_else(PoisonError::into_inner);
-        derived.take_if(|(cached, _)| cached != scope);
-        let (_, mac) = derived
-            .get_or_insert_with(|| (scope.to_owned(), scope.split('/').fold(self.hmac_aws4(), derive)));
-        mac.clone()
+        scope.split('/').fold(self.hmac_aws4(), derive)
+    }
+
+    /// The MAC of `text` under the key of [`Secret::hmac_of_scope`], which is derived only once for each scope.
+    pub fn sign_in_scope(&self, scope: &str, text: &[u8]) -> [u8; 32] {
+        // By `ring`, which unlike `sha2` has SIMD code for processors without SHA instructions.
+        let sign = |key| ring::hmac::sign(key, text).as_ref().try_into().expect("SHA-256 has 32 bytes");
+        let known = self.derived.load();
+        if let Some((_, key)) = known.iter().find(|(known, _)| known == scope) {
+            return sign(key);
+        }
+        let (before, last) =
+            scope.rsplit_once('/').map_or((None, scope), |(before, last)| (Some(before), last));
+        let mac = before.map_or_else(|| self.hmac_aws4(), |before| self.hmac_of_scope(before));
+        let key = SigningKey::new(HMAC_SHA256, &mac.chain_update(last).finalize().into_bytes());
+        // Of two scopes that are added at once, one may be lost. It is derived again.
+        let scopes = [(scope.to_owned(), key.clone())].into_iter().chain(known.iter().cloned());
+        self.derived.store(Arc::new(scopes.take(SCOPES_MAX).collect()));
+        sign(&key)
     }
 
     /// A fresh HMAC-SHA256 under the TC3 signing key of `scope`, which is `DATE/SERVICE/tc3_request`.
@@ -206,9 +226,14 @@ mod tests {
     #[test]
     fn a_cached_signing_key_serves_only_its_scope() {
         let secret = Secret::new("secret");
-        for scope in ["20270101/eu/sqs", "20270101/eu/sqs", "20270101/eu/sns", "20270102/eu/sns"] {
-            let fresh = Secret::new("secret").hmac_of_scope(scope);
-            assert!(secret.hmac_of_scope(scope).finalize() == fresh.finalize(), "{scope}");
+        let days = (0..2 * SCOPES_MAX).map(|day| format!("202701{day:02}/eu/sqs"));
+        let others = ["20270101/eu/sqs", "20270101/eu/sns", "20270101/eu/sqs", "sqs", ""].map(String::from);
+        for scope in others.into_iter().chain(days) {
+            let due = secret.hmac_of_scope(&scope).chain_update("text").finalize().into_bytes();
+            for _ in 0..2 {
+                assert_eq!(secret.sign_in_scope(&scope, b"text"), due[..], "{scope}");
+            }
         }
+        assert_eq!(secret.derived.load().len(), SCOPES_MAX);
     }
 }

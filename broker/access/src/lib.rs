@@ -18,7 +18,9 @@ pub mod settings;
 #[doc(hidden)]
 pub mod testing;
 
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use arc_swap::ArcSwap;
 
 pub use file::{Error, read};
 pub use keys::{Key, Keys, Secret};
@@ -68,9 +70,18 @@ pub struct Access {
 
 #[derive(Debug)]
 struct Guarded {
-    keys: RwLock<Arc<Keys>>,
+    keys: ArcSwap<Keys>,
+    /// Held while new keys are made of the present ones. Calls never wait for it.
+    changing: Mutex<()>,
     policy: Policy,
-    replay: Option<Mutex<ReplayGuard>>,
+    replay: Option<ReplayGuard>,
+}
+
+impl Guarded {
+    fn change_keys(&self, change: impl FnOnce(&Keys) -> Keys) {
+        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        self.keys.store(Arc::new(change(&self.keys.load())));
+    }
 }
 
 impl Access {
@@ -82,8 +93,9 @@ impl Access {
     /// Only calls signed with one of these keys.
     pub fn signed(keys: Keys, policy: Policy) -> Self {
         let window = policy.clock_skew_seconds.filter(|_| policy.replay_guard);
-        let replay = window.map(|window| Mutex::new(ReplayGuard::new(window)));
-        let guarded = Guarded { keys: RwLock::new(Arc::new(keys)), policy, replay };
+        let replay = window.map(ReplayGuard::new);
+        let guarded =
+            Guarded { keys: ArcSwap::from_pointee(keys), changing: Mutex::default(), policy, replay };
         Self { guarded: Some(Arc::new(guarded)), ..Self::default() }
     }
 
@@ -117,22 +129,22 @@ impl Access {
     /// The keys of this moment and what calls must be; None: calls need no signature.
     pub fn keys(&self) -> Option<(Arc<Keys>, &Policy)> {
         let guarded = self.guarded.as_ref()?;
-        Some((guarded.keys.read().unwrap_or_else(PoisonError::into_inner).clone(), &guarded.policy))
+        Some((guarded.keys.load_full(), &guarded.policy))
     }
 
     /// Puts other keys in the place of the present ones. Calls that are being checked end with the old ones.
     pub fn replace(&self, mut keys: Keys) {
         let Some(guarded) = &self.guarded else { return };
-        let mut place = guarded.keys.write().unwrap_or_else(PoisonError::into_inner);
-        keys.succeed(&place);
-        *place = Arc::new(keys);
+        guarded.change_keys(|before| {
+            keys.succeed(before);
+            keys
+        });
     }
 
     /// Sets whose tokens are exchanged, and so which temporary keys are valid. An open broker exchanges none.
     pub fn set_exchange(&self, exchange: Exchange) {
         let Some(guarded) = &self.guarded else { return };
-        let mut keys = guarded.keys.write().unwrap_or_else(PoisonError::into_inner);
-        *keys = Arc::new(keys.with_exchange(exchange));
+        guarded.change_keys(|before| before.with_exchange(exchange));
     }
 
     /// Takes note of a call that must not be made twice. `now_s` is the Unix time in seconds.
@@ -143,13 +155,13 @@ impl Access {
         let Some(replay) = self.guarded.as_ref().and_then(|guarded| guarded.replay.as_ref()) else {
             return Ok(());
         };
-        replay.lock().unwrap_or_else(PoisonError::into_inner).admit(call, now_s)
+        replay.admit(call, now_s)
     }
 
     /// What the replay guard holds; None where there is none.
     pub fn guard_figures(&self) -> Option<GuardFigures> {
         let replay = self.guarded.as_ref()?.replay.as_ref()?;
-        Some(replay.lock().unwrap_or_else(PoisonError::into_inner).figures())
+        Some(replay.figures())
     }
 }
 

@@ -7,13 +7,19 @@
 //! When a generation is full before its time, the older one goes at once, and from then on each key's calls count only
 //! with a time stamp later than any of that key in what was forgotten. A replay stays refused, at the price that the
 //! clocks of a key which makes that many calls must agree better.
+//!
+//! The guard has shards, so that workers seldom wait for each other. A signature always goes to the same one, and all of the above
+//! holds for each.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use cmq_metrics::GuardFigures;
 
 /// Signatures of one generation at most; about 20 MB of memory, and there are two.
 pub const SIGNATURES_MAX: usize = 1_835_008;
+const SHARDS: usize = 16;
 
 /// A call whose signature is right.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +51,44 @@ pub enum Repeated {
 /// See the module.
 #[derive(Debug)]
 pub(super) struct ReplayGuard {
+    shards: [Mutex<Shard>; SHARDS],
+    /// Chooses the shard. It is secret, so that no client can aim its calls at one, and fill it early.
+    hasher: RandomState,
+}
+
+impl ReplayGuard {
+    /// A guard for calls whose time stamps differ by `window_s` seconds at most.
+    pub(super) fn new(window_s: u64) -> Self {
+        Self::holding(window_s, SIGNATURES_MAX)
+    }
+
+    fn holding(window_s: u64, generation_max: usize) -> Self {
+        let shard = |_| Mutex::new(Shard::new(window_s, generation_max / SHARDS));
+        Self { shards: std::array::from_fn(shard), hasher: RandomState::new() }
+    }
+
+    /// Remembers a call whose time stamp is inside the window.
+    pub(super) fn admit(&self, call: &Signed, now_s: u64) -> Result<(), Repeated> {
+        lock(&self.shards[self.hasher.hash_one(call.signature) as usize % SHARDS]).admit(call, now_s)
+    }
+
+    pub(super) fn figures(&self) -> GuardFigures {
+        let mut figures = GuardFigures { signatures: 0, overflows: 0 };
+        for shard in self.shards.iter().map(lock) {
+            figures.signatures += shard.newer.signatures.len() + shard.older.signatures.len();
+            // The shards fill at the same pace, so a sum would count each overflow many times.
+            figures.overflows = figures.overflows.max(shard.overflows);
+        }
+        figures
+    }
+}
+
+fn lock(shard: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
+    shard.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[derive(Debug)]
+struct Shard {
     /// Seconds by which a time stamp may differ.
     window_s: u64,
     /// Signatures of a generation at most.
@@ -64,12 +108,11 @@ struct Generation {
     latest: HashMap<u64, u64>,
 }
 
-impl ReplayGuard {
-    /// A guard for calls whose time stamps differ by `window_s` seconds at most.
-    pub(super) fn new(window_s: u64) -> Self {
+impl Shard {
+    fn new(window_s: u64, generation_max: usize) -> Self {
         Self {
             window_s,
-            generation_max: SIGNATURES_MAX,
+            generation_max,
             newer: Generation::default(),
             older: Generation::default(),
             floors: HashMap::new(),
@@ -77,8 +120,7 @@ impl ReplayGuard {
         }
     }
 
-    /// Remembers a call whose time stamp is inside the window.
-    pub(super) fn admit(&mut self, call: &Signed, now_s: u64) -> Result<(), Repeated> {
+    fn admit(&mut self, call: &Signed, now_s: u64) -> Result<(), Repeated> {
         if now_s < self.newer.since_s {
             // The clock was set back: what is there stays a while longer.
             self.newer.since_s = now_s;
@@ -119,11 +161,6 @@ impl ReplayGuard {
         // Below this, the clock difference refuses a call anyway.
         self.floors.retain(|_, floor| *floor + self.window_s >= now_s);
     }
-
-    pub(super) fn figures(&self) -> GuardFigures {
-        let signatures = self.newer.signatures.len() + self.older.signatures.len();
-        GuardFigures { signatures, overflows: self.overflows }
-    }
 }
 
 #[cfg(test)]
@@ -140,7 +177,7 @@ mod tests {
     #[test]
     fn a_signature_counts_once_while_its_time_stamp_does() {
         for ahead in [-300_i64, 0, 300] {
-            let mut guard = ReplayGuard::new(300);
+            let mut guard = Shard::new(300, SIGNATURES_MAX);
             let once = call(1, 77, NOW.saturating_add_signed(ahead));
             assert_eq!(guard.admit(&once, NOW), Ok(()));
             for later in 0..=700 {
@@ -156,21 +193,23 @@ mod tests {
 
     #[test]
     fn nothing_is_kept_for_ever() {
-        let mut guard = ReplayGuard::new(10);
-        for second in 0..1_000 {
-            guard.admit(&call(1, second, NOW + second), NOW + second).unwrap();
+        let guard = ReplayGuard::new(10);
+        // So many that each shard gets calls in each second.
+        const RATE: u64 = 500;
+        for number in 0..200 * RATE {
+            guard.admit(&call(1, number, NOW + number / RATE), NOW + number / RATE).unwrap();
         }
-        assert!(guard.figures().signatures <= 2 * 22, "{:?}", guard.figures());
+        assert!(guard.figures().signatures as u64 <= 2 * 22 * RATE, "{:?}", guard.figures());
         assert_eq!(guard.figures().overflows, 0);
     }
 
     /// Full before its time: nothing that was accepted is accepted again, and calls with a right clock go on.
     #[test]
     fn a_full_guard_forgets_without_accepting_twice() {
-        let mut guard = ReplayGuard { generation_max: 1_000, ..ReplayGuard::new(300) };
+        let guard = ReplayGuard::holding(300, 2_000);
         let mut accepted = Vec::new();
         // 100 calls a second of key 1; key 2 calls once a second, with a clock that is 5 s late.
-        for number in 0..10_000_u64 {
+        for number in 0..20_000_u64 {
             let now = NOW + number / 100;
             let mut calls = vec![call(1, number, now)];
             if number % 100 == 0 {
@@ -181,11 +220,11 @@ mod tests {
                 accepted.push(call);
             }
         }
-        let now = NOW + 100;
+        let now = NOW + 200;
         for call in &accepted {
             assert!(guard.admit(call, now).is_err(), "{call:?} was accepted twice");
         }
-        assert!(guard.figures().signatures <= 2_000);
+        assert!(guard.figures().signatures <= 4_000);
         assert!(guard.figures().overflows >= 8);
         // What was never accepted, but could have been, is told apart.
         let late = call(1, 5_000_000, NOW + 10);
@@ -195,8 +234,17 @@ mod tests {
     }
 
     #[test]
+    fn of_threads_with_the_same_calls_one_is_admitted_for_each() {
+        let guard = ReplayGuard::new(300);
+        let admitted =
+            || (0..2_000).filter(|number| guard.admit(&call(1, *number, NOW), NOW).is_ok()).count();
+        let counts = std::thread::scope(|scope| [(); 4].map(|()| scope.spawn(admitted)).map(|it| it.join()));
+        assert_eq!(counts.into_iter().map(Result::unwrap).sum::<usize>(), 2_000);
+    }
+
+    #[test]
     fn a_clock_that_is_set_back_locks_nobody_out() {
-        let mut guard = ReplayGuard { generation_max: 10, ..ReplayGuard::new(300) };
+        let mut guard = Shard::new(300, 10);
         for number in 0..100 {
             guard.admit(&call(1, number, NOW + number), NOW + number).unwrap();
         }
