@@ -1,13 +1,15 @@
 //! Message bodies. Each is written once, as a row of its log entry ([`body`]), and stays there until its message is deleted.
 //!
-//! Only the holders of a shard store them ([`roles`](crate::membership::roles)). A holder reads its own (`local`, [`BodyCache`]). A
-//! witness reads them from a holder (`remote`), or fetches all to become one (`backfill`). [`transfer`] has the messages for both.
+//! Only the holders of a shard store them ([`roles`](crate::membership::roles)). A holder reads its own (`local`, `cold`, [`BodyCache`]).
+//! A witness reads them from a holder (`remote`), or fetches all to become one (`backfill`). [`transfer`] has the messages for both.
 
 pub(crate) mod backfill;
 pub mod body;
 mod cache;
+pub(crate) mod cold;
 pub(crate) mod local;
 pub(crate) mod remote;
 pub mod transfer;
 
 pub use cache::BodyCache;
+pub use cold::ColdRead;

@@ -1,4 +1,4 @@
-//! The driver in production: one thread that turns, fed by an inbox, with the committer at its side.
+//! The driver in production: one thread that turns, fed by an inbox, with the committer and the readers at its side.
 //!
 //! While the disk takes no batch, requests gather in the inbox without waking the thread: it would only have to wait for the
 //! disk. So do the calls of other nodes. All else that the disk or a peer says wakes it at once.
@@ -11,6 +11,7 @@ mod hangs;
 mod inbox;
 mod large_sends;
 mod observer;
+mod readers;
 #[cfg(feature = "test-support")]
 #[doc(hidden)]
 pub mod simulated;
@@ -29,12 +30,14 @@ use cmq_storage::committer::{CommitEvent, Committer};
 use cmq_storage::disk::DiskStore;
 use tokio::sync::watch;
 
+use crate::bodies::ColdRead;
 use crate::driver::{Config, Driver};
 use crate::requests::forwarder::CALL_WITHIN_MS;
 use crate::requests::share::Share;
 use crate::{Fatal, Input, NodeId, PeerMessage, Reply, World};
 use clock::Clock;
 use inbox::{Inbox, Query, Urgency, Waiting};
+use readers::Readers;
 use volume::Volume;
 
 pub use counters::RuntimeFigures;
@@ -105,8 +108,10 @@ impl Node {
         let inbox = Arc::new(Inbox::new(Share { requests: REQUESTS_MAX, bytes: inbound_bytes }));
         let world = world(&clock, &store);
         let id = config.node;
-        let (driver, first) = Driver::open(config, Arc::new(store.clone()), store.last_batch(), world)?;
+        let (mut driver, first) = Driver::open(config, Arc::new(store.clone()), store.last_batch(), world)?;
         first.events.into_iter().for_each(&mut outlets.events);
+        driver.read_apart();
+        let readers = Readers::start(&store, &inbox)?;
         let committed = inbox.clone();
         let committer = Committer::start(
             store.clone(),
@@ -125,7 +130,7 @@ impl Node {
             clock: clock.clone(),
             lines: Default::default(),
         };
-        let turning = Turning { driver, store, committer, inbox, clock, ready, outlets };
+        let turning = Turning { driver, store, committer, readers, inbox, clock, ready, outlets };
         let thread = std::thread::Builder::new()
             .name("driver".into())
             .spawn(move || turning.run())
@@ -187,6 +192,7 @@ struct Turning {
     driver: Driver<Token>,
     store: DiskStore,
     committer: Committer,
+    readers: Readers,
     inbox: Arc<Inbox>,
     clock: Clock,
     ready: watch::Sender<bool>,
@@ -222,6 +228,8 @@ impl Turning {
             if let Some((batch, _)) = output.batch {
                 self.committer.submit(batch);
             }
+            self.driver.begin_reads().into_iter().for_each(|read| self.readers.submit(read));
+            self.inbox.read.set_running(self.readers.is_busy());
             self.inbox.sends_clients_away.store(self.driver.sends_clients_away(), Ordering::Relaxed);
             (self.outlets.messages)(output.messages);
             output.events.into_iter().for_each(&mut self.outlets.events);
@@ -246,9 +254,13 @@ impl Turning {
                 }
             }
             self.inbox.turn.end();
-            let queries = self.wait(&mut inputs, stops_at)?;
+            let (queries, reads) = self.wait(&mut inputs, stops_at)?;
             self.inbox.turn.begin();
             queries.into_iter().for_each(|query| query(&mut self.driver));
+            for read in reads {
+                self.readers.returned();
+                self.driver.end_read(read, world(&self.clock, &self.store))?;
+            }
             if stops_at.is_none() && inputs.iter().any(|input| matches!(input, Input::Stop)) {
                 stops_at = Some(Instant::now() + STOP_WITHIN);
                 self.ready.send_replace(false);
@@ -257,7 +269,11 @@ impl Turning {
     }
 
     /// Blocks until there is something to do, at most until `end`; `inputs` gets what arrived.
-    fn wait(&mut self, inputs: &mut Vec<Input<Token>>, end: Option<Instant>) -> Result<Vec<Query>, Fatal> {
+    fn wait(
+        &mut self,
+        inputs: &mut Vec<Input<Token>>,
+        end: Option<Instant>,
+    ) -> Result<(Vec<Query>, Vec<ColdRead>), Fatal> {
         let end_ms = end.map(|end| end.saturating_duration_since(self.clock.started).as_millis() as u64 + 1);
         let wake_ms = self.driver.next_wake_ms().into_iter().chain(end_ms).min();
         let wants = if self.driver.is_outstanding() { Waiting::Urgent } else { Waiting::Anything };
@@ -275,7 +291,7 @@ impl Turning {
                 Waiting::Urgent => mail.inputs.iter().rev().any(is_urgent),
                 Waiting::No | Waiting::Anything => !mail.inputs.is_empty(),
             };
-            if is_enough || !mail.queries.is_empty() {
+            if is_enough || !mail.queries.is_empty() || !mail.reads.is_empty() {
                 break;
             }
             let now = self.clock.started.elapsed();
@@ -289,7 +305,8 @@ impl Turning {
                 None => self.inbox.arrived.wait(mail).unwrap_or_else(PoisonError::into_inner),
             };
         }
-        Ok(self.inbox.take(mail, inputs))
+        let reads = std::mem::take(&mut mail.reads);
+        Ok((self.inbox.take(mail, inputs), reads))
     }
 }
 

@@ -10,6 +10,7 @@ use cmq_engine::message::BodyRef;
 use cmq_storage::{ScanLimit, Store, StoreError, Tree};
 use foldhash::fast::FixedState;
 
+use super::transfer::BodyRows;
 use crate::GroupId;
 use crate::log::keys::KeyPrefix;
 
@@ -38,6 +39,16 @@ pub struct BodyCache {
     budget: usize,
     /// How many bodies of a queue are still to be read one by one.
     sparse: HashMap<(GroupId, QueueId), u8, FixedState>,
+    /// Whether other threads read what is missing.
+    is_filled_apart: bool,
+    /// The bodies that requests wait for meanwhile.
+    watched: HashMap<(GroupId, u64), Watch, FixedState>,
+}
+
+#[derive(Debug, Default)]
+struct Watch {
+    requests: usize,
+    is_finished: bool,
 }
 
 impl BodyCache {
@@ -49,7 +60,17 @@ impl BodyCache {
             bytes: 0,
             budget,
             sparse: HashMap::default(),
+            is_filled_apart: false,
+            watched: HashMap::default(),
         }
+    }
+
+    pub(crate) fn fill_apart(&mut self) {
+        self.is_filled_apart = true;
+    }
+
+    pub(crate) fn is_filled_apart(&self) -> bool {
+        self.is_filled_apart
     }
 
     /// Takes a body row that was committed under this address.
@@ -72,8 +93,31 @@ impl BodyCache {
         }
     }
 
-    /// Lets go of a body, and gives its row if it was in memory.
+    /// Lets go of the body of a finished message, and gives its row if it was in memory.
     pub fn remove(&mut self, group: GroupId, body: BodyRef) -> Option<Bytes> {
+        if let Some(watch) = self.watched.get_mut(&(group, body.packed())) {
+            watch.is_finished = true;
+        }
+        self.evict(group, body)
+    }
+
+    /// Notes that a request waits for a body, until [`Self::unwatch`].
+    pub(crate) fn watch(&mut self, group: GroupId, body: BodyRef) {
+        self.watched.entry((group, body.packed())).or_default().requests += 1;
+    }
+
+    /// Returns whether the message was finished meanwhile.
+    pub(crate) fn unwatch(&mut self, group: GroupId, body: BodyRef) -> bool {
+        let Entry::Occupied(mut watch) = self.watched.entry((group, body.packed())) else { return false };
+        watch.get_mut().requests -= 1;
+        if watch.get().requests == 0 { watch.remove().is_finished } else { watch.get().is_finished }
+    }
+
+    pub(crate) fn has(&self, group: GroupId, body: BodyRef) -> bool {
+        self.rows.contains_key(&(group, body.packed()))
+    }
+
+    fn evict(&mut self, group: GroupId, body: BodyRef) -> Option<Bytes> {
         let row = self.rows.remove(&(group, body.packed()))?;
         self.bytes -= ROW_BYTES + row.len();
         Some(row)
@@ -105,24 +149,19 @@ impl BodyCache {
         ahead: Option<(QueueId, u64)>,
         store: &dyn Store,
     ) -> Result<Option<Bytes>, StoreError> {
-        if let Some(row) = self.remove(prefix.group, body) {
+        if let Some(row) = self.evict(prefix.group, body) {
             return Ok(Some(row));
         }
         let Some((queue, applied)) = ahead.filter(|(queue, _)| !self.reads_singly(prefix.group, *queue))
         else {
             return store.get(Tree::Log, &prefix.body(body));
         };
-        let end = prefix.header(applied.min(body.index + READ_AHEAD_ENTRIES) + 1);
-        let rows = store.scan_part(Tree::Log, &prefix.body(body), &end, READ_AHEAD)?.rows;
-        if rows.iter().filter(|(key, _)| KeyPrefix::body_of(key).is_some()).count() < READ_AHEAD_FEW {
-            if self.sparse.len() >= SPARSE_MAX {
-                self.sparse.clear();
-            }
-            self.sparse.insert((prefix.group, queue), SINGLE_READS);
+        let rows = read_ahead(prefix, body, applied, store)?;
+        if is_sparse(&rows) {
+            self.note_sparse(prefix.group, queue);
         }
         let mut found = None;
-        for (key, row) in rows {
-            let Some(at) = KeyPrefix::body_of(&key) else { continue };
+        for (at, row) in rows {
             if at == body {
                 found = Some(row);
             } else {
@@ -132,8 +171,16 @@ impl BodyCache {
         Ok(found)
     }
 
+    /// Has the next bodies of a queue read one by one.
+    pub(crate) fn note_sparse(&mut self, group: GroupId, queue: QueueId) {
+        if self.sparse.len() >= SPARSE_MAX {
+            self.sparse.clear();
+        }
+        self.sparse.insert((group, queue), SINGLE_READS);
+    }
+
     /// Whether the next body of a queue is read alone. It counts as read.
-    fn reads_singly(&mut self, group: GroupId, queue: QueueId) -> bool {
+    pub(crate) fn reads_singly(&mut self, group: GroupId, queue: QueueId) -> bool {
         let Entry::Occupied(mut left) = self.sparse.entry((group, queue)) else { return false };
         *left.get_mut() -= 1;
         if *left.get() == 0 {
@@ -141,6 +188,23 @@ impl BodyCache {
         }
         true
     }
+}
+
+/// Reads a body, and some of those behind it up to the entry `applied`.
+pub(super) fn read_ahead(
+    prefix: KeyPrefix,
+    body: BodyRef,
+    applied: u64,
+    store: &dyn Store,
+) -> Result<BodyRows, StoreError> {
+    let end = prefix.header(applied.min(body.index + READ_AHEAD_ENTRIES) + 1);
+    let rows = store.scan_part(Tree::Log, &prefix.body(body), &end, READ_AHEAD)?.rows;
+    Ok(rows.into_iter().filter_map(|(key, row)| Some((KeyPrefix::body_of(&key)?, row))).collect())
+}
+
+/// Whether a read ahead has found so little that it did not pay.
+pub(super) fn is_sparse(rows: &BodyRows) -> bool {
+    rows.len() < READ_AHEAD_FEW
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use cmq_engine::message::BodyRef;
 use cmq_engine::outcome::Delivery;
 
+use super::cold::ColdReads;
 use crate::NodeId;
 use crate::consensus::RaftNode;
 use crate::leadership::pulse::Pulses;
@@ -33,19 +34,24 @@ struct Awaited<T> {
     until_ms: u64,
 }
 
-/// The remote reads of one shard. The memory reserved for responses bounds them.
+/// The requests of one shard that wait for bodies, from a holder or from the disk. The memory reserved for responses bounds them.
 #[derive(Debug)]
 pub(crate) struct RemoteReads<T> {
     awaited: BTreeMap<Vec<BodyRef>, Awaited<T>>,
+    cold: ColdReads<T>,
 }
 
 impl<T> RemoteReads<T> {
     pub(crate) fn new() -> Self {
-        Self { awaited: BTreeMap::new() }
+        Self { awaited: BTreeMap::new(), cold: ColdReads::new() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.awaited.is_empty()
+        self.awaited.is_empty() && self.cold.is_empty()
+    }
+
+    pub(crate) fn cold(&mut self) -> &mut ColdReads<T> {
+        &mut self.cold
     }
 
     pub(crate) fn receive(&mut self, waiter: Waiter<T>, deliveries: Vec<Delivery>, now_ms: u64) {

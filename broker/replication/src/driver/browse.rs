@@ -1,4 +1,5 @@
-//! One step of a walk over a queue's messages, between two turns: bounded, and without the disk.
+//! What happens between two turns for those who read rows beside the driver: the steps of a walk over a queue's messages, and the
+//! beginning and end of cold reads. Each is bounded.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +10,12 @@ use cmq_engine::shard::Counts;
 use cmq_engine::shared_lanes;
 
 use super::Driver;
+use crate::bodies::ColdRead;
 use crate::group::Group;
 use crate::log::keys::KeyPrefix;
 use crate::runtime::browse::Walk;
 use crate::state::pages::Peeked;
-use crate::{GroupId, Token};
+use crate::{Fatal, GroupId, Token, World};
 
 /// What a step found.
 #[derive(Debug)]
@@ -29,6 +31,27 @@ pub struct Step {
 }
 
 impl<T: Token> Driver<T> {
+    /// Leaves the bodies that are not in memory to the caller, who must call [`Self::begin_reads`] after each turn from now on.
+    pub fn read_apart(&mut self) {
+        self.shared.bodies.fill_apart();
+    }
+
+    /// The reads that are due. The caller runs each one, and gives it to [`Self::end_read`].
+    pub fn begin_reads(&mut self) -> Vec<ColdRead> {
+        let mut reads = Vec::new();
+        self.groups.iter_mut().for_each(|group| group.begin_reads(&mut reads, &mut self.shared));
+        reads
+    }
+
+    /// Takes a read that has run. A turn must follow at once, which puts out the responses.
+    ///
+    /// # Errors
+    /// The replica must stop, because it cannot read a body that nobody else is sure to have.
+    pub fn end_read(&mut self, read: ColdRead, world: World) -> Result<(), Fatal> {
+        self.shared.world = world;
+        self.groups[usize::from(read.group().0)].end_read(read, &mut self.shared)
+    }
+
     /// How many messages of a queue are in which state on each shard.
     pub fn counts_by_shard(&self, queue: QueueId) -> Vec<(GroupId, Counts)> {
         let of_shard = |group: &Group<T>| Some((group.id(), group.machine().shard()?.counts(queue)?));

@@ -1,6 +1,7 @@
 //! Turns of one replica, with the disk as slow as the test wants it.
 
 mod cluster;
+mod cold;
 mod limits;
 mod overlap;
 

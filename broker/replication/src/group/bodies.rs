@@ -8,6 +8,7 @@ use cmq_storage::{StoreError, Tree};
 
 use super::Group;
 use crate::bodies::backfill::Task;
+use crate::bodies::cold::{Asker, ColdRead, Resumed};
 use crate::bodies::local;
 use crate::bodies::remote::{RemoteRead, any_holder};
 use crate::bodies::transfer::{BodyRows, Page, Range, Transfer};
@@ -23,12 +24,36 @@ impl<T: Token> Group<T> {
         deliveries: Vec<Delivery>,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
-        if self.raft.is_holder() {
-            return match self.read_delivered(&deliveries, shared) {
-                Ok(rows) => self.hand_out(waiter, deliveries, rows, shared),
-                Err(error) => self.read_elsewhere(error, waiter, deliveries, shared),
-            };
+        if !self.raft.is_holder() {
+            return self.deliver_from_holder(waiter, deliveries, shared);
         }
+        match self.wait_if_cold(Asker::Client(waiter, deliveries), shared) {
+            Some(Asker::Client(waiter, deliveries)) => {
+                self.deliver_from_here(waiter, deliveries, &[], shared)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn deliver_from_here(
+        &mut self,
+        waiter: Waiter<T>,
+        deliveries: Vec<Delivery>,
+        finished: &[BodyRef],
+        shared: &mut Shared<T>,
+    ) -> Result<(), Fatal> {
+        match self.read_delivered(&deliveries, finished, shared) {
+            Ok(rows) => self.hand_out(waiter, deliveries, rows, shared),
+            Err(error) => self.read_elsewhere(error, waiter, deliveries, shared),
+        }
+    }
+
+    fn deliver_from_holder(
+        &mut self,
+        waiter: Waiter<T>,
+        deliveries: Vec<Delivery>,
+        shared: &mut Shared<T>,
+    ) -> Result<(), Fatal> {
         match deliveries.iter().map(|delivery| shared.bodies.cached(self.id, delivery.body)).collect() {
             Some(rows) => self.hand_out(waiter, deliveries, rows, shared)?,
             None => self.remote_reads.receive(waiter, deliveries, shared.now_ms()),
@@ -36,12 +61,50 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
+    /// Returns a request whose bodies can be taken now. Any other waits for [`Self::end_read`].
+    fn wait_if_cold(&mut self, asker: Asker<T>, shared: &mut Shared<T>) -> Option<Asker<T>> {
+        let (prefix, applied) = (self.prefix(), self.raft.applied().index);
+        self.remote_reads.cold().wait(asker, prefix, applied, &mut shared.bodies)
+    }
+
+    pub(crate) fn begin_reads(&mut self, reads: &mut Vec<ColdRead>, shared: &mut Shared<T>) {
+        self.remote_reads.cold().begin(&mut shared.bodies, reads);
+    }
+
+    /// Responds to the requests that have waited for a read.
+    pub(crate) fn end_read(&mut self, read: ColdRead, shared: &mut Shared<T>) -> Result<(), Fatal> {
+        for Resumed { asker, prefix, finished } in self.remote_reads.cold().end(read, &mut shared.bodies) {
+            // After a snapshot or a change of roles, a missing row is no sign of corruption.
+            let has_rows = prefix == self.prefix() && self.raft.is_holder();
+            let sent = match asker {
+                Asker::Client(waiter, deliveries) => {
+                    match has_rows {
+                        true => self.deliver_from_here(waiter, deliveries, &finished, shared)?,
+                        false => self.deliver_from_holder(waiter, deliveries, shared)?,
+                    }
+                    continue;
+                }
+                // The other node asks again.
+                _ if !has_rows => continue,
+                Asker::Witness(to, deliveries) => self.send_delivered(to, &deliveries, &finished, shared),
+                Asker::Peer(to, bodies) => self.send_requested(to, &bodies, shared),
+            };
+            sent.or_else(|error| self.survive(error, shared))?;
+        }
+        Ok(())
+    }
+
+    /// The rows of messages that are being delivered. Those of `finished` ones are empty, unless they are still in memory.
     fn read_delivered(
         &self,
         deliveries: &[Delivery],
+        finished: &[BodyRef],
         shared: &mut Shared<T>,
     ) -> Result<Vec<Bytes>, StoreError> {
         let read = |delivery: &Delivery| {
+            if finished.contains(&delivery.body) {
+                return Ok(shared.bodies.remove(self.id, delivery.body).unwrap_or_default());
+            }
             if faults::is_active(Fault::BodyDeletedEarly) {
                 shared.batch.delete(Tree::Log, self.prefix().body(delivery.body));
             }
@@ -179,19 +242,49 @@ impl<T: Token> Group<T> {
 
     /// As leader, sends the bodies of a forwarded receive to a node that does not store them.
     pub(super) fn push_bodies(
-        &self,
+        &mut self,
         to: NodeId,
         deliveries: &[Delivery],
         shared: &mut Shared<T>,
     ) -> Result<(), StoreError> {
-        let rows = self.read_delivered(deliveries, shared)?;
+        match self.wait_if_cold(Asker::Witness(to, deliveries.to_vec()), shared) {
+            Some(_) => self.send_delivered(to, deliveries, &[], shared),
+            None => Ok(()),
+        }
+    }
+
+    fn send_delivered(
+        &self,
+        to: NodeId,
+        deliveries: &[Delivery],
+        finished: &[BodyRef],
+        shared: &mut Shared<T>,
+    ) -> Result<(), StoreError> {
+        let rows = self.read_delivered(deliveries, finished, shared)?;
         self.send_rows(to, deliveries.iter().map(|delivery| delivery.body).zip(rows).collect(), shared)
     }
 
-    fn serve_bodies(&self, to: NodeId, bodies: &[BodyRef], shared: &mut Shared<T>) -> Result<(), StoreError> {
+    fn serve_bodies(
+        &mut self,
+        to: NodeId,
+        bodies: &[BodyRef],
+        shared: &mut Shared<T>,
+    ) -> Result<(), StoreError> {
         if !self.can_serve(bodies.iter().map(|body| body.index).max().unwrap_or(0), shared) {
             return Ok(());
         }
+        match self.wait_if_cold(Asker::Peer(to, bodies.to_vec()), shared) {
+            Some(_) => self.send_requested(to, bodies, shared),
+            None => Ok(()),
+        }
+    }
+
+    fn send_requested(
+        &self,
+        to: NodeId,
+        bodies: &[BodyRef],
+        shared: &mut Shared<T>,
+    ) -> Result<(), StoreError> {
         let rows = local::read_requested(bodies, self.prefix(), &mut shared.bodies, &*shared.store)?;
         shared.read_budget.spend(rows.iter().map(|(_, row)| row.len()).sum());
         self.send_rows(to, rows, shared)

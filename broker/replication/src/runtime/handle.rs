@@ -176,17 +176,18 @@ impl NodeHandle {
 
     fn post(&self, token: Token, request: Request) -> Option<Reply> {
         let body_bytes = request.bytes();
-        let bytes = REQUEST_BYTES + body_bytes;
+        let (bytes, queue, hangs) = (REQUEST_BYTES + body_bytes, request.queue(), self.hangs());
+        // All workers share this lock, so nothing is done under it that can be done before.
         let mut mail = self.inbox.lock();
         if mail.is_over {
             return Some(Reply::Stopping);
         }
-        if self.hangs() {
+        if hangs {
             let busy = Reply::Busy("its disk does not answer");
             self.inbox.counters.answered(&busy);
             return Some(busy);
         }
-        let (queue, total) = (request.queue(), mail.taken);
+        let total = mail.taken;
         let share = mail.shares.entry(queue).or_default();
         if !share.may_take(body_bytes, total, self.inbox.max) {
             self.inbox.counters.inbox_was_full();
@@ -249,16 +250,17 @@ impl NodeHandle {
         self.inbox.sends_clients_away.load(Ordering::Relaxed) || self.hangs()
     }
 
-    /// Whether a commit or a turn has taken longer than [`super::HANGS_AFTER`]; requests are refused from then on, until it ends.
+    /// Whether a commit, a read or a turn has taken longer than [`super::HANGS_AFTER`]; requests are refused from then on, until it ends.
     /// One task must call this, every [`super::HANG_LOOKS_EVERY`].
     pub fn look_for_hang(&self) -> bool {
         self.inbox.commit.look();
+        self.inbox.read.look();
         self.inbox.turn.look();
         self.hangs()
     }
 
     fn hangs(&self) -> bool {
-        self.inbox.commit.hangs() || self.inbox.turn.hangs()
+        self.inbox.commit.hangs() || self.inbox.read.hangs() || self.inbox.turn.hangs()
     }
 
     /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// A node hangs while a commit, or a turn of the driver, has taken longer than this.
+/// A node hangs while a commit, a read of bodies or a turn of the driver has taken longer than this.
 ///
 /// Beyond it: `/readyz` responds with 503, and new calls get a retryable error.
 pub const HANGS_AFTER: Duration = Duration::from_secs(5);

@@ -6,6 +6,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use cmq_engine::attributes::QueueId;
 use cmq_storage::StoreError;
+use foldhash::fast::FixedState;
 use tokio::sync::Notify;
 
 use super::counters::Counters;
@@ -13,6 +14,7 @@ use super::handle::Token;
 use super::hangs::Step;
 use super::large_sends::Windows;
 use super::observer::Observer;
+use crate::bodies::ColdRead;
 use crate::driver::Driver;
 use crate::requests::share::Share;
 use crate::{Input, PeerBody, PeerMessage};
@@ -49,11 +51,13 @@ pub(super) enum Waiting {
 pub(super) struct Mail {
     pub(super) inputs: Vec<Input<Token>>,
     pub(super) queries: Vec<Query>,
+    /// Those that have run.
+    pub(super) reads: Vec<ColdRead>,
     pub(super) taken: Share,
     /// Bytes of what other nodes say.
     pub(super) peer_bytes: usize,
-    /// What each queue has in it; changes of the catalogue are of no queue.
-    pub(super) shares: HashMap<Option<QueueId>, Share>,
+    /// What each queue has in it; changes of the catalogue are of no queue. No client chooses an id, so a quick hash is safe.
+    pub(super) shares: HashMap<Option<QueueId>, Share, FixedState>,
     pub(super) waiting: Waiting,
     pub(super) failure: Option<StoreError>,
     pub(super) is_over: bool,
@@ -82,6 +86,8 @@ pub(super) struct Inbox {
     pub(super) turn: Step,
     /// The way of a batch to the disk.
     pub(super) commit: Step,
+    /// The wait for the next cold read to end.
+    pub(super) read: Step,
 }
 
 impl Inbox {
@@ -90,9 +96,10 @@ impl Inbox {
         let mail = Mail {
             inputs: Vec::new(),
             queries: Vec::new(),
+            reads: Vec::new(),
             taken: Share::default(),
             peer_bytes: 0,
-            shares: HashMap::new(),
+            shares: HashMap::default(),
             waiting: Waiting::No,
             failure: None,
             is_over: false,
@@ -113,6 +120,7 @@ impl Inbox {
             wants_shares: AtomicBool::new(false),
             turn: Step::default(),
             commit: Step::default(),
+            read: Step::default(),
         }
     }
 
