@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::shard::Counts;
+use cmq_replication::bodies::ColdRead;
 use cmq_replication::driver::Driver;
 use cmq_replication::{GroupId, Input, NodeId};
 use fastrand::Rng;
@@ -31,6 +32,8 @@ pub(super) struct Process {
     pub(super) number: u64,
     pub(super) driver: Driver<OperationId>,
     pub(super) inbox: Vec<Input<OperationId>>,
+    /// Cold reads, each with the time of its end.
+    pub(super) reads: Vec<(u64, ColdRead)>,
     /// The newest batch that its disk has completed.
     pub(super) completed: u64,
     /// Batches that are written and wait for an earlier one, and whether each is synced.

@@ -49,6 +49,7 @@ impl World {
             Ok(Err(fatal)) => self.process_is_fatal(id, &fatal),
             Ok(Ok((mut driver, output))) => {
                 driver.start_trace(|_| true);
+                driver.read_apart();
                 if number > 1 {
                     self.tally.sight(Sight::Restart);
                 }
@@ -56,6 +57,7 @@ impl World {
                     number,
                     driver,
                     inbox: Vec::new(),
+                    reads: Vec::new(),
                     completed: last_batch,
                     written: BTreeMap::new(),
                     pending: BTreeSet::new(),

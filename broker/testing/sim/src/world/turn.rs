@@ -1,5 +1,7 @@
 //! A process turns: it takes what came in since the last time.
 
+mod reads;
+
 use cmq_replication::driver::TICK_MS;
 use cmq_replication::{GroupId, Input, NodeId, PeerMessage, World as Surroundings};
 use cmq_storage::committer::SyncSpeed;
@@ -95,6 +97,7 @@ impl World {
         let is_idle = inputs.is_empty();
         let requests = inputs.iter().filter(|input| matches!(input, Input::Request(..))).count();
         let surroundings = self.surroundings(id, monotonic_ms);
+        self.end_reads(id, surroundings);
         let speed = self.sync_speed(monotonic_ms);
         let Some(process) = self.node(id).process() else { return };
         process.driver.report_syncs(speed);
@@ -131,6 +134,7 @@ impl World {
         self.note_shards(id);
         self.compare_hashes(id);
         self.carry_out(id, output);
+        self.begin_reads(id);
         if self.phase == Phase::Fair {
             self.check_waiters(id);
         }
