@@ -123,7 +123,7 @@ pub async fn run(clients: Vec<impl Client>, load: Load, plan: Plan, servers: &[S
 }
 
 /// Has the clients do `step` so many times in all, and gives them back.
-async fn share<C: Client>(
+pub(crate) async fn share<C: Client>(
     clients: Vec<C>,
     times: usize,
     step: impl AsyncFn(&mut C) -> Result<()> + 'static,

@@ -37,7 +37,12 @@ impl Delays {
         }
         let proxies = (!round_trip.is_zero()).then(|| Proxies::new(round_trip / 2)).transpose();
         let proxies = proxies.map_err(Error::io("cannot start the thread of the proxies"))?;
-        Ok(Self { sync, library: Some(compile(dir, sync)?), proxies })
+        Ok(Self { sync, library: Some(compile(dir, sync, Duration::ZERO)?), proxies })
+    }
+
+    /// Delays only the reads of files.
+    pub(crate) fn of_reads(dir: &Path, read: Duration) -> Result<Self> {
+        Ok(Self { library: Some(compile(dir, Duration::ZERO, read)?), ..Self::default() })
     }
 
     /// The variables for servers that reach each other at the peer ports of `cluster`.
@@ -75,13 +80,16 @@ impl Delays {
     }
 }
 
-fn compile(dir: &Path, sync: Duration) -> Result<PathBuf> {
+fn compile(dir: &Path, sync: Duration, read: Duration) -> Result<PathBuf> {
     let failed = || Error::io("cannot write the library that delays syncs");
     let source = path::absolute(dir.join("preload.c")).map_err(failed())?;
     fs::write(&source, include_str!("delays/preload.c")).map_err(failed())?;
     let library = source.with_extension("so");
-    let delay = format!("-DSYNC_DELAY_NS={}", sync.as_nanos());
-    tool::run(Command::new("cc").args(["-O2", "-shared", "-fPIC", &delay, "-o"]).args([&library, &source]))?;
+    let delays =
+        [("SYNC", sync), ("READ", read)].map(|(call, time)| format!("-D{call}_DELAY_NS={}", time.as_nanos()));
+    tool::run(
+        Command::new("cc").args(delays).args(["-O2", "-shared", "-fPIC", "-o"]).args([&library, &source]),
+    )?;
     Ok(library)
 }
 

@@ -6,6 +6,7 @@ pub mod backlog;
 mod brokers;
 pub mod ceilings;
 pub mod cluster;
+pub mod cold;
 pub mod fifo;
 pub mod instructions;
 pub mod noisy;

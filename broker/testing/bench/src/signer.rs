@@ -2,10 +2,17 @@
 //!
 //! An SDK's own signer would take more CPU time from the shared cores than the broker needs for the request.
 
+use std::fs;
+use std::path::Path;
+
+use cmq_harness::error::{Error, Result};
+use cmq_harness::process::Program;
 use hmac::{Hmac, Mac};
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
 use time::macros::format_description;
+
+use crate::tls::Certificate;
 
 /// An access key.
 #[derive(Clone, Debug)]
@@ -16,6 +23,26 @@ pub struct Credentials {
     pub secret: String,
     /// The session token of a temporary key.
     pub token: Option<String>,
+}
+
+impl Credentials {
+    /// The key that [`Self::with_tls`] gives to a broker.
+    pub(crate) fn of_benchmark() -> Self {
+        Self { id: "AKIDbench".into(), secret: "a-secret-of-the-benchmark".into(), token: None }
+    }
+
+    /// `broker` with the flags for TLS and for this key, whose file goes into `dir`.
+    pub(crate) fn with_tls(&self, broker: Program, tls: &Certificate, dir: &Path) -> Result<Program> {
+        let (keys, Self { id, secret, .. }) = (dir.join("keys.yaml"), self);
+        fs::write(&keys, format!("- {{id: {id}, secret: {secret}}}"))
+            .map_err(Error::io("cannot write a key"))?;
+        Ok(broker.with(&[
+            "--access-keys",
+            &keys.to_string_lossy(),
+            "--client-tls",
+            &tls.dir().to_string_lossy(),
+        ]))
+    }
 }
 
 /// The JSON parameters of a request, hashed once.

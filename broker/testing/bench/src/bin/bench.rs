@@ -17,7 +17,7 @@ use cmq_bench::scenario::peers::{self, PeersOptions};
 use cmq_bench::scenario::scale::{self, ScaleOptions};
 use cmq_bench::scenario::soak::{self, Soak};
 use cmq_bench::scenario::{
-    Bench, abuse, access, backlog, cluster, fifo, noisy, open, over_quota, protocols, queues, release,
+    Bench, abuse, access, backlog, cluster, cold, fifo, noisy, open, over_quota, protocols, queues, release,
     topics, trace, waiters,
 };
 use cmq_harness::error::{Error, Result};
@@ -96,6 +96,12 @@ enum Command {
     },
     /// A deep backlog: memory, cycle rate at depth, time to ready after SIGKILL
     Backlog,
+    /// The drain of a backlog from a disk with slow reads, beside --last-release: its rate, and the latency of another queue
+    Cold {
+        /// What is added to each read
+        #[arg(long, value_name = "MILLISECONDS", default_value_t = 2)]
+        read_delay: u64,
+    },
     /// A FIFO queue with a million messages against one with a thousand: memory, and cycles by SQS
     Fifo,
     /// Millions of delays, groups and deduplication ids, and large sends: memory, restart, and stalls of another queue
@@ -245,6 +251,10 @@ async fn measure(options: &Options, bench: &Bench) -> Result<bool> {
         Command::Compare(kind) => show(&pairs::compare(bench, *kind).await?.section),
         Command::Open { rate } => show(&open::latencies(bench, *rate).await?),
         Command::Backlog => show(&backlog::measure(bench).await?),
+        Command::Cold { read_delay } => {
+            let delay = Duration::from_millis(*read_delay);
+            show(&cold::measure(bench, options.last_release.as_deref(), delay).await?);
+        }
         Command::Fifo => show(&fifo::measure(bench).await?),
         Command::Ceilings { scale, workloads } => show(&ceilings::measure(bench, workloads, *scale).await?),
         Command::Waiters => show(&waiters::measure(bench).await?),

@@ -196,7 +196,7 @@ impl ProductionClient {
         })
     }
 
-    async fn call(&mut self, action: &str, parameters: String) -> Result<()> {
+    pub(crate) async fn call(&mut self, action: &str, parameters: String) -> Result<()> {
         let request = self.signer.request(action, &parameters.into());
         sqs::call(&mut self.connection, "a signed request", &request).await.map(drop)
     }

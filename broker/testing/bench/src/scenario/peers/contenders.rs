@@ -2,9 +2,9 @@
 
 use std::path::Path;
 use std::rc::Rc;
-use std::{fs, slice};
+use std::slice;
 
-use cmq_harness::error::{Error, Result};
+use cmq_harness::error::Result;
 use cmq_harness::process::{Ports, Program, Server};
 
 use super::{PLAIN, PeersOptions, Servers};
@@ -61,14 +61,8 @@ pub(super) async fn start(
     }
     contenders.push(Contender::Plain(brokers("plain", broker.clone()).await?));
     if has_tls {
-        let (keys, Credentials { id, secret, .. }) = (dir.join("keys.yaml"), key());
-        fs::write(&keys, format!("- {{id: {id}, secret: {secret}}}"))
-            .map_err(Error::io("cannot write a key"))?;
-        let flags = ["--access-keys", &keys.to_string_lossy(), "--client-tls", &tls.dir().to_string_lossy()];
-        contenders.push(Contender::Production(
-            brokers("production", broker.clone().with(&flags)).await?,
-            tls.clone(),
-        ));
+        let program = Credentials::of_benchmark().with_tls(broker.clone(), &tls, dir)?;
+        contenders.push(Contender::Production(brokers("production", program).await?, tls.clone()));
     }
     Ok(contenders)
 }
@@ -111,7 +105,7 @@ impl Contender {
             Self::RabbitMqTls(nodes, tls) => rabbitmq::contender::round(nodes, Some(tls), load, plan).await,
             Self::Release(brokers) | Self::Plain(brokers) => broker::plain_round(brokers, load, plan).await,
             Self::Production(brokers, tls) => {
-                broker::production_round(brokers, tls, &key(), load, plan).await
+                broker::production_round(brokers, tls, &Credentials::of_benchmark(), load, plan).await
             }
         }
     }
@@ -137,8 +131,4 @@ impl Contender {
         }
         Ok(())
     }
-}
-
-fn key() -> Credentials {
-    Credentials { id: "AKIDbench".into(), secret: "a-secret-of-the-benchmark".into(), token: None }
 }
