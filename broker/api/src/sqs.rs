@@ -220,7 +220,7 @@ impl Request {
         let Some(parameters) = parameters else {
             // Some clients send no body where there is nothing to say.
             let body = if body.is_empty() { b"{}" } else { body };
-            return Call::read(action, &mut serde_json::Deserializer::from_slice(body));
+            return json::call(action, body);
         };
         if is_at_queue && matches!(action, Action::CreateQueue | Action::ListQueues) {
             return Err(Error::unknown_action(name));
@@ -296,14 +296,20 @@ pub(crate) fn refuse(asked: Asked, error: Error) -> Answer {
     Answer { asked, action: None, code: error.code(), error: Some(error), body: body.into() }
 }
 
-impl Asked {
-    /// Writes the result of an action; one without any serializes as null.
-    fn write(self, action: &str, result: &impl Serialize) -> Bytes {
-        let tree = || serde_json::to_value(result).expect("every key is text");
-        let body = match self.form {
-            Form::Json => json(result),
-            Form::Query => query::answer(action, &number_as_uuid(self.id), &tree()),
-            Form::QueryJson => json(&query_json::response(action, &number_as_uuid(self.id), tree())),
+/// The result of an action.
+trait Outcome {
+    /// The body of the response.
+    fn write(&self, asked: Asked, action: &str) -> Bytes;
+}
+
+/// An action without any result serializes as null.
+impl<T: Serialize> Outcome for T {
+    fn write(&self, asked: Asked, action: &str) -> Bytes {
+        let tree = || serde_json::to_value(self).expect("every key is text");
+        let body = match asked.form {
+            Form::Json => json(self),
+            Form::Query => query::answer(action, &number_as_uuid(asked.id), &tree()),
+            Form::QueryJson => json(&query_json::response(action, &number_as_uuid(asked.id), tree())),
         };
         if body == b"null" { Bytes::new() } else { body.into() }
     }
@@ -364,7 +370,15 @@ pub(super) fn trace(headers: &HeaderMap) -> Option<Box<str>> {
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
-    headers.get(name).and_then(|value| value.to_str().ok())
+    headers.get(name).and_then(as_text)
+}
+
+/// As [`HeaderValue::to_str`], which takes a branch for each byte.
+fn as_text(value: &HeaderValue) -> Option<&str> {
+    let is_visible = |byte: u8| matches!(byte, b' '..=b'~') | (byte == b'\t');
+    // Without a way out before the end, compilers make this a few vector instructions.
+    let is_text = value.as_bytes().iter().fold(true, |all, byte| all & is_visible(*byte));
+    simdutf8::basic::from_utf8(value.as_bytes()).ok().filter(|_| is_text)
 }
 
 #[cfg(test)]

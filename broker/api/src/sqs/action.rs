@@ -5,8 +5,8 @@ use serde::{Deserialize, Deserializer};
 
 use super::error::{Error, Kind};
 use super::{
-    Asked, Context, attributes, delete, identity, move_tasks, permissions, queues, receive, send, tags,
-    visibility,
+    Asked, Context, Outcome, attributes, delete, identity, move_tasks, permissions, queues, receive, send,
+    tags, visibility,
 };
 use crate::rules::{ActionRules, Class, Replay, Right};
 
@@ -61,7 +61,7 @@ macro_rules! actions {
             /// Does it, and writes the answer.
             pub(super) async fn serve(self, asked: Asked, context: &mut Context<'_>) -> Result<Bytes, Error> {
                 match self {
-                    $(Self::$action(call) => Ok(asked.write(Action::$action.name(), &call.serve(context).await?)),)*
+                    $(Self::$action(call) => Ok(call.serve(context).await?.write(asked, Action::$action.name())),)*
                     Self::GetCallerIdentity => Ok(identity::response(asked, context)),
                 }
             }

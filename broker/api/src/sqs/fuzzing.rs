@@ -4,7 +4,7 @@ use cmq_base::fuzzing::{Target, texts, texts_as_seeds};
 use serde_json::Value;
 
 use super::action::{Action, Call};
-use super::query;
+use super::{json, query};
 
 pub(crate) const CALL: Target = Target { name: "sqs_call", run: call, seeds: || texts_as_seeds(&CALLS) };
 
@@ -24,8 +24,12 @@ const CALLS: [&str; 5] = [
 fn call(input: &[u8]) {
     let [action, body] = texts(input);
     let Some(action) = Action::named(&String::from_utf8_lossy(action)) else { return };
+    let due = Call::read(action, &mut serde_json::Deserializer::from_slice(body));
+    if let Some(quick) = json::quick_call(action, body) {
+        assert_eq!(format!("{:?}", Ok::<_, ()>(quick)), format!("{due:?}"));
+    }
     let refusals = [
-        Call::read(action, &mut serde_json::Deserializer::from_slice(body)).err(),
+        due.err(),
         query::read("", body).and_then(|parameters| Call::read(action, Value::Object(parameters))).err(),
     ];
     // Whatever is refused says something.

@@ -6,7 +6,7 @@ use cmq_admin::access::Identity;
 use cmq_service::Service;
 use serde_json::json;
 
-use super::{Asked, Context, Form, number_as_uuid, query};
+use super::{Asked, Context, Form, Outcome, number_as_uuid, query};
 
 pub(crate) const ACTION: &str = "GetCallerIdentity";
 /// The service in the scope of its signatures.
@@ -25,7 +25,7 @@ pub(super) fn response(asked: Asked, context: &Context<'_>) -> Bytes {
         json!({ "Account": account, "Arn": arn, "UserId": key.map_or(account.as_str(), Key::sender) });
     match asked.form {
         Form::Query => query::answer_in(NAMESPACE, ACTION, &number_as_uuid(asked.id), &result).into(),
-        Form::Json | Form::QueryJson => asked.write(ACTION, &result),
+        Form::Json | Form::QueryJson => result.write(asked, ACTION),
     }
 }
 

@@ -1,66 +1,78 @@
-//! Writes JSON responses. Message bodies are escaped by [`escape::json`], which is faster than serde_json where quotes are frequent.
+//! Reads and writes the JSON form.
 
-use std::io::{self, Write};
+mod reader;
 
-use bytes::Bytes;
-use serde::{Serialize, Serializer};
-use serde_json::ser::Formatter;
+use serde::Serialize;
 
-use super::Form;
+use super::action::{Action, Call};
+use super::error::Error;
 use crate::escape;
 
 /// Enough for the response to a send.
 const FIRST_CAPACITY: usize = 256;
 
+/// Reads what an action is asked with.
+///
+/// # Errors
+/// It is no object, or a member is of another type.
+pub(super) fn call(action: Action, json: &[u8]) -> Result<Call, Error> {
+    quick_call(action, json)
+        .map_or_else(|| Call::read(action, &mut serde_json::Deserializer::from_slice(json)), Ok)
+}
+
+/// None: serde_json must read it.
+pub(super) fn quick_call(action: Action, json: &[u8]) -> Option<Call> {
+    match action {
+        Action::SendMessage => reader::read(json).map(Call::SendMessage),
+        Action::SendMessageBatch => reader::read(json).map(Call::SendMessageBatch),
+        _ => None,
+    }
+}
+
 pub(super) fn json(value: &impl Serialize) -> Vec<u8> {
-    let mut out = Vec::with_capacity(FIRST_CAPACITY);
-    let mut serializer = serde_json::Serializer::with_formatter(&mut out, BytesAsText::default());
-    value.serialize(&mut serializer).expect("memory takes every write, and every key is text");
-    out
+    let mut out = Writer::with_capacity(FIRST_CAPACITY);
+    out.value(value);
+    out.into_bytes()
 }
 
-/// The body of a message in a response of this form.
-#[derive(Debug)]
-pub(super) struct Body(pub(super) Bytes, pub(super) Form);
+/// Writes JSON piece by piece, for a response in which serde_json would look for escapes in dozens of strings that have none.
+pub(super) struct Writer(Vec<u8>);
 
-impl Serialize for Body {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let Self(body, form) = self;
-        match simdutf8::basic::from_utf8(body) {
-            // The other forms go through a `Value`, where bytes would become an array.
-            Ok(_) if *form == Form::Json => to.serialize_bytes(body),
-            Ok(text) => to.serialize_str(text),
-            Err(_) => to.serialize_str(&String::from_utf8_lossy(body)),
+impl Writer {
+    pub(super) fn with_capacity(bytes: usize) -> Self {
+        Self(Vec::with_capacity(bytes))
+    }
+
+    /// Appends text as it is.
+    #[inline]
+    pub(super) fn raw(&mut self, json: &str) -> &mut Self {
+        self.0.extend_from_slice(json.as_bytes());
+        self
+    }
+
+    pub(super) fn value(&mut self, value: &(impl Serialize + ?Sized)) -> &mut Self {
+        serde_json::to_writer(&mut self.0, value).expect("memory takes every write, and every key is text");
+        self
+    }
+
+    /// Appends a long string. That is faster than [`Self::value`] where quotes are frequent.
+    pub(super) fn long_text(&mut self, text: &str) -> &mut Self {
+        escape::json(text.as_bytes(), &mut self.raw("\"").0);
+        self.raw("\"")
+    }
+
+    /// Appends each item, with commas between them.
+    pub(super) fn each<T>(&mut self, items: &[T], write: impl Fn(&mut Self, &T)) -> &mut Self {
+        for (at, item) in items.iter().enumerate() {
+            if at > 0 {
+                self.raw(",");
+            }
+            write(self, item);
         }
+        self
     }
-}
 
-/// Writes bytes, which must be UTF-8, as a string.
-#[derive(Default)]
-struct BytesAsText {
-    escaped: Vec<u8>,
-}
-
-impl Formatter for BytesAsText {
-    fn write_byte_array<W: Write + ?Sized>(&mut self, out: &mut W, text: &[u8]) -> io::Result<()> {
-        self.escaped.clear();
-        self.escaped.reserve(text.len() + text.len() / 4);
-        self.escaped.push(b'"');
-        escape::json(text, &mut self.escaped);
-        self.escaped.push(b'"');
-        out.write_all(&self.escaped)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn bodies_are_written_as_serde_json_writes_strings() {
-        let ascii = Vec::from_iter(0..128);
-        let bodies = [&ascii[..], r#"{"名":"\"a\""}"#.as_bytes(), b"", b"half \xe5\x90"];
-        let expected = serde_json::to_vec(&bodies.map(String::from_utf8_lossy)).unwrap();
-        assert_eq!(json(&bodies.map(|body| Body(body.to_vec().into(), Form::Json))), expected);
+    pub(super) fn into_bytes(self) -> Vec<u8> {
+        self.0
     }
 }

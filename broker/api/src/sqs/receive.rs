@@ -1,21 +1,22 @@
 //! `ReceiveMessage`.
 
+mod response;
+
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use cmq_engine::attributes::{QueueKind, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_service::Service;
 use cmq_service::types::ReceivedMessage;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::Deserialize;
 
 use super::error::Error;
 use super::few::Few;
-use super::json::Body;
-use super::message::{self, Values};
 use super::names;
 use super::send::{checked_id, sequence_number};
 use super::value::Integer;
 use super::{Context, Form, digest, query};
+use response::{Message, Received, SystemAttribute};
 
 const MESSAGES: RangeInclusive<i64> = 1..=10;
 /// Names in one list at most: a long poll keeps them.
@@ -41,36 +42,6 @@ pub(super) struct ReceiveMessage {
 
 /// Names of attributes that a receiver wants to see.
 type Names = Few<String, NAMES_MAX>;
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Received {
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    messages: Vec<Message>,
-}
-
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "PascalCase")]
-struct Message {
-    message_id: String,
-    receipt_handle: String,
-    #[serde(rename = "MD5OfBody")]
-    md5_of_body: String,
-    body: Body,
-    #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "as_map")]
-    attributes: Vec<SystemAttribute>,
-    #[serde(rename = "MD5OfMessageAttributes", skip_serializing_if = "Option::is_none")]
-    md5_of_message_attributes: Option<String>,
-    #[serde(skip_serializing_if = "Values::is_empty")]
-    message_attributes: Values,
-}
-
-/// A name and a value.
-type SystemAttribute = (&'static str, String);
-
-fn as_map<S: Serializer>(attributes: &[SystemAttribute], to: S) -> Result<S::Ok, S::Error> {
-    to.collect_map(attributes.iter().map(|(name, value)| (name, value)))
-}
 
 impl ReceiveMessage {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Received, Error> {
@@ -139,17 +110,18 @@ impl ReceiveMessage {
                 shown.system_attributes(&received, is_fifo, context.service, &context.client.names);
             let mut own = received.head.attributes;
             own.retain(|attribute| shown.names.iter().any(|wanted| is_meant(wanted, &attribute.name)));
+            own.sort_unstable_by(|one, other| one.name.cmp(&other.name));
             Message {
                 message_id: uuids.of(received.id),
                 receipt_handle: received.receipt_handle,
                 md5_of_body,
-                body: Body(received.body, context.form),
+                body: received.body,
                 attributes,
                 md5_of_message_attributes: digest::of_attributes(&own),
-                message_attributes: message::shown(own),
+                message_attributes: own,
             }
         };
-        Ok(Received { messages: received.into_iter().zip(digests).map(message).collect() })
+        Ok(Received(received.into_iter().zip(digests).map(message).collect()))
     }
 }
 

@@ -23,13 +23,13 @@ use std::sync::Arc;
 
 use cmq_access::exchange::TEMPORARY_KEY_PREFIX;
 use cmq_access::{Key, Keys, Policy, Secret, Signed};
-use hmac::Mac;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::http::request::Parts;
 use percent_encoding::percent_decode_str;
 use subtle::ConstantTimeEq;
 
+use super::as_text;
 use super::names::forwarded_prefix;
 use canonical::hex;
 use claim::{ALGORITHM, Claim, Credential, SERVICE};
@@ -139,7 +139,7 @@ pub(crate) fn verify_for(
     let signer = Signer {
         key_id: credential.key_id.to_owned(),
         region: credential.region.to_owned(),
-        signed: claim.is_of_one_attempt().then(|| Signed {
+        signed: claim.is_of_one_attempt.then(|| Signed {
             key: key.tag,
             signature: due.first_chunk().map_or(0, |first| u64::from_le_bytes(*first)),
             timestamp_s: claim.signed_at_s,
@@ -187,7 +187,7 @@ fn matching_signature(
         for payload in [body_hash.as_slice()].into_iter().chain(unsigned) {
             let request = canonical::hash(&Head { path, ..*head }, claim, payload)?;
             let due = sign(secret, credential, &claim.stamp, &request);
-            if bool::from(hex(&due).ct_eq(claim.signature.as_bytes())) {
+            if is_same(&hex(&due), &claim.signature) {
                 return Ok(due);
             }
         }
@@ -208,10 +208,13 @@ pub(crate) fn service<'a>(headers: &'a HeaderMap, query: &'a str) -> Option<&'a 
 /// A part of the credential scope, counted from its end.
 fn scope_part<'a>(headers: &'a HeaderMap, query: &'a str, from_end: usize) -> Option<&'a str> {
     let credential = match headers.get(AUTHORIZATION) {
-        Some(value) => claim::member(value.to_str().ok()?, "Credential")?,
+        Some(value) => claim::members(as_text(value)?, ["Credential"])[0]?,
         None => claim::parameter(query, "X-Amz-Credential")?,
     };
-    let slash = ["/", "%2F", "%2f"].into_iter().find(|slash| credential.contains(slash))?;
+    if credential.contains('/') {
+        return credential.rsplit('/').nth(from_end);
+    }
+    let slash = ["%2F", "%2f"].into_iter().find(|slash| credential.contains(slash))?;
     credential.rsplit(slash).nth(from_end)
 }
 
@@ -227,12 +230,21 @@ pub(crate) fn name_host(head: &mut Parts) {
 
 /// The signature of a request with this hash.
 fn sign(secret: &Secret, credential: &Credential<'_>, stamp: &str, request: &[u8; 32]) -> [u8; 32] {
-    let mut mac = secret.hmac_of_scope(credential.scope);
+    let mut text = Vec::with_capacity(256);
     for line in [ALGORITHM, stamp, credential.scope] {
-        mac.update(line.as_bytes());
-        mac.update(b"\n");
+        text.extend_from_slice(line.as_bytes());
+        text.push(b'\n');
     }
-    mac.chain_update(hex(request)).finalize().into_bytes().into()
+    text.extend_from_slice(&hex(request));
+    secret.sign_in_scope(credential.scope, &text)
+}
+
+/// Compares in constant time, and by words, because `subtle` makes a call for each element.
+fn is_same(due: &[u8; 64], claimed: &str) -> bool {
+    let words = |digits: &[u8; 64]| -> [u64; 8] {
+        std::array::from_fn(|at| u64::from_ne_bytes(digits.as_chunks().0[at]))
+    };
+    claimed.as_bytes().try_into().is_ok_and(|claimed| words(due).ct_eq(&words(claimed)).into())
 }
 
 #[cfg(test)]

@@ -2,18 +2,22 @@
 
 use std::ops::Range;
 
-use hyper::header::{GetAll, HeaderValue};
+use hyper::header::{GetAll, HeaderName, HeaderValue};
 use memchr::memchr2;
 use percent_encoding::{
     AsciiSet, NON_ALPHANUMERIC, percent_decode, percent_encode_byte, utf8_percent_encode,
 };
-use ring::digest::{Context, SHA256};
+use ring::digest::{SHA256, digest};
 
 use super::claim::{Claim, incomplete};
 use super::{Head, Refused};
 
 /// What is written as an escape.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Enough for the canonical request of an SDK, with a session token.
+const FIRST_CAPACITY: usize = 1 << 10;
+const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
 
 const UNSIGNED_BODY: Refused = incomplete(
     "X-Amz-Content-SHA256",
@@ -29,59 +33,54 @@ const HEADER_OF_URL: Refused = incomplete(
 );
 
 /// SHA-256 by `ring`, which unlike `sha2` has SIMD code for processors without SHA instructions.
-struct Sha256(Context);
+fn sha256(bytes: &[u8]) -> [u8; 32] {
+    digest(&SHA256, bytes).as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
 
-impl Sha256 {
-    fn new() -> Self {
-        Self(Context::new(&SHA256))
-    }
+/// A canonical request. It is hashed in one piece, which costs much less than forty small ones.
+struct Canonical(Vec<u8>);
 
-    fn update(&mut self, bytes: impl AsRef<[u8]>) {
-        self.0.update(bytes.as_ref());
-    }
-
-    fn finalize(self) -> [u8; 32] {
-        self.0.finish().as_ref().try_into().expect("SHA-256 has 32 bytes")
+impl Canonical {
+    fn add(&mut self, bytes: impl AsRef<[u8]>) {
+        self.0.extend_from_slice(bytes.as_ref());
     }
 }
 
 /// The SHA-256 of the body, in hex digits.
 pub(super) fn body_hash(head: &Head<'_>, body: &[u8]) -> Result<[u8; 64], Refused> {
-    let mut hash = Sha256::new();
-    hash.update(body);
-    let body_hash = hex(&hash.finalize());
+    let body_hash = hex(&sha256(body));
     // The signature would not be right anyway: this is for who wonders why.
-    if head.headers.get("x-amz-content-sha256").is_some_and(|said| said.as_bytes() != body_hash) {
+    if head.headers.get(CONTENT_HASH).is_some_and(|said| said.as_bytes() != body_hash) {
         return Err(UNSIGNED_BODY);
     }
     Ok(body_hash)
 }
 
-/// The SHA-256 of the canonical request. Only the parameters are put together in memory, for they must be sorted.
+/// The SHA-256 of the canonical request.
 pub(super) fn hash(head: &Head<'_>, claim: &Claim<'_>, body_hash: &[u8]) -> Result<[u8; 32], Refused> {
-    let mut hash = Sha256::new();
-    hash.update(head.method);
-    hash.update("\n");
-    add_path(&mut hash, head.path);
-    hash.update("\n");
-    add_parameters(&mut hash, head.query, claim.is_presigned);
-    hash.update("\n");
-    for name in claim.signed_headers.split(';') {
+    let mut request = Canonical(Vec::with_capacity(FIRST_CAPACITY));
+    request.add(head.method);
+    request.add("\n");
+    add_path(&mut request, head.path);
+    request.add("\n");
+    add_parameters(&mut request, head.query, claim.is_presigned);
+    request.add("\n");
+    for name in claim.signed_names() {
         let values = head.headers.get_all(name);
         if values.iter().next().is_none() {
             return Err(if claim.is_presigned { HEADER_OF_URL } else { LOST_HEADER });
         }
-        add_header(&mut hash, name, &values);
+        add_header(&mut request, name, &values);
     }
     for part in ["\n", &claim.signed_headers, "\n"] {
-        hash.update(part);
+        request.add(part);
     }
-    hash.update(body_hash);
-    Ok(hash.finalize())
+    request.add(body_hash);
+    Ok(sha256(&request.0))
 }
 
 /// The path without `.`, `..` and doubled slashes, and with its escapes escaped once more.
-fn add_path(hash: &mut Sha256, path: &str) {
+fn add_path(request: &mut Canonical, path: &str) {
     let mut parts = Vec::new();
     for part in path.split('/') {
         match part {
@@ -93,16 +92,16 @@ fn add_path(hash: &mut Sha256, path: &str) {
         }
     }
     for part in &parts {
-        hash.update("/");
-        utf8_percent_encode(part, ESCAPED).for_each(|text| hash.update(text));
+        request.add("/");
+        utf8_percent_encode(part, ESCAPED).for_each(|text| request.add(text));
     }
     if parts.is_empty() || path.ends_with('/') {
-        hash.update("/");
+        request.add("/");
     }
 }
 
 /// The parameters by name, then by value, all escaped in the same way.
-fn add_parameters(hash: &mut Sha256, query: &str, is_presigned: bool) {
+fn add_parameters(request: &mut Canonical, query: &str, is_presigned: bool) {
     if query.is_empty() {
         return;
     }
@@ -122,10 +121,10 @@ fn add_parameters(hash: &mut Sha256, query: &str, is_presigned: bool) {
     pairs.sort_unstable_by(|one, other| texts(one).cmp(&texts(other)));
     for (at, pair) in pairs.iter().enumerate() {
         let (name, value) = texts(pair);
-        hash.update(if at == 0 { "" } else { "&" });
-        hash.update(name);
-        hash.update("=");
-        hash.update(value);
+        request.add(if at == 0 { "" } else { "&" });
+        request.add(name);
+        request.add("=");
+        request.add(value);
     }
 }
 
@@ -146,30 +145,28 @@ fn escape_again(text: &mut Vec<u8>, encoded: &str) {
 }
 
 /// A line with all values of a header. Runs of blanks count as one.
-fn add_header(hash: &mut Sha256, name: &str, values: &GetAll<'_, HeaderValue>) {
-    hash.update(name);
+fn add_header(request: &mut Canonical, name: &str, values: &GetAll<'_, HeaderValue>) {
+    request.add(name);
     for (at, value) in values.iter().enumerate() {
-        hash.update(if at == 0 { ":" } else { "," });
+        request.add(if at == 0 { ":" } else { "," });
         // Most values have no blank, and a session token has hundreds of bytes.
         if memchr2(b' ', b'\t', value.as_bytes()).is_none() {
-            hash.update(value);
+            request.add(value);
             continue;
         }
         let words =
             value.as_bytes().split(|byte| matches!(byte, b' ' | b'\t')).filter(|word| !word.is_empty());
         for (at, word) in words.enumerate() {
-            hash.update(if at == 0 { "" } else { " " });
-            hash.update(word);
+            request.add(if at == 0 { "" } else { " " });
+            request.add(word);
         }
     }
-    hash.update("\n");
+    request.add("\n");
 }
 
 /// In lower case, as signatures have it.
 pub(super) fn hex(hash: &[u8; 32]) -> [u8; 64] {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    std::array::from_fn(|at| {
-        let byte = hash[at / 2];
-        DIGITS[usize::from(if at % 2 == 0 { byte >> 4 } else { byte & 0xf })]
-    })
+    let pairs = hash.map(|byte| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 0xf)]]);
+    pairs.as_flattened().try_into().expect("two digits for each byte")
 }

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use hyper::header::{AUTHORIZATION, DATE};
-use memchr::memchr2_iter;
+use hyper::header::{AUTHORIZATION, DATE, HeaderName};
+use memchr::{memchr_iter, memchr2_iter};
 use percent_encoding::percent_decode_str;
 use time::PrimitiveDateTime;
 use time::format_description::BorrowedFormatItem;
@@ -12,13 +12,13 @@ use time::macros::format_description;
 
 use super::{EXPIRES_SECONDS_MAX, Head, Refused};
 use crate::sqs::value::is_word;
+use crate::sqs::{TARGET, as_text};
 
 pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 pub(super) const SERVICE: &str = "sqs";
 /// What ends a scope.
 pub(super) const TERMINATOR: &str = "aws4_request";
-/// The header that names the action of a JSON call.
-const TARGET: &str = "x-amz-target";
+const AMZ_DATE: HeaderName = HeaderName::from_static("x-amz-date");
 const STAMP: &[BorrowedFormatItem<'_>] = format_description!("[year][month][day]T[hour][minute][second]Z");
 const REGION_CHARS_MAX: usize = 64;
 /// Characters of a time stamp that are its day.
@@ -56,47 +56,55 @@ pub(super) struct Claim<'a> {
     expires_s: Option<u64>,
     /// Whether the signature is in the URL.
     pub(super) is_presigned: bool,
+    /// Whether no other call has the same signature, not even the same one when it is tried again.
+    pub(super) is_of_one_attempt: bool,
 }
 
 impl<'a> Claim<'a> {
     /// Finds the signature in the header, or else among the parameters.
     pub(super) fn read(head: &Head<'a>) -> Result<Self, Refused> {
-        let claim = match head.headers.get(AUTHORIZATION) {
-            Some(value) => Self::of_header(head, value.to_str().map_err(|_| WRONG_CREDENTIAL)?),
+        let mut claim = match head.headers.get(AUTHORIZATION) {
+            Some(value) => Self::of_header(head, as_text(value).ok_or(WRONG_CREDENTIAL)?),
             None => Self::of_parameters(head.query),
         }?;
-        let is_in_order = claim.signed_headers.split(';').is_sorted_by(|one, next| one < next)
-            && !claim.signed_headers.bytes().any(|character| character.is_ascii_uppercase());
+        let names = Vec::from_iter(claim.signed_names());
+        let has_capitals =
+            claim.signed_headers.bytes().fold(false, |found, it| found | it.is_ascii_uppercase());
+        let is_in_order = names.is_sorted_by(|one, next| one < next) && !has_capitals;
+        let covers = |name| names.contains(&name);
         // Without the target, a signed call could be turned into another one.
-        let covers_target = claim.covers(TARGET) || !head.headers.contains_key(TARGET);
-        if !(is_in_order && claim.covers("host") && covers_target) {
+        let covers_target = covers("x-amz-target") || !head.headers.contains_key(TARGET);
+        if !(is_in_order && covers("host") && covers_target) {
             return Err(WRONG_HEADERS);
         }
+        claim.is_of_one_attempt = covers("amz-sdk-invocation-id") && covers("amz-sdk-request");
         Ok(claim)
     }
 
     fn of_header(head: &Head<'a>, value: &'a str) -> Result<Self, Refused> {
-        if value.split(' ').next() != Some(ALGORITHM) {
+        if !value.strip_prefix(ALGORITHM).is_some_and(|rest| rest.is_empty() || rest.starts_with(' ')) {
             return Err(WRONG_ALGORITHM);
         }
         // The signature of a presigned URL would be right here too, and would outlive the URL.
         if form_urlencoded::parse(head.query.as_bytes()).any(|(name, _)| name == "X-Amz-Expires") {
             return Err(incomplete("X-Amz-Expires", "left out where the signature is in a header"));
         }
-        let find = |name, or| member(value, name).map(Cow::Borrowed).ok_or(or);
-        let (stamp, signed_at_s) = match head.headers.get("x-amz-date") {
+        let [credential, signed_headers, signature] =
+            members(value, ["Credential", "SignedHeaders", "Signature"]);
+        let (stamp, signed_at_s) = match head.headers.get(AMZ_DATE) {
             Some(stamp) => read_stamp(Cow::Borrowed(stamp.to_str().map_err(|_| WRONG_DATE)?)),
             None => head.headers.get(DATE).and_then(|date| date.to_str().ok()).and_then(stamp_of_date),
         }
         .ok_or(WRONG_DATE)?;
         Ok(Self {
-            credential: find("Credential", WRONG_CREDENTIAL)?,
-            signed_headers: find("SignedHeaders", WRONG_HEADERS)?,
-            signature: find("Signature", WRONG_SIGNATURE)?,
+            credential: credential.ok_or(WRONG_CREDENTIAL)?.into(),
+            signed_headers: signed_headers.ok_or(WRONG_HEADERS)?.into(),
+            signature: signature.ok_or(WRONG_SIGNATURE)?.into(),
             stamp,
             signed_at_s,
             expires_s: None,
             is_presigned: false,
+            is_of_one_attempt: false,
         })
     }
 
@@ -123,16 +131,12 @@ impl<'a> Claim<'a> {
             signed_at_s,
             expires_s,
             is_presigned: true,
+            is_of_one_attempt: false,
         })
     }
 
-    pub(super) fn covers(&self, header: &str) -> bool {
-        self.signed_headers.split(';').any(|name| name == header)
-    }
-
-    /// Whether no other call has the same signature, not even the same one when it is tried again.
-    pub(super) fn is_of_one_attempt(&self) -> bool {
-        self.covers("amz-sdk-invocation-id") && self.covers("amz-sdk-request")
+    pub(super) fn signed_names(&self) -> impl Iterator<Item = &str> {
+        split(&self.signed_headers, memchr_iter(b';', self.signed_headers.as_bytes()))
     }
 
     /// Whose signature it is said to be.
@@ -184,15 +188,24 @@ pub(super) fn is_region(text: &str) -> bool {
     is_word(text, REGION_CHARS_MAX)
 }
 
-/// A member of an authorization header.
-pub(super) fn member<'a>(authorization: &'a str, name: &str) -> Option<&'a str> {
-    // Every signed request is searched four times, and `str::split` decodes each character.
+/// The first member of each name in an authorization header.
+pub(super) fn members<'a, const N: usize>(authorization: &'a str, names: [&str; N]) -> [Option<&'a str>; N] {
+    let mut values = [None; N];
+    for member in split(authorization, memchr2_iter(b' ', b',', authorization.as_bytes())) {
+        for (value, name) in values.iter_mut().zip(names) {
+            *value = value.or_else(|| member.strip_prefix(name)?.strip_prefix('='));
+        }
+        if values.iter().all(Option::is_some) {
+            break;
+        }
+    }
+    values
+}
+
+/// The parts between the places of ASCII separators. `str::split` takes several times as long.
+fn split(text: &str, separators: impl Iterator<Item = usize>) -> impl Iterator<Item = &str> {
     let mut start = 0;
-    memchr2_iter(b' ', b',', authorization.as_bytes()).chain([authorization.len()]).find_map(|end| {
-        let member = &authorization[start..end];
-        start = end + 1;
-        member.strip_prefix(name)?.strip_prefix('=')
-    })
+    separators.chain([text.len()]).map(move |end| &text[std::mem::replace(&mut start, end + 1)..end])
 }
 
 /// The value of a parameter, with its escapes.

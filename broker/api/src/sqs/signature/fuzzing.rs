@@ -33,7 +33,7 @@ fn signature(input: &[u8]) {
 fn signed_rightly(request: &Request) -> Option<HeaderValue> {
     let head = request.head(SIGNED_AT_S);
     let claim = Claim::read(&head).ok()?;
-    if claim.is_presigned || claim.covers(AUTHORIZATION.as_str()) {
+    if claim.is_presigned || claim.signed_names().any(|name| name == AUTHORIZATION) {
         return None;
     }
     let credential = claim.credential(super::SERVICE).ok()?;

@@ -155,6 +155,19 @@ fn a_url_that_signs_the_headers_of_a_json_call_is_told_what_works() {
 }
 
 #[test]
+fn every_digit_of_a_signature_counts() {
+    let signature = &JSON.split_once("Signature=").unwrap().1[..64];
+    let changed = (0..64).map(|at| format!("{}g{}", &signature[..at], &signature[at + 1..]));
+    for other in changed.chain([format!("{signature}0"), signature[..56].to_owned()]) {
+        assert_eq!(
+            verdict(&altered(JSON, signature, &other)),
+            Err(Refused::SignatureDoesNotMatch),
+            "{other}"
+        );
+    }
+}
+
+#[test]
 fn another_secret_signs_nothing() {
     let keys = access::keys_of([("AKIDexample", "example-secret-kez")]);
     let request = Request::read(JSON.as_bytes()).unwrap();
