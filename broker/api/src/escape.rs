@@ -1,10 +1,12 @@
 //! Escaping of text for JSON and XML.
 //!
-//! Bodies are most of what a busy broker writes. Some have nothing to escape, but most are JSON, with a quote every few bytes. So a
-//! block of text is either copied whole, or goes through a table without a branch that the processor would have to guess.
+//! Bodies are most of what a busy broker writes. Some have nothing to escape, but most are JSON, with a quote every few bytes. So the
+//! bytes to escape are found for a whole block at once, and the text between them is moved by copies of a fixed size, which need no call.
 
-/// Bytes of text that are looked at together.
-const BLOCK_BYTES: usize = 64;
+use wide::u8x16;
+
+/// Bytes of text that are looked at together, one for each bit of a mask.
+const BLOCK_BYTES: usize = u64::BITS as usize;
 /// Room for what a byte becomes.
 const ESCAPE_BYTES: usize = 8;
 
@@ -19,7 +21,14 @@ pub(super) fn json(text: &[u8], out: &mut Vec<u8>) {
         .with(b'\t', br"\t")
         .with(0x08, br"\b")
         .with(0x0c, br"\f");
-    TABLE.write(text, |byte| byte < b' ' || byte == b'"' || byte == b'\\', out);
+    TABLE.write(text, special_in_json, out);
+}
+
+/// Sets all bits of the bytes that a JSON string cannot hold as they are.
+#[inline]
+pub(super) fn special_in_json(bytes: u8x16) -> u8x16 {
+    let all = u8x16::splat;
+    bytes.simd_eq(all(b'"')) | bytes.simd_eq(all(b'\\')) | bytes.min(all(b' ' - 1)).simd_eq(bytes)
 }
 
 /// Appends UTF-8 as it stands between two tags. It must have only characters that XML allows.
@@ -31,8 +40,11 @@ pub(super) fn xml(text: &[u8], out: &mut Vec<u8>) {
         .with(b'"', b"&quot;")
         // A parser makes a line feed of a carriage return that is not escaped. Some JavaScript SDKs decode only this spelling.
         .with(b'\r', b"&#xD;");
-    // Not `matches!`: that becomes a test of bits, for which there are no vector instructions.
-    let changes = |byte| b"&<>\"\r".iter().fold(false, |found, special| found | (byte == *special));
+    let changes = |bytes: u8x16| {
+        b"&<>\"\r"
+            .iter()
+            .fold(u8x16::splat(0), |found, special| found | bytes.simd_eq(u8x16::splat(*special)))
+    };
     TABLE.write(text, changes, out);
 }
 
@@ -69,21 +81,34 @@ impl Table {
         self
     }
 
-    /// `changes` is true for each byte that has an escape.
-    fn write(&self, text: &[u8], changes: impl Fn(u8) -> bool, out: &mut Vec<u8>) {
-        let mut escaped = [0; ESCAPE_BYTES * BLOCK_BYTES];
+    /// `changes` sets all bits of each byte that has an escape. A space has none.
+    fn write(&self, text: &[u8], changes: impl Fn(u8x16) -> u8x16, out: &mut Vec<u8>) {
+        // Both have room for a copy that begins at their last byte.
+        let (mut padded, mut escaped) = ([b' '; 2 * BLOCK_BYTES], [0; (ESCAPE_BYTES + 1) * BLOCK_BYTES]);
         for block in text.chunks(BLOCK_BYTES) {
-            // Without a way out before the end, compilers make this a few vector instructions.
-            if !block.iter().fold(false, |found, byte| found | changes(*byte)) {
+            if block.len() == BLOCK_BYTES {
+                padded[..BLOCK_BYTES].copy_from_slice(block);
+            } else {
+                padded[..block.len()].copy_from_slice(block);
+                padded[block.len()..].fill(b' ');
+            }
+            let masks = padded[..BLOCK_BYTES].as_chunks().0.iter().map(|part| changes(u8x16::from(*part)));
+            let mut mask = masks.rev().fold(0, |mask, part| mask << 16 | u64::from(part.to_bitmask() as u16));
+            if mask == 0 {
                 out.extend_from_slice(block);
                 continue;
             }
-            let mut length = 0;
-            for byte in block.iter().map(|byte| usize::from(*byte)) {
-                escaped[length..length + ESCAPE_BYTES].copy_from_slice(&self.escapes[byte]);
-                length += usize::from(self.lengths[byte]);
+            let (mut read, mut written) = (0, 0);
+            loop {
+                let at = block.len().min(mask.trailing_zeros() as usize);
+                escaped[written..written + BLOCK_BYTES].copy_from_slice(&padded[read..read + BLOCK_BYTES]);
+                written += at - read;
+                let Some(byte) = block.get(at).map(|byte| usize::from(*byte)) else { break };
+                escaped[written..written + ESCAPE_BYTES].copy_from_slice(&self.escapes[byte]);
+                written += usize::from(self.lengths[byte]);
+                (read, mask) = (at + 1, mask & (mask - 1));
             }
-            out.extend_from_slice(&escaped[..length]);
+            out.extend_from_slice(&escaped[..written]);
         }
     }
 }

@@ -8,6 +8,8 @@ use std::fmt;
 use serde::de::{self, Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use wide::u8x16;
 
+use crate::escape::special_in_json;
+
 /// Objects and arrays inside each other. A batch with attributes has five.
 const DEPTH_MAX: u8 = 8;
 /// Bytes of a string that are looked at together.
@@ -239,10 +241,7 @@ fn block(json: &[u8]) -> [u8; BLOCK_BYTES] {
 /// How many bytes come before the first quote, backslash or control character.
 #[inline]
 fn plain_bytes(block: &[u8; BLOCK_BYTES]) -> usize {
-    let (bytes, all) = (u8x16::from(*block), u8x16::splat);
-    let special =
-        bytes.simd_eq(all(b'"')) | bytes.simd_eq(all(b'\\')) | bytes.min(all(b' ' - 1)).simd_eq(bytes);
-    (special.to_bitmask() as u16).trailing_zeros() as usize
+    (special_in_json(u8x16::from(*block)).to_bitmask() as u16).trailing_zeros() as usize
 }
 
 #[cfg(test)]
