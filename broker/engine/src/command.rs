@@ -292,7 +292,7 @@ impl NewMessage {
 }
 
 impl DeliveryId {
-    fn encode(&self, out: &mut Writer) {
+    pub(crate) fn encode(&self, out: &mut Writer) {
         out.int(u64::from(self.queue.queue.0))
             .int(u64::from(self.queue.epoch))
             .int(self.lane.0)
@@ -300,7 +300,7 @@ impl DeliveryId {
             .int(u64::from(self.generation));
     }
 
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(Self {
             queue: QueueEpoch { queue: QueueId(from.int32()?), epoch: from.int32()? },
             lane: LaneId(from.int()?),

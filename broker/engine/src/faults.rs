@@ -1,6 +1,10 @@
 //! Bugs put in on purpose, so that tests can prove that the simulator finds them. Without the feature `test-faults` every
 //! question here is a constant `false`.
 
+mod disks;
+
+pub use disks::DiskFault;
+
 /// Makes the type and its list together, so that no bug is left out of the search.
 macro_rules! faults {
     ($($(#[$doc:meta])* $name:ident,)*) => {

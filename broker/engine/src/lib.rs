@@ -25,6 +25,7 @@ pub mod memory;
 pub mod message;
 pub mod outcome;
 mod queue;
+pub mod release;
 pub mod retention;
 pub mod row;
 pub mod shard;

@@ -21,6 +21,7 @@ mod operate;
 mod pack;
 mod receive;
 mod redrive;
+mod release;
 mod remains;
 mod rows;
 mod salvage;

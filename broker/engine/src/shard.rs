@@ -11,6 +11,7 @@ mod follow;
 mod headroom;
 mod ledger;
 mod queues;
+mod release;
 mod retention;
 mod rows;
 mod salvage;
@@ -243,6 +244,11 @@ impl Shard {
                 Outcome::Handled(handled.unwrap_or(Handled::Missing))
             }
         };
+        self.conclude(outcome)
+    }
+
+    /// Ends a command or a release, and enters its outcome in the state hash.
+    fn conclude(&mut self, outcome: Outcome) -> (Outcome, Effects) {
         self.finish_moves();
         self.settle_floors();
         let effects = std::mem::take(&mut self.prepared.effects);

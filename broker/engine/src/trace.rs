@@ -33,6 +33,8 @@ pub enum Step {
     Received(DeliveryId, u32),
     /// Hidden for so many milliseconds by its receiver; 0: given back.
     Hidden(DeliveryId, u64),
+    /// Its receive reached nobody, and does not count. True: that has made it ready.
+    Released(DeliveryId, bool),
     /// Its lease ran out.
     TimedOut,
     /// Deleted by its receiver.

@@ -133,9 +133,14 @@ impl RaftNode {
         self.raw.raft.raft_log.committed
     }
 
+    /// The index up to which the log is on this disk.
+    pub(crate) fn persisted_index(&self) -> u64 {
+        self.raw.raft.raft_log.persisted
+    }
+
     /// The index up to which entries can be applied: they are committed, and on this disk.
     pub(crate) fn applicable(&self) -> u64 {
-        self.committed().min(self.raw.raft.raft_log.persisted)
+        self.committed().min(self.persisted_index())
     }
 
     pub(crate) fn applied(&self) -> LogId {
@@ -156,7 +161,7 @@ impl RaftNode {
         self.raw.raft.uncommitted_size()
     }
 
-    /// Appends an entry as leader. Returns false if Raft dropped it.
+    /// Appends an entry as leader, or passes it to the leader. Returns false if Raft dropped it.
     pub(crate) fn propose(&mut self, data: Vec<u8>, random: &mut Random) -> Result<bool, Fatal> {
         match self.drive(random, |raw| raw.propose(Vec::new(), data)) {
             Ok(()) => Ok(true),

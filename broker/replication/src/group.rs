@@ -9,6 +9,7 @@ mod bodies;
 mod leadership;
 mod propose;
 mod ready;
+mod releases;
 mod speculation;
 
 use std::fmt;
@@ -35,6 +36,7 @@ use crate::membership::Membership;
 use crate::membership::placement::Placement;
 use crate::requests::proposer::Proposer;
 use crate::requests::reads::Rounds;
+use crate::requests::releases::Releases;
 use crate::shared::Shared;
 use crate::snapshot::receiver::SnapshotReceiver;
 use crate::snapshot::sender::SnapshotSender;
@@ -51,6 +53,7 @@ pub(crate) struct Group<T> {
     pipeline: ReadyPipeline,
     proposer: Proposer<T>,
     rounds: Rounds,
+    releases: Releases,
     /// What this follower has appended since the driver last looked.
     arrivals: speculation::Arrivals,
 
@@ -89,6 +92,7 @@ impl<T: Token> Group<T> {
             pipeline: ReadyPipeline::default(),
             proposer: Proposer::new(),
             rounds: shared.barrier.new_rounds(),
+            releases: Releases::default(),
             arrivals: speculation::Arrivals::new(),
             machine: Machine::read(log.prefix(), &**store, &config.engines)?,
             pages: PageCache::default(),

@@ -17,6 +17,7 @@ use cmq_engine::codec::DecodeError;
 use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_engine::message::{BodyRef, QueueEpoch};
+use cmq_engine::release::Release;
 use cmq_engine::row::RowKey;
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
 use cmq_storage::offline::{Gap, Image};
@@ -242,11 +243,11 @@ impl GroupImage {
                 Ok(body)
             })?;
             if entry::has_commands(&read) {
-                let (decoded, _) = entry::decode(&read.data, self.id, index)?;
+                let (decoded, releases, _) = entry::decode_whole(&read.data, self.id, index)?;
                 // An entry that ends half-way has bodies too.
                 self.last = (index, read.term);
                 if applies {
-                    self.apply(&decoded, index, image)?;
+                    self.apply(&decoded, &releases, index, image)?;
                 }
             } else if read.get_entry_type() != EntryType::EntryNormal {
                 let change = entry::change_of_members(&read, self.id)?;
@@ -266,7 +267,13 @@ impl GroupImage {
         }
     }
 
-    fn apply(&mut self, entry: &entry::Entry, index: u64, image: &Image) -> Result<(), StoreError> {
+    fn apply(
+        &mut self,
+        entry: &entry::Entry,
+        releases: &[Release],
+        index: u64,
+        image: &Image,
+    ) -> Result<(), StoreError> {
         let prefix = self.prefix();
         let mut first = BodyRef { index, position: 0 };
         match (&entry.commands, &mut self.machine) {
@@ -297,6 +304,8 @@ impl GroupImage {
                     self.finished.extend(effects.dead_bodies);
                     first.position += command.bodies() as u16;
                 }
+                let closed = releases.iter().flat_map(|release| shard.release(release).closed_chunks);
+                self.closed.extend(closed.map(|(key, row)| (key, Bytes::from(row))));
             }
             _ => {}
         }

@@ -11,6 +11,7 @@ pub mod pending;
 pub(crate) mod proposer;
 pub(crate) mod reads;
 pub(crate) mod receives;
+pub(crate) mod releases;
 pub(crate) mod share;
 mod sizes;
 pub mod waiters;

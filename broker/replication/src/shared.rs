@@ -119,7 +119,7 @@ impl<T: Token> Shared<T> {
     /// Tells a local client that its request did not take effect, or that the outcome is unknown.
     pub(crate) fn fail(&mut self, caller: Caller<T>, reply: Reply) {
         match caller {
-            Caller::Own | Caller::Elsewhere(_) => {}
+            Caller::Own | Caller::Gone | Caller::Elsewhere(_) => {}
             Caller::Client(token) => self.reply(token, reply),
             // It took nothing, and its client has only asked to wait.
             Caller::Receive(waiter) if waiter.speculates_until_ms.is_some() && reply != Reply::Unknown => {
@@ -136,7 +136,7 @@ impl<T: Token> Shared<T> {
     /// Has a local request routed again that certainly did not take effect.
     pub(crate) fn reroute(&mut self, call: Call<T>) {
         match call.caller {
-            Caller::Own | Caller::Elsewhere(_) => {}
+            Caller::Own | Caller::Gone | Caller::Elsewhere(_) => {}
             Caller::Client(_) => self.forwarder.reroute(call),
             Caller::Receive(waiter) => {
                 self.receives.release(&waiter);

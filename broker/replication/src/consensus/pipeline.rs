@@ -120,10 +120,16 @@ impl ReadyPipeline {
 }
 
 /// Such messages need not wait for entries to be synced. Otherwise a slow disk would depose leaders, and each read would cost a sync.
+/// Pre-votes bind nobody, and two that waited for syncs would cross and split the vote.
 fn promises_no_entries(message: &Message) -> bool {
     matches!(
         message.get_msg_type(),
-        MessageType::MsgHeartbeatResponse | MessageType::MsgReadIndex | MessageType::MsgReadIndexResp
+        MessageType::MsgHeartbeatResponse
+            | MessageType::MsgReadIndex
+            | MessageType::MsgReadIndexResp
+            | MessageType::MsgPropose
+            | MessageType::MsgRequestPreVote
+            | MessageType::MsgRequestPreVoteResponse
     )
 }
 

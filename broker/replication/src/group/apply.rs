@@ -45,13 +45,16 @@ impl<T: Token> Group<T> {
             }
             self.checkpointer.changed(shared.now_ms());
         } else if !committed.data.is_empty() {
+            let mut releases = Vec::new();
             let (stamp_ms, commands, bodies, callers) = match own {
                 // What this node wrote it need not read again.
                 Some(Proposal { stamp_ms, commands, callers, .. }) => {
                     (stamp_ms, commands, entry::bodies(&committed.data, self.id, committed.index)?, callers)
                 }
                 None => {
-                    let (entry, bodies) = entry::decode(&committed.data, self.id, committed.index)?;
+                    let (entry, bodies);
+                    (entry, releases, bodies) =
+                        entry::decode_whole(&committed.data, self.id, committed.index)?;
                     let callers =
                         shared.forwarder.settle_entry(self.raft.node(), &entry.calls, entry.commands.len());
                     (entry.stamp_ms, entry.commands, bodies, callers)
@@ -63,6 +66,8 @@ impl<T: Token> Group<T> {
                         local::keep(bodies, &commands, committed.index, &self.raft, &mut shared.batch)?;
                     let bodies = (kept, committed.data.len());
                     self.apply_shard(&commands, stamp_ms, committed.index, bodies, callers, shared)?;
+                    self.apply_releases(&releases, committed.index, shared);
+                    self.report_trace(committed.index, shared);
                 }
                 Commands::Catalogue(commands) => {
                     self.apply_catalogue(&commands, stamp_ms, callers, shared);
@@ -177,15 +182,23 @@ impl<T: Token> Group<T> {
             }
             // Before the effects, which may let go of bodies that this very entry handed out.
             if let Some(caller) = callers.next() {
-                self.answer(caller, outcome, shared)?;
+                self.answer(caller, command, outcome, shared)?;
             }
             self.take_effects(effects, index, shared);
         }
+        Ok(())
+    }
+
+    fn report_trace(&mut self, index: u64, shared: &mut Shared<T>) {
         let events = self.machine.shard_mut().map(|shard| shard.trace().take()).unwrap_or_default();
         if !events.is_empty() {
-            shared.tracing.report(Report::Applied { shard: self.id, index, is_leader: is_counting, events });
+            shared.tracing.report(Report::Applied {
+                shard: self.id,
+                index,
+                is_leader: self.is_serving(),
+                events,
+            });
         }
-        Ok(())
     }
 
     /// A body is worth its memory when it will be handed out soon.
@@ -242,9 +255,22 @@ impl<T: Token> Group<T> {
         effects.woken.into_iter().for_each(|queue| shared.receives.wake(queue));
     }
 
-    fn answer(&mut self, caller: Caller<T>, outcome: Outcome, shared: &mut Shared<T>) -> Result<(), Fatal> {
+    fn answer(
+        &mut self,
+        caller: Caller<T>,
+        command: &Command,
+        outcome: Outcome,
+        shared: &mut Shared<T>,
+    ) -> Result<(), Fatal> {
         match caller {
             Caller::Own => {}
+            Caller::Gone => {
+                if let (Command::Receive { attempt, .. }, Outcome::Received { deliveries, .. }) =
+                    (command, outcome)
+                {
+                    self.release(&deliveries, *attempt);
+                }
+            }
             Caller::Elsewhere(CallId { node, .. }) => {
                 if let Outcome::Received { deliveries, .. } = outcome
                     && !deliveries.is_empty()

@@ -1,7 +1,7 @@
 //! Gets bodies to where they are needed: to a client, to a witness, or to a new holder.
 
 use bytes::Bytes;
-use cmq_engine::faults::{self, Fault};
+use cmq_engine::faults::{self, DiskFault, Fault};
 use cmq_engine::message::BodyRef;
 use cmq_engine::outcome::Delivery;
 use cmq_storage::{StoreError, Tree};
@@ -125,8 +125,9 @@ impl<T: Token> Group<T> {
             shared.receives.retry(waiter);
             return Ok(());
         }
-        if rows.iter().any(Bytes::is_empty) {
-            // Without the finished ones, the rest might be out of order.
+        // Without the finished ones, the rest might be out of order.
+        if rows.iter().any(Bytes::is_empty) || waiter.token.is_gone() {
+            self.release(&deliveries, waiter.attempt);
             shared.reply(waiter.token, Reply::Unknown);
             return Ok(());
         }
@@ -134,6 +135,9 @@ impl<T: Token> Group<T> {
             Ok(received) => received,
             Err(error) => return self.read_elsewhere(error, waiter, deliveries, shared),
         };
+        if DiskFault::SeenLeaseReleased.is_active() {
+            self.release(&deliveries, waiter.attempt);
+        }
         shared.receives.wake(waiter.queue);
         // A turn that reads many bodies takes milliseconds. Meanwhile other cores can write the first responses.
         shared.out.replies.extend(waiter.token.answer_early(Reply::Received(received)));
@@ -173,7 +177,8 @@ impl<T: Token> Group<T> {
         for read in self.remote_reads.take_overdue(now_ms) {
             let token = match read {
                 RemoteRead::Browse(token) => token,
-                RemoteRead::Receive(waiter, _) => {
+                RemoteRead::Receive(waiter, deliveries) => {
+                    self.release(&deliveries, waiter.attempt);
                     self.lag.miss_bodies(self.raft.term(), now_ms);
                     waiter.token
                 }

@@ -3,6 +3,7 @@
 //! ```text
 //! data    format u8 | header bytes u32 | crc32c of the header u32 | header | a length u32 for each body | bodies
 //! header  stamp | engine version | number of commands | commands | number of calls | position, node, number of each call
+//!         only if there are any: | number of releases | releases
 //! body    see [`crate::bodies::body`]
 //! ```
 //! A body of length 0 is one that is not needed any more: whoever still has to replay the entry will also replay the
@@ -14,6 +15,7 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
 use cmq_engine::limits::ENTRY_BODIES_MAX;
+use cmq_engine::release::Release;
 use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_storage::StoreError;
 use raft::eraftpb;
@@ -135,6 +137,14 @@ pub fn encode(
     data
 }
 
+/// Writes an entry without commands that takes deliveries back. Any replica may propose it, so its stamp may be old, and is not used.
+pub(crate) fn encode_releases(stamp_ms: u64, engine_version: u32, releases: &[Release]) -> Vec<u8> {
+    let (mut header, mut data) = (Writer::default(), Vec::new());
+    header.int(stamp_ms).int(u64::from(engine_version)).int(0).int(0).list(releases, Release::encode);
+    put_header(&mut data, &header.bytes);
+    data
+}
+
 fn put_header(data: &mut Vec<u8>, header: &[u8]) {
     data.put_u8(FORMAT);
     data.put_u32(header.len() as u32);
@@ -178,7 +188,7 @@ fn begin_header<'a>(head: &'a [u8], at: At) -> Result<(u64, u32, Reader<'a>), St
     Ok((stamp_ms, engine_version, from))
 }
 
-fn decode_header(head: &[u8], at: At) -> Result<Entry, StoreError> {
+fn decode_header(head: &[u8], at: At) -> Result<(Entry, Vec<Release>), StoreError> {
     let (stamp_ms, engine_version, mut from) = begin_header(head, at)?;
     let broken = |error: DecodeError| at.damaged(&error.to_string());
     let commands = decode_commands(&mut from, at.group == GroupId::CATALOGUE).map_err(broken)?;
@@ -189,7 +199,12 @@ fn decode_header(head: &[u8], at: At) -> Result<Entry, StoreError> {
         if is_there { Ok((position, call)) } else { Err(from.error()) }
     };
     let calls = from.list(commands.len(), call).map_err(broken)?;
-    Ok(Entry { stamp_ms, engine_version, commands, calls })
+    let releases = if from.is_empty() {
+        Vec::new()
+    } else {
+        from.list(ENTRY_BODIES_MAX, Release::decode).map_err(broken)?
+    };
+    Ok((Entry { stamp_ms, engine_version, commands, calls }, releases))
 }
 
 fn decode_commands(from: &mut Reader<'_>, is_catalogue: bool) -> Result<Commands, DecodeError> {
@@ -216,14 +231,23 @@ fn decode_commands(from: &mut Reader<'_>, is_catalogue: bool) -> Result<Commands
 /// # Errors
 /// When the data is damaged, or written for a newer engine.
 pub fn decode(data: &Bytes, group: GroupId, index: u64) -> Result<(Entry, Vec<Bytes>), StoreError> {
+    decode_whole(data, group, index).map(|(entry, _, bodies)| (entry, bodies))
+}
+
+/// As [`decode`], with the releases that follow the commands. Whoever applies the entry needs them.
+pub(crate) fn decode_whole(
+    data: &Bytes,
+    group: GroupId,
+    index: u64,
+) -> Result<(Entry, Vec<Release>, Vec<Bytes>), StoreError> {
     let at = At { group, index };
     let parts = split(data, at)?;
-    let entry = decode_header(&parts.head, at)?;
+    let (entry, releases) = decode_header(&parts.head, at)?;
     let bodies = split_bodies(&parts.tail, at)?;
     if !bodies.is_empty() && bodies.len() != entry.commands.bodies() {
         return Err(at.damaged("its commands have another number of bodies"));
     }
-    Ok((entry, bodies))
+    Ok((entry, releases, bodies))
 }
 
 /// Whether an entry asks the state machine for something. Others are Raft's own: changes of members, and the first of a term.
@@ -348,7 +372,7 @@ pub fn from_rows(
         entry.data = head;
     } else if !head.is_empty() {
         split(&head, at)?;
-        let commands = decode_header(&head, at)?.commands;
+        let commands = decode_header(&head, at)?.0.commands;
         let bodies: Vec<Option<Bytes>> = (0..commands.bodies() as u16).map(body).collect::<Result<_, _>>()?;
         let mut data = BytesMut::from(&head[..]);
         bodies.iter().for_each(|body| data.put_u32(body.as_ref().map_or(0, Bytes::len) as u32));

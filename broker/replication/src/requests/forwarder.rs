@@ -54,6 +54,11 @@ impl Work {
         matches!(self, Self::Shard(Command::Receive { .. }, _))
     }
 
+    /// Whether it stores messages.
+    pub(crate) fn is_send(&self) -> bool {
+        matches!(self, Self::Shard(Command::Send { .. } | Command::Follow { .. }, _))
+    }
+
     /// Bytes of what a client may make large.
     pub fn body_bytes(&self) -> usize {
         match self {
@@ -189,9 +194,10 @@ impl<T> Forwarder<T> {
     ) -> Vec<Caller<T>> {
         let mut callers = Vec::new();
         for (position, id) in named.iter().filter(|(_, id)| id.node == own) {
-            if let Some(call) = self.settle(id.number) {
+            // An earlier process may have responded to its calls, which are applied again after a restart.
+            if (self.first..self.next).contains(&id.number) {
                 callers.resize_with(commands, || Caller::Own);
-                callers[*position as usize] = call.caller;
+                callers[*position as usize] = self.settle(id.number).map_or(Caller::Gone, |call| call.caller);
             }
         }
         callers

@@ -49,6 +49,8 @@ pub(crate) enum Caller<T> {
     Receive(Waiter<T>),
     /// A client of another node, which finds this in the log.
     Elsewhere(CallId),
+    /// A client of this process that was told that its call has timed out, and so never learns the outcome.
+    Gone,
     /// Nobody: the leader's own operation.
     Own,
 }

@@ -74,7 +74,7 @@ impl<T> Draft<T> {
 pub(crate) struct Proposal<T> {
     pub(crate) stamp_ms: u64,
     pub(crate) commands: Commands,
-    /// One for each command; [`Caller::Own`] for those that have timed out.
+    /// One for each command; [`Caller::Gone`] for those that have timed out.
     pub(crate) callers: Vec<Caller<T>>,
     id: LogId,
     proposed_ms: u64,

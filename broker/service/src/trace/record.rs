@@ -137,7 +137,7 @@ impl Record<'_> {
             Step::Sent(delay_ms) => plain(Kind::Sent, delay_ms),
             Step::Deduplicated => plain(Kind::Deduplicated, 0),
             Step::Received(id, count) => leased(Kind::Received, id, count.into()),
-            Step::Hidden(id, 0) => leased(Kind::Returned, id, 0),
+            Step::Hidden(id, 0) | Step::Released(id, true) => leased(Kind::Returned, id, 0),
             Step::Hidden(id, for_ms) => leased(Kind::VisibilityChanged, id, for_ms),
             Step::TimedOut => plain(Kind::TimedOut, 0),
             Step::Deleted(id) => leased(Kind::Deleted, id, 0),

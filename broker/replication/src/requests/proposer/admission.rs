@@ -81,15 +81,15 @@ impl<T: Token> Proposer<T> {
         if !can_wait {
             return Some(Rejection::Busy);
         }
-        (is_send(work) && !has_disk_space()).then_some(Rejection::DiskFull)
+        (work.is_send() && !has_disk_space()).then_some(Rejection::DiskFull)
     }
 
     /// Queues a request for an entry, with its deadline and its estimated cost.
     pub(crate) fn admit(&mut self, caller: Caller<T>, work: Work, came_ms: u64, receives: &Receives<T>) {
         let wait_ms = match caller {
             Caller::Elsewhere(_) if work.is_receive() => Some(RECEIVE_WAIT_MS),
-            Caller::Elsewhere(_) if is_send(&work) => Some(SEND_WAIT_MS),
-            Caller::Client(_) if is_send(&work) => Some(CALL_WITHIN_MS),
+            Caller::Elsewhere(_) if work.is_send() => Some(SEND_WAIT_MS),
+            Caller::Client(_) if work.is_send() => Some(CALL_WITHIN_MS),
             _ => None,
         };
         match work {
@@ -116,8 +116,4 @@ impl<T: Token> Proposer<T> {
         let message_bytes = receives.message_bytes(waiter.queue);
         self.pending.push(Operation::new(Caller::Receive(waiter), command, Vec::new(), message_bytes));
     }
-}
-
-fn is_send(work: &Work) -> bool {
-    matches!(work, Work::Shard(Command::Send { .. } | Command::Follow { .. }, _))
 }

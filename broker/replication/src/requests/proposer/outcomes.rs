@@ -52,15 +52,15 @@ impl<T: Token> Proposer<T> {
         !topology.is_alone() && oldest.is_some_and(|oldest| oldest.deadline_ms() <= now_ms)
     }
 
-    /// Takes the callers of overdue proposals after the index `decided`. Their outcome is unknown.
+    /// Takes the local callers of overdue proposals after the index `decided`. Their outcome is unknown.
     pub(crate) fn time_out_proposals(&mut self, decided: u64, now_ms: u64) -> Vec<Caller<T>> {
         self.proposals
             .iter_mut()
             .filter(|proposal| proposal.deadline_ms() <= now_ms && proposal.id.index > decided)
             .flat_map(|proposal| &mut proposal.callers)
-            .filter(|caller| !matches!(caller, Caller::Own))
+            .filter(|caller| matches!(caller, Caller::Client(_) | Caller::Receive(_)))
             .filter(|caller| caller.speculates_until_ms().is_none_or(|until_ms| until_ms <= now_ms))
-            .map(|caller| mem::replace(caller, Caller::Own))
+            .map(|caller| mem::replace(caller, Caller::Gone))
             .collect()
     }
 

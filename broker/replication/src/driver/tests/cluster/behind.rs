@@ -572,7 +572,7 @@ fn a_long_line_at_the_leader_hides_no_messages_from_receives_that_gave_up() {
 }
 
 #[test]
-fn receives_that_are_repeated_while_nothing_is_committed_count_once() {
+fn receives_that_are_repeated_while_nothing_is_committed_do_not_count() {
     let (mut cluster, [leader, follower, third]) = Cluster::of_three();
     cluster.fill(1, 1, 1);
     cluster.nodes.remove(&third);
@@ -586,7 +586,7 @@ fn receives_that_are_repeated_while_nothing_is_committed_count_once() {
     cluster.pass(10_000);
     let reply = cluster.ask_at(leader, Request::Receive { ticket: 6, receive });
     let Some(Reply::Received(received)) = reply else { panic!("{reply:?}") };
-    assert_eq!(received[0].delivery.receive_count, 2);
+    assert_eq!(received[0].delivery.receive_count, 1);
 }
 
 #[test]

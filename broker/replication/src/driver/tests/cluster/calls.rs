@@ -122,3 +122,94 @@ fn a_round_that_takes_no_message_waits_for_no_tick() {
         assert!(matches!(cluster.replies.pop(), Some(Reply::Counted(_) | Reply::Refreshed)));
     }
 }
+
+impl ClusterOf<Client> {
+    /// Three nodes, the leader first, and a FIFO group of two messages.
+    fn with_group() -> (Self, [NodeId; 3]) {
+        let (mut cluster, mut fifo) = (Self::new(3, &[1; 3]), creation("q"));
+        let CatalogueCommand::Put { attributes, .. } = &mut fifo else { panic!() };
+        attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
+        assert!(cluster.takes(fifo));
+        (0..2).for_each(|_| assert!(matches!(cluster.send(SHARD), Reply::Sent(..))));
+        cluster.pass(2_500);
+        let leader = cluster.leader();
+        (cluster, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
+    }
+
+    /// Puts a receive into the log, while the next sync of every node takes so long.
+    fn receive_slowly(&mut self, node: NodeId, sync_ms: u64, attempt: Option<u128>) -> Client {
+        self.sync_ms = (1..=3).map(|node| (node, sync_ms)).collect();
+        let (client, receive) =
+            (Client::default(), Receive { queue: QUEUE, max: 2, wait_ms: 0, visibility_ms: None, attempt });
+        self.settle(node, Some(Input::Request(client.clone(), Request::Receive { ticket: 1, receive })));
+        self.sync_ms.clear();
+        client
+    }
+
+    /// Receives, and returns the receive counts.
+    fn receive_counts(&mut self) -> Vec<u32> {
+        self.replies.clear();
+        let receive = Receive { queue: QUEUE, max: 2, wait_ms: 0, visibility_ms: None, attempt: None };
+        let Reply::Received(all) = self.ask(Request::Receive { ticket: 2, receive }) else { panic!() };
+        all.iter().map(|one| one.delivery.receive_count).collect()
+    }
+}
+
+#[test]
+fn a_receive_whose_client_has_left_or_timed_out_is_released_at_once_and_does_not_count() {
+    for (at, leaves, sync_ms) in [(0, true, 200), (1, true, 200), (0, false, 4_000), (1, false, 4_000)] {
+        let (mut cluster, nodes) = ClusterOf::with_group();
+        cluster.receive_slowly(nodes[at], sync_ms, None).is_gone.set(leaves);
+        cluster.pass(sync_ms + 100);
+        assert_eq!(cluster.replies, [Reply::Unknown]);
+        assert_eq!(cluster.receive_counts(), [1, 1], "at {at}, after {sync_ms} ms");
+        cluster.pass(5_000);
+        assert_eq!(cluster.receive_counts(), [0; 0], "the second lease holds");
+    }
+}
+
+#[test]
+fn a_lost_release_is_repeated() {
+    let (mut cluster, [_, follower, _]) = ClusterOf::with_group();
+    cluster.receive_slowly(follower, 200, None).is_gone.set(true);
+    cluster.unheard = Some(follower);
+    cluster.pass(500);
+    assert_eq!(cluster.node(follower).driver.counts(QUEUE).in_flight, 2);
+    cluster.unheard = None;
+    cluster.pass(1_000);
+    assert_eq!(cluster.receive_counts(), [1, 1]);
+}
+
+#[test]
+fn a_lease_stays_whose_response_may_have_been_written() {
+    let (mut cluster, [_, follower, _]) = ClusterOf::with_group();
+    cluster.receive_slowly(follower, 200, Some(7)).is_gone.set(true);
+    cluster.pass(3_000);
+    assert_eq!(cluster.receive_counts(), [0; 0], "its client may have repeated the attempt elsewhere");
+
+    let (mut cluster, [_, follower, _]) = ClusterOf::with_group();
+    cluster.receive_slowly(follower, 200, None);
+    cluster.pass(300);
+    assert!(matches!(cluster.replies[..], [Reply::Received(_)]));
+    cluster.node(follower).driver.shared.config.seed += 1;
+    cluster.restart(follower);
+    cluster.pass(3_000);
+    assert_eq!(cluster.receive_counts(), [0; 0], "the next process applies the receive again");
+}
+
+#[test]
+fn a_release_leaves_a_message_hidden_that_an_earlier_receiver_has_hidden_again() {
+    let (mut cluster, [leader, follower, _]) = ClusterOf::<Client>::of_three();
+    cluster.send(SHARD);
+    let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: Some(0), attempt: None };
+    let Reply::Received(first) = cluster.ask(Request::Receive { ticket: 0, receive }) else { panic!() };
+    cluster.pass(2_500);
+    cluster.receive_slowly(follower, 200, None).is_gone.set(true);
+    let deliveries = vec![(first[0].delivery.id, 5_000)];
+    cluster
+        .ask_at(leader, Request::ChangeVisibility { shard: SHARD, deliveries, stale: StaleHandle::Accept });
+    cluster.pass(3_000);
+    assert_eq!(cluster.receive_counts(), [0; 0]);
+    cluster.pass(3_000);
+    assert_eq!(cluster.receive_counts(), [2]);
+}
