@@ -3,14 +3,15 @@
 //! A tick is 50 ms. A broken connection is reported at once, so a killed leader is replaced in about a tenth of a second. One that
 //! only falls silent is replaced in one to three seconds.
 
-use raft::RawNode;
+use raft::{RawNode, StateRole};
 
 use super::{ELECTION_TICKS, HEARTBEAT_TICKS, RaftNode, UNAPPLIED_MAX};
+use crate::driver::TICK_MS;
 use crate::random::Random;
 use crate::{Fatal, NodeId};
 
-/// The largest factor by which the timeout grows while elections keep failing.
-const ELECTION_STRETCH_MAX: u64 = 6;
+/// The largest factor by which the timeout of a candidate grows with slow disks: enough for syncs of five seconds.
+const ELECTION_STRETCH_MAX: u64 = 18;
 /// Ticks within which followers stand for election after the leader's connection broke.
 const LOST_LEADER_TICKS: u64 = 4;
 
@@ -32,11 +33,11 @@ impl RaftNode {
         }
     }
 
-    /// Counts a tick. While `is_paused`, no timer of the protocol advances.
-    pub(crate) fn tick(&mut self, is_paused: bool, random: &mut Random) {
+    /// Counts a tick. While `is_paused`, no timer of the protocol advances. `sync_ms` is how long voters take for a sync.
+    pub(crate) fn tick(&mut self, is_paused: bool, sync_ms: u64, random: &mut Random) {
         self.ticks += 1;
         self.size_windows();
-        if is_paused || !self.ticks.is_multiple_of(self.election_stretch()) {
+        if is_paused || !self.ticks.is_multiple_of(self.election_stretch(sync_ms)) {
             return;
         }
         if !self.may_stand() {
@@ -109,12 +110,11 @@ impl RaftNode {
         log.applied >= self.floor() && !would_win_early && !is_far_behind
     }
 
-    /// The library gets one in so many ticks. An election takes a sync of the candidate and then one of a voter, so with slow disks
-    /// each would time out. From the third term without an entry on, each gets longer; two may be a split vote.
-    fn election_stretch(&self) -> u64 {
-        match self.leader() {
-            Some(_) => 1,
-            None => self.term().saturating_sub(self.last().term + 1).clamp(1, ELECTION_STRETCH_MAX),
+    /// The library gets one in so many ticks. A candidate waits for two syncs of a voter: the one under way, and that of the vote.
+    fn election_stretch(&self, sync_ms: u64) -> u64 {
+        if self.raw.raft.state != StateRole::Candidate {
+            return 1;
         }
+        (1 + sync_ms.saturating_mul(2) / (ELECTION_TICKS as u64 * TICK_MS)).min(ELECTION_STRETCH_MAX)
     }
 }

@@ -79,6 +79,11 @@ impl<T: Token> Driver<T> {
         if fitter.is_empty() { better_connected } else { fitter }
     }
 
+    /// Whether a node would keep a shard that it is given.
+    fn is_fit(&self, pulse: &Pulse) -> bool {
+        pulse.is_fit() && !self.shared.health.is_slower_than_most(pulse.sync_ms, self.shared.now_ms())
+    }
+
     /// The fit nodes that reach all members that this one does, and more, once that lasts. A member that does not reach the leader of
     /// some shard cannot serve.
     fn find_better_connected(&mut self) -> Vec<NodeId> {
@@ -89,7 +94,7 @@ impl<T: Token> Driver<T> {
             reach != own && reach.has_all(own)
         };
         let better = Vec::from_iter(
-            pulses.present(now_ms, |pulse| pulse.is_fit() && !pulse.may_end).filter(reaches_more),
+            pulses.present(now_ms, |pulse| self.is_fit(pulse) && !pulse.may_end).filter(reaches_more),
         );
         self.leads.giving_way = self.leads.giving_way.next(own, &better, now_ms, self.shared.config.calm_ms);
         if matches!(self.leads.giving_way, GivingWay::Yes(_)) { better } else { Vec::new() }
@@ -123,8 +128,9 @@ impl<T: Token> Driver<T> {
         let (pulses, own, now_ms) =
             (self.shared.health.pulses(), self.shared.config.node, self.shared.now_ms());
         let (own_pulse, own_reach) = (self.pulse(), pulses.reach(own, now_ms));
-        let nodes =
-            |is_so: fn(&Pulse) -> bool| pulses.present(now_ms, is_so).chain(is_so(&own_pulse).then_some(own));
+        let nodes = |is_so: &dyn Fn(&Pulse) -> bool| {
+            Vec::from_iter(pulses.present(now_ms, is_so).chain(is_so(&own_pulse).then_some(own)))
+        };
         let silent = self.groups.iter().filter_map(|group| group.raft().silent_leader());
         // Nodes do not learn at the same moment of those that join or leave.
         let is_partitioned = |node: &NodeId| {
@@ -132,9 +138,9 @@ impl<T: Token> Driver<T> {
                 && self.groups[0].has_settled(self.shared.topology.placement())
         };
         Observation {
-            healthy: nodes(|pulse| pulse.is_fit() && !pulse.lags && !pulse.may_end).collect(),
-            faulty: nodes(|pulse| !pulse.is_fit()).chain(silent).collect(),
-            partitioned: nodes(|_| true).filter(is_partitioned).collect(),
+            healthy: nodes(&|pulse| self.is_fit(pulse) && !pulse.lags && !pulse.may_end),
+            faulty: nodes(&|pulse| !pulse.is_fit()).into_iter().chain(silent).collect(),
+            partitioned: nodes(&|_| true).into_iter().filter(is_partitioned).collect(),
         }
     }
 

@@ -30,7 +30,9 @@ impl<T: Token> Driver<T> {
         let shared = &mut self.shared;
         let is_idle =
             !shared.batch.is_writing() && shared.batch.age_ms(shared.now_ms()) >= SLOW_DISK_TIMED_MS;
-        if is_idle && !shared.topology.is_alone() && shared.health.fitness().sync_ms() > SLOW_SYNC_MS {
+        let sync_ms = shared.health.fitness().sync_ms();
+        let is_slow = sync_ms > SLOW_SYNC_MS || shared.health.is_slower_than_most(sync_ms, shared.now_ms());
+        if is_idle && is_slow && !shared.topology.is_alone() {
             shared.batch.push_synced(shards_row(shared.topology.shards()));
         }
     }

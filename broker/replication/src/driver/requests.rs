@@ -114,12 +114,15 @@ impl<T: Token> Driver<T> {
         let (is_receive, bytes, calls) =
             (call.work.is_receive(), call.work.body_bytes(), &self.shared.forwarder);
         let has_room = calls.has_room(bytes) && (group.is_in_touch() || calls.has_spare_room(bytes));
+        let is_late = group.lags() || self.shared.health.fitness().is_stalling();
         if group.is_serving() && !(is_receive && group.holds_back_receives(&self.shared)) {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.health.is_left_behind(self.shared.world) {
             self.shared.fail(call.caller, Reply::DiskFull);
-        } else if is_receive && (group.lags() && self.is_held_up() || self.disk_hangs()) {
-            // The leader would hide and count messages that this node cannot hand out in time.
+        } else if is_late && (is_receive || call.work.is_send()) && self.is_held_up()
+            || is_receive && self.disk_hangs()
+        {
+            // The leader would store or hide messages, and this node could not say so in time. A delete does no harm if it is repeated.
             self.shared.fail(call.caller, Reply::Busy("it is behind the others"));
         } else if has_room {
             self.shared.forwarder.wait(call);

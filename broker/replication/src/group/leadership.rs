@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use cmq_engine::faults::DiskFault;
+
 use super::Group;
 use crate::leadership::pulse::DiskState;
 use crate::leadership::transfer::{self, Leader, Motive, Offers, Peer};
@@ -21,7 +23,7 @@ impl<T: Token> Group<T> {
     ) -> Result<(), Fatal> {
         self.reconcile_members(staying, shared)?;
         self.raft.hold_back(fitter, &mut shared.random);
-        self.raft.tick(shared.topology.is_alone() || self.is_congested(), &mut shared.random);
+        self.tick_raft(shared);
         self.proposer.check_clock(self.id, shared.world, shared.health.pulses());
         self.lag.tick(&self.raft, shared.now_ms());
         if self.is_serving()
@@ -36,8 +38,28 @@ impl<T: Token> Group<T> {
         } else {
             self.corruption.review_transfer(&self.raft, shared.now_ms());
             if !fitter.is_empty() || self.corruption.pending_transfer().is_some() {
+                self.probe_followers(shared)?;
                 self.offer_leadership(Motive::Yielding(fitter), shared);
             }
+        }
+        Ok(())
+    }
+
+    /// An election takes a sync of the candidate and then one of each voter. A node's own sync stops its timer, and a candidate's timeout
+    /// grows with the syncs of the voters.
+    fn tick_raft(&mut self, shared: &mut Shared<T>) {
+        let is_electing = self.raft.leader().is_none() && !DiskFault::ElectionsIgnoreSyncs.is_active();
+        let is_paused =
+            shared.topology.is_alone() || self.is_congested() || is_electing && !self.is_vote_durable();
+        let sync_ms = if is_electing { shared.health.quorum_sync_ms(&self.raft, shared.now_ms()) } else { 0 };
+        self.raft.tick(is_paused, sync_ms, &mut shared.random);
+    }
+
+    /// If the disk of a leader hangs without an entry of this group, appends an empty one. With it the followers show that theirs do not.
+    fn probe_followers(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
+        let raft = &mut self.raft;
+        if raft.leads() && shared.health.fitness().hangs() && raft.persisted_index() == raft.last_index() {
+            raft.propose(Vec::new(), &mut shared.random)?;
         }
         Ok(())
     }

@@ -4,8 +4,9 @@ use std::mem;
 
 use cmq_storage::StoreError;
 
-use super::fitness::{DAMAGE_PAUSE_MS, Fitness};
+use super::fitness::{DAMAGE_PAUSE_MS, Fitness, is_slower};
 use super::pulse::{DiskSpace, DiskState, PRESENT_MS, Pulse, Pulses};
+use crate::consensus::RaftNode;
 use crate::{NodeId, World};
 
 /// Corruption that this node has survived so far.
@@ -80,15 +81,37 @@ impl Health {
 
     /// Whether this node cannot respond in time, while another one could.
     pub(crate) fn is_held_up(&self, lags: impl Fn() -> bool, world: World) -> bool {
-        let is_better = |other: &Pulse| !other.lags && (lags() || self.fitness.hangs_longer_than(other));
+        let is_better = |other: &Pulse| !other.lags && (lags() || self.fitness.stalls_longer_than(other));
         self.is_left_behind(world) || self.pulses.present(world.monotonic_ms, is_better).next().is_some()
+    }
+
+    /// How long a sync takes at most on the disks of a majority of those that are present.
+    fn usual_sync_ms(&self, now_ms: u64) -> u64 {
+        let mut syncs_ms = Vec::from_iter(self.pulses.syncs_ms(now_ms).chain([self.fitness.sync_ms()]));
+        syncs_ms.sort_unstable();
+        syncs_ms[syncs_ms.len() / 2]
+    }
+
+    /// Whether a disk that syncs in this time is clearly slower than those of most members.
+    pub(crate) fn is_slower_than_most(&self, sync_ms: u64, now_ms: u64) -> bool {
+        is_slower(sync_ms, self.usual_sync_ms(now_ms))
+    }
+
+    /// How long the slowest voter that this node needs for a quorum takes for a sync. 0: too few are present.
+    pub(crate) fn quorum_sync_ms(&self, raft: &RaftNode, now_ms: u64) -> u64 {
+        let suffices = |most_ms: &u64| {
+            raft.is_quorum(
+                self.pulses.present(now_ms, |other| other.sync_ms <= *most_ms).chain([raft.node()]),
+            )
+        };
+        self.pulses.syncs_ms(now_ms).filter(suffices).min().unwrap_or(0)
     }
 
     /// Assesses disk and clock at a tick, and returns the nodes that are clearly fitter to lead.
     pub(crate) fn find_fitter(&mut self, hung_ms: u64, world: World) -> Vec<NodeId> {
-        self.fitness.look(hung_ms, self.pulses.is_clock_off(world), world.monotonic_ms);
-        let disk = self.disk(world);
-        self.pulses.present(world.monotonic_ms, |other| self.fitness.gives_way_to(other, disk)).collect()
+        let (disk, now_ms) = (self.disk(world), world.monotonic_ms);
+        self.fitness.look(hung_ms, self.usual_sync_ms(now_ms), self.pulses.is_clock_off(world), now_ms);
+        self.pulses.present(now_ms, |other| self.fitness.gives_way_to(other, disk, now_ms)).collect()
     }
 
     /// Whether a pulse is due, by time or because the state of the disk changed. It then counts as sent.

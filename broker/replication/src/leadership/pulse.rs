@@ -31,7 +31,7 @@ pub struct Pulse {
     pub wall_ms: u64,
     /// How its disk is.
     pub disk: DiskState,
-    /// The median of its newest syncs, or for how long its disk hangs, milliseconds.
+    /// The median of its last syncs, the newest one, or for how long its disk hangs, whichever is longest, milliseconds.
     pub sync_ms: u64,
     /// The second longest of its recent stalls, milliseconds; 0 if there are fewer. A single one says little about the next.
     pub stall_ms: u64,
@@ -184,6 +184,11 @@ impl Pulses {
     /// The volumes of the other members, also of absent ones.
     pub(crate) fn spaces(&self) -> impl Iterator<Item = DiskSpace> {
         self.heard.values().filter_map(|(pulse, _)| pulse.space)
+    }
+
+    /// The [`Pulse::sync_ms`] of each other member that is present.
+    pub(crate) fn syncs_ms(&self, now_ms: u64) -> impl Iterator<Item = u64> {
+        self.present(now_ms, |_| true).map(|member| self.heard[&member].0.sync_ms)
     }
 
     /// Forgets those that have left.

@@ -34,7 +34,8 @@ enum Disk {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Leader {
     disk: Disk,
-    /// Whether a quorum syncs fast; if the leader's disk hangs, clearly faster than it. Each vote and each commit costs a sync.
+    /// Whether a quorum syncs fast. Each vote and each commit costs a sync. If the leader's disk hangs, the quorum must be clearly faster,
+    /// and have proved it with the entry that is stuck: when all disks slow down at once, the last pulses still call them fast.
     has_fast_quorum: bool,
     corruption: Option<Severity>,
     /// A recent commit index, if one was sampled.
@@ -112,7 +113,11 @@ impl Leader {
     ) -> Self {
         let (pulses, fitness, now_ms) = (health.pulses(), health.fitness(), world.monotonic_ms);
         let (disk, has_fast_quorum) = if fitness.hangs() {
-            (Disk::Hung, raft.is_quorum(pulses.present(now_ms, |other| fitness.hangs_longer_than(other))))
+            let faster = pulses.present(now_ms, |other| fitness.stalls_longer_than(other));
+            (
+                Disk::Hung,
+                raft.is_quorum(faster.filter(|node| raft.matched(*node) > Some(raft.persisted_index()))),
+            )
         } else {
             let own = (fitness.sync_ms() <= SLOW_SYNC_MS).then_some(raft.node());
             let fast = pulses.present(now_ms, |other| other.sync_ms <= SLOW_SYNC_MS).chain(own);

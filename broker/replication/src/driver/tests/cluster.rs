@@ -12,6 +12,7 @@ mod lineage;
 mod placement;
 mod rolled_back;
 mod shards;
+mod slow_disks;
 mod sole_voter;
 mod speculation;
 mod upgrade;

@@ -13,7 +13,7 @@ impl Cluster {
         self.nodes.values().all(|bench| bench.driver.is_ready() && !bench.driver.is_held_up())
     }
 
-    fn terms(&mut self) -> Vec<u64> {
+    pub(super) fn terms(&mut self) -> Vec<u64> {
         self.node(1).driver.figures().groups.iter().map(|group| group.term).collect()
     }
 }
