@@ -7,6 +7,12 @@ use crate::row::RowKey;
 use crate::transfer::Sequence;
 
 impl Shard {
+    /// Whether `target` has stored all messages of a transfer before, so that the send would do nothing.
+    pub fn has_stored(&self, target: QueueId, messages: &[NewMessage]) -> bool {
+        messages.first().is_some_and(|first| first.sequence().is_some())
+            && self.above_watermark(target, messages).is_some_and(<[_]>::is_empty)
+    }
+
     /// The messages of a send that `target` has not stored before. None: their source is deleted, and with it the means to tell.
     pub(super) fn above_watermark<'a>(
         &self,

@@ -194,12 +194,21 @@ impl<T: Token> Driver<T> {
         token: T,
         queue: QueueId,
         mut messages: Vec<NewMessage>,
-        bodies: Vec<Bytes>,
+        mut bodies: Vec<Bytes>,
         home: Option<GroupId>,
     ) {
         let at = home.map_or_else(|| self.choose_for_send(), |home| usize::from(home.0));
         if !(1..self.groups.len()).contains(&at) {
             return self.shared.reply(token, Reply::NoLeader);
+        }
+        // A slow transfer is repeated, often with newer messages behind it. To write its bodies again would make the disk slower still.
+        let shard = self.groups[at].machine().shard();
+        let is_stored = |one: &&[NewMessage]| shard.is_some_and(|shard| shard.has_stored(queue, one));
+        let stored = messages.chunks(1).take_while(is_stored).count();
+        messages.drain(..stored);
+        bodies.drain(..stored);
+        if stored > 0 && messages.is_empty() {
+            return self.shared.reply(token, Reply::Sent(self.groups[at].id(), Vec::new()));
         }
         let others = (1..self.groups.len()).filter(|at| home.is_none() && self.groups[*at].is_in_touch());
         let admitted = self.admit_send(queue, &messages, at, others).map(|at| self.groups[at].id());

@@ -17,6 +17,7 @@ mod publisher;
 mod queue;
 mod run;
 mod schedules;
+mod slow_disk;
 mod storm;
 mod trash;
 

@@ -1,7 +1,7 @@
 //! A broker process: a driver on its disk, the service, and the dispatchers.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cmq_replication::driver::Config;
@@ -14,7 +14,7 @@ use cmq_storage::options::RESERVE_BYTES;
 use fastrand::Rng;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::bounds;
 use crate::endpoint::Endpoints;
@@ -36,6 +36,9 @@ pub(crate) struct Machine {
     pub(crate) writes: Notify,
     has_low_bounds: bool,
     has_trash: bool,
+    /// The bandwidth of the disk; 0: it has no limit.
+    bytes_per_ms: AtomicUsize,
+    throttled_bytes: AtomicUsize,
 }
 
 impl Machine {
@@ -46,6 +49,22 @@ impl Machine {
 
     pub(crate) fn set_shrunk(&self, is_shrunk: bool) {
         self.is_shrunk.store(is_shrunk, Ordering::Relaxed);
+    }
+
+    pub(crate) fn throttle(&self, bytes_per_ms: usize) {
+        self.bytes_per_ms.store(bytes_per_ms, Ordering::Relaxed);
+    }
+
+    /// Bytes that were written since [`Self::throttle`].
+    pub(crate) fn throttled_bytes(&self) -> usize {
+        self.throttled_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Counts a write, and returns the milliseconds that the bandwidth adds to it.
+    fn charge(&self, bytes: usize) -> u64 {
+        let Some(delay_ms) = bytes.checked_div(self.bytes_per_ms.load(Ordering::Relaxed)) else { return 0 };
+        self.throttled_bytes.fetch_add(bytes, Ordering::Relaxed);
+        delay_ms as u64
     }
 
     /// Free bytes, and bytes in all.
@@ -105,12 +124,19 @@ async fn turn(mut node: SimulatedNode, machine: Arc<Machine>, mut rng: Rng) {
     loop {
         let (free_bytes, total_bytes) = machine.space();
         node.report_space(free_bytes, total_bytes);
+        let mut delay_ms = 0;
         let writing = node.turn(free_bytes >= RESERVE_BYTES).unwrap().map(|(batch, is_synced)| {
             let number = batch.number;
+            delay_ms = machine.charge(batch.bytes());
             machine.disk.submit(batch);
             machine.writes.notify_waiters();
             (number, is_synced)
         });
+        // Calls time out meanwhile, as they do beside a real committer.
+        let written = Instant::now() + Duration::from_millis(delay_ms);
+        while Instant::now() < written && timeout_at(written, node.due()).await.is_ok() {
+            assert!(node.turn(free_bytes >= RESERVE_BYTES).unwrap().is_none(), "one batch is in flight");
+        }
         sleep(Duration::from_millis(rng.u64(1..=machine.turn_ms_max))).await;
         if let Some((number, is_synced)) = writing {
             machine.disk.complete(is_synced);

@@ -57,7 +57,7 @@ pub(crate) fn run(seed: u64, fault: Option<Fault>) -> Report {
 pub(crate) fn simulate<F: Future<Output = Verdict> + 'static>(
     seed: u64,
     plan: Plan,
-    script: fn(Arc<Cluster>) -> F,
+    script: impl FnOnce(Arc<Cluster>) -> F,
 ) -> Report {
     watch_panics();
     let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
