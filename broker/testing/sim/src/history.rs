@@ -1,6 +1,6 @@
 //! What clients asked and what the broker answered: all that the checker goes by.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueId, QueueKind};
@@ -316,6 +316,10 @@ pub struct History {
     pub margins_ms: BTreeMap<OperationId, u64>,
     /// Messages that were finished before a witness had their bodies. No client can know of this.
     pub overtaken: Vec<Overtaken>,
+    /// Messages of which a delivery was taken back, because it reached nobody. No client can know of this either.
+    pub released: BTreeSet<(GroupId, BodyRef)>,
+    /// A queue in whose life no process has ended.
+    pub without_deaths: Option<QueueNumber>,
 }
 
 impl History {

@@ -179,6 +179,11 @@ impl Plan {
         self.machines > self.replicas
     }
 
+    /// Whether disks get slow in the end. The log must be as long as the product's: a snapshot hides which receives reached nobody.
+    pub fn has_slow_disks(&self) -> bool {
+        self.replicas > 1 && self.config.log_bytes == KEPT_LOG_BYTES_MAX
+    }
+
     /// Whether the run has what a planted bug needs to show. Other seeds would be spent in vain.
     pub fn may_show(&self, fault: Fault) -> bool {
         let has = |kind| self.replicas > 1 && self.blows.contains(&kind);

@@ -21,6 +21,7 @@ mod request;
 mod rollback;
 mod shards;
 mod sights;
+mod slow_disks;
 mod traces;
 mod turn;
 mod upgrade;
@@ -226,6 +227,7 @@ impl World {
     /// What clients saw is judged also when the run was cut short, and says more than what cut it short.
     fn run(&mut self) -> Verdict {
         let verdict = self.live();
+        self.history.released = self.traces.released();
         crate::checker::check(&self.history, self.plan.skew_ms, verdict.is_ok(), &mut self.tally)?;
         verdict?;
         self.traces.check(&self.history)

@@ -1,6 +1,6 @@
 //! Hundreds of runs of a whole broker, each from its own seed.
 
-use cmq_engine::faults::LossFault;
+use cmq_engine::faults::{DiskFault, LossFault};
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
 use cmq_sim::{Report, run};
@@ -66,6 +66,24 @@ fn bugs_that_hide_or_cause_a_loss_are_found() {
         let found = (1..SEEDS).find_map(|seed| run(seed, None, false).finding);
         LossFault::activate(None);
         assert_eq!(found.map(|finding| finding.rule), Some(rule), "{fault:?}");
+    }
+}
+
+#[test]
+fn bugs_on_slow_disks_are_found() {
+    for (fault, rule) in [
+        (DiskFault::ElectionsIgnoreSyncs, "sends succeed while a quorum can sync"),
+        (DiskFault::UnseenLeaseKept, "no dead letter without a delivery, unless a broker died"),
+        (DiskFault::SeenLeaseReleased, "no two live leases"),
+    ] {
+        let mut seeds = (0..SEEDS).filter(|seed| Plan::new(*seed).has_slow_disks());
+        DiskFault::activate(Some(fault));
+        let found_by =
+            seeds.find(|seed| run(*seed, None, false).finding.is_some_and(|found| found.rule == rule));
+        DiskFault::activate(None);
+        let seed = found_by.unwrap_or_else(|| panic!("no seed finds {fault:?}"));
+        println!("{fault:?} is found by seed {seed}");
+        assert_eq!(run(seed, None, false).finding, None);
     }
 }
 

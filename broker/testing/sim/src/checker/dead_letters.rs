@@ -67,6 +67,12 @@ fn check_move(index: &Index<'_>, source: QueueNumber, before: &[&Handed<'_>], fi
             }
         }
         DeadLetterRule::MaxReceiveCount(max) => {
+            if before.is_empty() && index.history.without_deaths == Some(source) {
+                return Err(Finding::new(
+                    "no dead letter without a delivery, unless a broker died",
+                    format!("{first:?}"),
+                ));
+            }
             // What was handed out in answers that nobody knows counts too.
             let unknown = index.history.operations.iter().filter(|operation| {
                 matches!(operation.action, Action::Receive { queue, .. } if queue == source)

@@ -59,6 +59,7 @@ pub(super) fn first_of<'a>(index: &'a Index<'_>, one: &Acknowledged) -> Option<&
     let handed = index.of_body(&one.body);
     let first = handed.iter().find(|first| first.delivery.receive_count == 1 && first.queue == one.queue)?;
     (is_plain
+        && !index.was_released(first)
         && !super::purges::may_be_purged(index, one)
         && !index.may_be_redriven(one.queue, first.answered_us))
     .then_some(first)

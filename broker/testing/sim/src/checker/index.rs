@@ -462,6 +462,11 @@ impl<'a> Index<'a> {
         self.by_body.get(body).map_or(&[], Vec::as_slice)
     }
 
+    /// Whether the message of a delivery was ever leased without that being counted.
+    pub(super) fn was_released(&self, handed: &Handed<'_>) -> bool {
+        self.history.released.contains(&(handed.shard, handed.delivery.body))
+    }
+
     /// Deletes of a message.
     pub(super) fn attempts(&self, key: &MessageKey) -> &[Attempt] {
         self.attempts.get(key).map_or(&[], Vec::as_slice)

@@ -15,7 +15,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
         }
         for one in handed {
             // A message that moved was received elsewhere before.
-            if one.delivery.receive_count < one.delivery.id.generation {
+            if one.delivery.receive_count < one.delivery.id.generation && !index.was_released(one) {
                 return Err(Finding::new(RULE, format!("more deliveries than receives: {one:?}")));
             }
         }

@@ -42,6 +42,7 @@ impl World {
         self.run_for(FAIR_US)?;
         self.be_away()?;
         self.roll_back()?;
+        self.slow_disks_down()?;
         self.create_many();
         self.phase = Phase::Clearing;
         self.run_until("queues are removed", |world| remove_again(&world.history).is_none())?;

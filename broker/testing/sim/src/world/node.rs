@@ -88,6 +88,8 @@ pub(super) struct Node {
     pub(super) skew_ms: i64,
     /// Extra time that a sync takes, microseconds.
     pub(super) sync_delay_us: u64,
+    /// Extra time that every write takes, microseconds.
+    pub(super) write_delay_us: u64,
     /// Before this time no write comes to its end.
     pub(super) hangs_until_us: u64,
     /// Before this time no process starts.
@@ -122,6 +124,7 @@ impl Node {
             running: Running::No,
             skew_ms: rng.i64(-skew_ms..=skew_ms),
             sync_delay_us: 0,
+            write_delay_us: 0,
             hangs_until_us: 0,
             down_until_us: 0,
             has_room: true,

@@ -82,7 +82,7 @@ impl World {
         if doom.is_some() {
             return;
         }
-        let slow_us = if is_synced { node.sync_delay_us } else { 0 };
+        let slow_us = node.write_delay_us + if is_synced { node.sync_delay_us } else { 0 };
         let most_us = if is_synced { self.plan.sync_us.1 } else { self.plan.sync_us.0 };
         let time_us = self.rng.u64(self.plan.sync_us.0 / 2..=most_us) + slow_us;
         let shown_us = self.rng.u64(..=time_us);

@@ -1,6 +1,6 @@
 //! Compares the message traces of all processes with each other, and with what clients were told.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::message::{BodyRef, DeliveryId};
@@ -61,6 +61,14 @@ impl World {
 }
 
 impl Traces {
+    /// See [`History::released`].
+    pub(super) fn released(&self) -> BTreeSet<(GroupId, BodyRef)> {
+        let entries = self.0.values().flat_map(|reported| &reported.entries);
+        let events = entries.flat_map(|((shard, _), events)| events.iter().map(|event| (*shard, event)));
+        let released = events.filter(|(_, event)| matches!(event.step, Step::Released(..)));
+        released.filter_map(|(shard, event)| Some((shard, event.body?))).collect()
+    }
+
     /// Leaves out the queues that were deleted: a shard may go on with one after its trace has ended.
     pub(super) fn check(&self, history: &History) -> Verdict {
         let lasting = HashSet::<_>::from_iter(
@@ -126,7 +134,8 @@ fn check_lives(events: &[(GroupId, &Event)]) -> Verdict {
     let mut latest = BTreeMap::new();
     for (shard, event) in events.iter().filter(|(_, event)| event.step != Step::Deduplicated) {
         let Some(before) = event.body.and_then(|body| latest.insert((*shard, body), event)) else { continue };
-        let is_leased = matches!(before.step, Step::Received(..) | Step::Hidden(_, 1..));
+        let is_leased =
+            matches!(before.step, Step::Received(..) | Step::Hidden(_, 1..) | Step::Released(_, false));
         let is_possible = match (before.step, event.step) {
             (Step::Expired, _) | (_, Step::Sent(_)) => false,
             // A receive that is repeated by its attempt id.
