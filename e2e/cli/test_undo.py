@@ -115,6 +115,19 @@ def test_erased_messages_are_in_no_later_backup(broker):
     assert saved.count(b"body of") == saved.count(b"body of kept") == 1
 
 
+def test_erasing_a_queue_spares_its_predecessor_and_follows_a_new_name(broker):
+    sqs, url = fill(broker, "work", "purged")
+    sqs.purge_queue(QueueUrl=url)
+    fill(broker, "work", "deleted", "too")
+    sqs.delete_queue(QueueUrl=url)
+    fill(broker, "work", "of the successor")
+    broker.cmq("purge", "work", "--erase", "--yes")
+    assert "The trash also has 1 message" in broker.cmq("undo", "work", "--yes", "--new-name", "old").stderr
+    assert trash(broker) == [("old", "purged_queue", 1)]
+    broker.cmq("purge", "old", "--erase", "--yes")
+    assert trash(broker) == []
+
+
 def test_without_a_time_the_trash_is_erased_and_keeps_nothing(broker):
     fill(broker, "work", "one")
     broker.cmq("purge", "work", "--yes")

@@ -34,8 +34,10 @@ pub struct TrashEntry {
     pub id: u64,
     /// What was removed.
     pub kind: TrashKind,
-    /// The queue, or `TOPIC/SUBSCRIPTION`.
+    /// The queue by its present or last name, or `TOPIC/SUBSCRIPTION`.
     pub name: String,
+    /// The id of the queue that held the messages. A successor of the same name has another.
+    pub queue_id: u32,
     /// `TOPIC/TARGET` for a subscription whose name the broker made up, if a queue or a new subscription shows its target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias: Option<String>,

@@ -40,6 +40,16 @@ pub(crate) fn named<'a>(entries: &'a [TrashEntry], name: &str) -> Result<Vec<&'a
     if found.is_empty() {
         found.extend(entries.iter().filter(is_short_for));
     }
+    let is_of_topic = |entry: &&TrashEntry| {
+        let own = entry.namespace.as_deref().unwrap_or_default();
+        entry.name.split_once('/').is_some_and(|(topic, _)| qualify(own, topic) == qualify(own, name))
+    };
+    if let Some(entry) = entries.iter().find(is_of_topic).filter(|_| found.is_empty()) {
+        bail!(
+            "the trash has the topic {name} by its subscriptions; name one, such as {}",
+            entry.shown_name()
+        );
+    }
     if let Some(other) = found.iter().find(|entry| entry.shown_name() != found[0].shown_name()) {
         let (one, other) = (found[0].shown_name(), other.shown_name());
         bail!("{name} may mean {one} or {other}; give the whole name");
@@ -59,17 +69,12 @@ pub(crate) async fn erase(client: &Client, entries: &[&TrashEntry]) -> Result<u6
     Ok(messages)
 }
 
-/// Erases all that the trash has of a queue.
+/// Erases all that the trash has of a queue, and nothing of an earlier queue of its name.
 pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Result<()> {
-    let (queue, namespace) = (details.name.as_str(), details.declared_by.as_ref().map(|by| &*by.namespace));
+    let queue = &details.name;
     let erase_all = async {
         let entries = read(client).await?.entries;
-        let is_own = |entry: &&TrashEntry| {
-            let own = namespace.unwrap_or_default();
-            entry.name == queue && namespace.is_none()
-                || entry.namespace.as_deref() == Some(own) && qualify(own, &entry.name) == qualify(own, queue)
-        };
-        erase(client, &Vec::from_iter(entries.iter().filter(is_own))).await
+        erase(client, &Vec::from_iter(entries.iter().filter(|entry| entry.queue_id == details.id))).await
     };
     let remedy = || format!("the messages may still be in the trash; run `cmq trash empty {queue}`");
     erase_all.await.map(drop).with_context(remedy)
@@ -112,7 +117,8 @@ mod tests {
         assert_eq!(ids(&entries[..5], "jobs"), Some(vec![3, 4]));
         assert_eq!(ids(&entries, "bank__orders"), Some(vec![2]));
         assert_eq!(ids(&entries, "events/mail"), Some(vec![5]));
-        assert_eq!(ids(&entries, "events"), Some(vec![]));
+        assert_eq!(ids(&entries, "mail"), Some(vec![]));
+        assert_eq!(ids(&entries, "events"), None);
         assert_eq!(ids(&entries, "orders"), None);
     }
 }

@@ -41,6 +41,7 @@ pub(crate) struct Shared {
     undo_time: OnceLock<Duration>,
     /// Whether the catalogue's switch agreed with it at the latest look.
     is_switched: AtomicBool,
+    drained: sweep::Drained,
 }
 
 /// An entry, with what this broker's replicas hold of it.
@@ -122,7 +123,9 @@ impl Service {
         let alias_of = self.directory.former_aliases();
         for held in held.iter().filter(|held| held.messages > 0) {
             let (entry, mut listed) = (&held.entry, ListedEntry::default());
-            (listed.id, listed.kind, listed.name) = (entry.id, held.kind(), held.name());
+            let present = self.core.directory.find_id(entry.queue.id).filter(|it| entry.may_return_to(it));
+            (listed.id, listed.kind, listed.queue_id) = (entry.id, held.kind(), entry.queue.id.0);
+            listed.name = present.map_or_else(|| held.name(), |queue| queue.name.to_string());
             (listed.namespace, listed.returning) =
                 (held.tenant().map(Into::into), entry.returns_to.is_some());
             listed.alias = held

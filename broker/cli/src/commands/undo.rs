@@ -74,6 +74,11 @@ impl Undo {
                 count(left, "message")
             ));
         }
+        let is_other = |it: &&TrashEntry| it.name == first.name && !it.returning && !entries.contains(it);
+        for other in all.iter().filter(is_other) {
+            let (messages, id) = (count(other.messages, "message"), other.id);
+            note(format!("The trash also has {messages} from {}: add --id {id}.", time(other.removed_ms)));
+        }
         Ok(Outcome::success_if(left == 0))
     }
 

@@ -43,7 +43,7 @@ export function openDeleteTopic(broker, { name, subscriptions }) {
     view: () =>
       html`<p>
           This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their waiting and
-          parked messages. Queues keep what was delivered.
+          parked messages. Subscribed queues still get what waits for them.
         </p>
         ${prospect(broker, subscriptions > 0)} ${confirmationField(name)}`,
     async run(values) {

@@ -167,7 +167,10 @@ impl QueueEntry {
 impl TrashEntry {
     fn encode(&self, out: &mut Writer) {
         out.int(self.id).flag(self.cause == TrashCause::Purged).int(self.at_ms);
-        self.queue.encode(out.int_option(self.returns_to.map(|target| target.0.into())));
+        for queue in [self.returns_to, self.dead_letter_queue] {
+            out.int_option(queue.map(|id| id.0.into()));
+        }
+        self.queue.encode(out);
     }
 
     fn decode(queue: QueueId, from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -176,6 +179,7 @@ impl TrashEntry {
             cause: if from.flag()? { TrashCause::Purged } else { TrashCause::Deleted },
             at_ms: from.int()?,
             returns_to: from.int32_option()?.map(QueueId),
+            dead_letter_queue: from.int32_option()?.map(QueueId),
             queue: Arc::new(QueueEntry::decode(queue, from)?),
         })
     }

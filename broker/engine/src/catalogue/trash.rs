@@ -38,12 +38,14 @@ pub struct TrashEntry {
     pub id: u64,
     /// What ended it.
     pub cause: TrashCause,
-    /// The stamp of that.
+    /// The stamp of that, or of the change that stopped its return.
     pub at_ms: u64,
     /// Its queue as it was then, without owner, grants, schedules and the settings of a subscription. The tenant stays.
     pub queue: Arc<QueueEntry>,
     /// The queue or subscription to which its messages are on their way; None: nobody has asked for that.
     pub returns_to: Option<QueueId>,
+    /// Where the dead letters of its queue went.
+    pub(super) dead_letter_queue: Option<QueueId>,
 }
 
 impl TrashEntry {
@@ -185,6 +187,7 @@ impl Catalogue {
         if !may_be_restored || self.trash.label_bytes + labels.bytes() > LABELS_ALL_BYTES_MAX {
             labels = labels.without_those_of_clients();
         }
+        let dead_letter_queue = queue.attributes.dead_letter.map(|policy| policy.queue);
         let paused = queue.attributes.paused && queue.owner.is_none();
         let attributes =
             QueueAttributes { dead_letter: None, closed: false, paused, ..queue.attributes.clone() };
@@ -196,6 +199,7 @@ impl Catalogue {
             at_ms: self.stamp_ms,
             queue,
             returns_to: None,
+            dead_letter_queue,
         });
     }
 

@@ -97,6 +97,27 @@ fn a_deleted_queue_closes_its_name_and_comes_back_with_its_dead_letter_queue() {
 }
 
 #[test]
+fn an_undeclared_queue_comes_back_with_the_dead_letter_queue_of_a_team() {
+    let mut site = Site::new(TRASH_SINCE);
+    let dead = site.declare("dead", "shop");
+    site.ok(Put { dead_letters: Some("dead"), ..create("q") });
+    site.ok(delete("q"));
+    site.ok(Restore { id: site.latest().id, name: "q".into() });
+    assert_eq!(site.queue("q").attributes.dead_letter, Some(DeadLetterPolicy { queue: dead, rule: COUNT }));
+    assert_eq!(site.queue("q").labels.detached_dead_letter(), None);
+}
+
+#[test]
+fn the_time_of_an_entry_starts_anew_when_its_return_is_stopped() {
+    let mut site = Site::new(TRASH_SINCE);
+    let target = site.ok(create("q"));
+    site.ok(purge("q", 0));
+    site.ok(Return { id: site.latest().id, target });
+    site.0.apply(&purge("q", 0), 9_000).0.unwrap();
+    assert_eq!(Vec::from_iter(site.0.trash().map(|entry| entry.at_ms)), [9_000, 9_000]);
+}
+
+#[test]
 fn a_declared_queue_comes_back_undeclared_and_only_to_its_tenant() {
     let mut site = Site::new(TRASH_SINCE);
     site.declare("q", "shop");

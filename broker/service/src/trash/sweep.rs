@@ -1,6 +1,7 @@
 //! Which entries leave the trash. Once a second, the catalogue's leader drops those that are empty or too old, and then makes room.
 
 use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_engine::catalogue::TrashCommand;
@@ -19,6 +20,24 @@ pub const TRASH_ENTRIES_KEPT: usize = 1_000;
 /// What a message takes on disk beside its body, about. It also stands in for bodies whose bytes are not counted, as after a repair.
 const MESSAGE_OVERHEAD_BYTES: u64 = 64;
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
+/// How long an entry stays after its last message has returned. A backup copies the catalogue after the shards, and a restored shard drops
+/// the messages of an entry that the catalogue lacks.
+pub(super) const DRAINED_ENTRY_STAYS: Duration = Duration::from_mins(1);
+
+/// When the sweep first saw each entry whose messages have all returned, by its id.
+#[derive(Debug, Default)]
+pub(super) struct Drained(Mutex<BTreeMap<u64, u64>>);
+
+impl Drained {
+    /// Takes all entries that are drained now, and returns those that have been for long enough.
+    fn overdue(&self, ids: &[u64], now_ms: u64) -> Vec<u64> {
+        let mut since = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *since = ids.iter().map(|id| (*id, since.get(id).copied().unwrap_or(now_ms))).collect();
+        let has_stayed =
+            |since_ms: u64| Duration::from_millis(now_ms.saturating_sub(since_ms)) >= DRAINED_ENTRY_STAYS;
+        since.iter().filter(|(_, since_ms)| has_stayed(**since_ms)).map(|(id, _)| *id).collect()
+    }
+}
 
 /// What the trash may take.
 #[derive(Clone, Copy, Debug)]
@@ -43,17 +62,21 @@ pub(crate) async fn sweep(core: &Core) -> Result<(), ServiceError> {
     if !core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await? {
         return Ok(());
     }
-    let (now_ms, mut commands, mut kept) = (core.clock().0, Vec::new(), Vec::new());
+    let (now_ms, mut commands, mut kept, mut drained) = (core.clock().0, Vec::new(), Vec::new(), Vec::new());
     for held in core.read_trash(|_| true).await? {
         let (id, age) = (held.entry.id, Duration::from_millis(now_ms.saturating_sub(held.entry.at_ms)));
+        let is_empty = held.is_complete && held.messages == 0;
         match held.entry.returns_to {
-            _ if held.is_complete && held.messages == 0 => commands.push(TrashCommand::Erase { id }),
-            Some(_) => {}
+            Some(_) => drained.extend(is_empty.then_some(id)),
+            None if is_empty => commands.push(TrashCommand::Erase { id }),
             None if age >= *undo_time => commands.push(TrashCommand::Expire { id }),
             // One that a shard has yet to report may be empty, and must not push out another.
             None => kept.extend((held.messages > 0).then_some(held)),
         }
     }
+    commands.extend(
+        core.trash.drained.overdue(&drained, now_ms).into_iter().map(|id| TrashCommand::Erase { id }),
+    );
     if !kept.is_empty() {
         for (held, short_of) in evictions(&kept, room(core).await?) {
             let (name, messages) = (held.name(), held.messages);

@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::iter;
 use tempfile::TempDir;
 
-use super::sweep::{Room, evictions};
+use super::sweep::{DRAINED_ENTRY_STAYS, Room, evictions};
 use super::*;
 use crate::declare::{Leaving, Takeover, WantedQueue};
 use crate::testing::TestNode;
@@ -42,12 +42,16 @@ async fn listed(service: &Service) -> Vec<ListedEntry> {
 }
 
 async fn declare(service: &Service, namespace: &str, name: &str) {
+    declare_taking(service, namespace, name, Takeover::Nothing).await;
+}
+
+async fn declare_taking(service: &Service, namespace: &str, name: &str, takeover: Takeover) {
     let wanted = WantedQueue {
         name: name.into(),
         owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
         attributes: QueueAttributes::default(),
         dead_letter: None,
-        takeover: Takeover::Nothing,
+        takeover,
         grants: Vec::new(),
     };
     assert!(service.declare(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems.is_empty());
@@ -76,6 +80,33 @@ async fn an_entry_goes_when_it_is_empty_or_its_time_is_over() {
     sweep(&service.core).await.unwrap();
     assert_eq!(service.undo(entry.id, None).await, Err(UndoError::Missing(entry.id)));
     assert_eq!(service.trash().await.unwrap().evicted_messages, 0);
+}
+
+#[tokio::test]
+async fn an_entry_outlasts_its_return_so_that_a_backup_of_that_moment_lists_it() {
+    let (service, _node) = start_newest().await;
+    queue(&service, "q", 100).await;
+    send(&service, "q", &["a"]).await;
+    service.purge_queue("q").await.unwrap();
+    service.undo(listed(&service).await[0].id, None).await.unwrap();
+    assert_eq!(bodies(&service, "q", 1).await, ["a"]);
+    for entries in [1, 0] {
+        assert_eq!(listed(&service).await, []);
+        sweep(&service.core).await.unwrap();
+        assert_eq!(service.core.read_trash(|_| true).await.unwrap().len(), entries);
+        service.advance_clock(DRAINED_ENTRY_STAYS).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_purge_can_be_undone_after_its_queue_was_adopted() {
+    let (service, _node) = start_newest().await;
+    queue(&service, "q", 100).await;
+    send(&service, "q", &["a"]).await;
+    service.purge_queue("q").await.unwrap();
+    declare_taking(&service, "shop", "q", Takeover::Undeclared).await;
+    service.undo(listed(&service).await[0].id, None).await.unwrap();
+    assert_eq!(bodies(&service, "q", 1).await, ["a"]);
 }
 
 #[tokio::test]

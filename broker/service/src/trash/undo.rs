@@ -86,7 +86,7 @@ impl Service {
         let (id, origin, all) = (held.entry.id, &held.entry.queue, &self.core.directory);
         match all.find_id(origin.id).or_else(|| all.find(&origin.name)) {
             // A queue of another tenant may have another name by now, which is none of the caller's business.
-            Some(queue) if queue.tenant() != held.tenant() => {
+            Some(queue) if !held.entry.may_return_to(&queue) => {
                 Err(UndoError::Obstacle(taken(&origin.name, held)))
             }
             Some(queue) => Ok((TrashCommand::Return { id, target: queue.id }, queue.name.to_string())),
@@ -94,7 +94,7 @@ impl Service {
                 Ok((TrashCommand::Restore { id, name: origin.name.clone() }, origin.name.to_string()))
             }
             None => Err(UndoError::Obstacle(format!(
-                "queue {} was deleted after this purge; undo the deletion first, or create the queue again",
+                "queue {} was deleted after this purge; create it again first, or undo its deletion if the trash has that",
                 origin.name
             ))),
         }
@@ -117,7 +117,8 @@ fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &Held) -> Option<Strin
             format!("{name} is being deleted and takes no messages; declare it again first")
         }
         CatalogueRefusal::RedriveKind => format!(
-            "the new queue {name} is of another kind, or has its message groups on other shards; delete it first{}",
+            "the new queue {name} is of another kind, or has its message groups on other shards; delete it, and then undo the id {}{}",
+            held.entry.id,
             other_name(held)
         ),
         _ => return None,
@@ -132,5 +133,9 @@ fn taken(name: &str, held: &Held) -> String {
 }
 
 fn other_name(held: &Held) -> &'static str {
-    if held.kind() == TrashKind::DeletedQueue { ", or restore the old queue under another name" } else { "" }
+    if held.kind() == TrashKind::DeletedQueue {
+        ", or have an administrator restore the old queue under a new name"
+    } else {
+        ""
+    }
 }

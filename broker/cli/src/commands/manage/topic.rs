@@ -55,7 +55,7 @@ async fn delete(target: &Target, mut name: String, terminal: &Terminal) -> Resul
     let all = subscription::list(&client, Path::new(["topics", &name, "subscriptions"])).await?;
     let messages = all.iter().map(|one| one.row.backlog + one.parked).sum();
     terminal.confirm(format!(
-        "This deletes the topic {name} on {}, with {} and {}. Queues keep what was delivered. {}",
+        "This deletes the topic {name} on {}, with {} and {}. Subscribed queues still get what waits for them. {}",
         client.broker().await?.name,
         count(all.len() as u64, "subscription"),
         count(messages, "undelivered message"),

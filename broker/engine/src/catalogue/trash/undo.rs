@@ -1,7 +1,7 @@
 //! The two ways out of the trash: a deleted queue exists again, or the messages of an entry return to a queue that exists.
 
 use super::{TrashCause, TrashEntry};
-use crate::attributes::{QueueId, QueueKind};
+use crate::attributes::{AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, QueueId, QueueKind};
 use crate::catalogue::{Applied, Catalogue, CatalogueRefusal, QueueEntry, Role};
 use crate::limits::{HOME_SLOTS, QUEUES_MAX};
 
@@ -24,11 +24,22 @@ impl Catalogue {
         let queue =
             QueueEntry { name: name.into(), modified_ms: self.stamp_ms, ..QueueEntry::clone(&entry.queue) };
         let stored = self.store(queue)?;
-        let target =
-            entry.queue.labels.detached_dead_letter().filter(|(it, _)| self.queues.contains_key(*it));
-        let has_target = target.is_some_and(|(target, _)| self.reattach_sources(target));
+        let has_target = self.reattach_target(entry, name);
         let has_sources = self.reattach_sources(name);
         Ok(if has_target || has_sources { (Some(id), Some(self.reloaded())) } else { stored })
+    }
+
+    /// Gives a restored queue its dead-letter queue again: the same one, or else a successor by the rules for successors.
+    fn reattach_target(&mut self, entry: &TrashEntry, name: &str) -> bool {
+        let Some((former_name, rule)) = entry.queue.labels.detached_dead_letter() else { return false };
+        if let Some(queue) = entry.dead_letter_queue.and_then(|id| self.name_of(id)).map(Into::into) {
+            let dead_letter = DeadLetterChange::Bind { queue, rule };
+            let patch = AttributesPatch { dead_letter, ..AttributesPatch::default() };
+            if self.patch(name, &patch, &[], DEAD_LETTER_SOURCES_MAX).is_ok() {
+                return true;
+            }
+        }
+        self.queues.contains_key(former_name) && self.reattach_sources(former_name)
     }
 
     pub(super) fn start_return(&mut self, entry: &TrashEntry, target: QueueId) -> Applied {
@@ -39,7 +50,7 @@ impl Catalogue {
         };
         let found = self.entry(target).filter(|it| is_alike(it) && !it.attributes.closed);
         let found = found.ok_or(CatalogueRefusal::RedriveTargetMissing)?;
-        if found.tenant() != origin.tenant() || target != origin.id && self.has(origin.id) {
+        if !entry.may_return_to(found) || target != origin.id && self.has(origin.id) {
             return Err(CatalogueRefusal::NameTaken);
         }
         if origin.role == Role::Queue && !found.has_homes_of(origin) {
@@ -49,7 +60,8 @@ impl Catalogue {
         self.announce(entry)
     }
 
-    /// Ends the returns to a queue that is about to be purged, closed, deleted or given to another tenant. What is left stays in the trash.
+    /// Ends the returns to a queue that is about to be purged, closed, deleted or given to another tenant. What is left stays in the trash,
+    /// and its time there starts anew.
     pub(in crate::catalogue) fn stop_returns_to(&mut self, target: QueueId) {
         self.stop_returns(|entry| entry.returns_to == Some(target));
     }
@@ -57,12 +69,23 @@ impl Catalogue {
     fn stop_returns(&mut self, is_meant: impl Fn(&TrashEntry) -> bool) {
         let meant = self.trash().filter(|entry| entry.returns_to.is_some() && is_meant(entry));
         for entry in Vec::from_iter(meant.cloned()) {
-            self.put_in_trash(TrashEntry { returns_to: None, ..TrashEntry::clone(&entry) });
+            self.put_in_trash(TrashEntry {
+                returns_to: None,
+                at_ms: self.stamp_ms,
+                ..TrashEntry::clone(&entry)
+            });
             // A queue that exists is the target of its own entries, and the caller is about to change it.
             if !self.has(entry.queue.id) {
                 _ = self.announce(&entry);
             }
         }
+    }
+}
+
+impl TrashEntry {
+    /// Whether its messages would stay with their tenant. Those without one go with their queue to the tenant that has adopted it.
+    pub fn may_return_to(&self, target: &QueueEntry) -> bool {
+        target.tenant() == self.queue.tenant() || self.queue.tenant().is_none() && target.id == self.queue.id
     }
 }
 

@@ -71,7 +71,8 @@ impl Run {
             self.round(round).await?;
         }
         self.cluster.network.lock().unwrap().calm();
-        sleep(LEASE + 10 * SECOND).await;
+        // An entry stays for a minute after its return.
+        sleep(LEASE + 70 * SECOND).await;
         for node in self.cluster.machines.keys() {
             let handle = self.cluster.handle(*node).unwrap();
             let left = handle.query(|driver| {
