@@ -2,6 +2,7 @@
 //! large as a whole group, so consumers that fail on every group would otherwise double the memory of a queue.
 //!
 //! Clients see no difference. The slot keeps the receive count, which is the generation too, and a late receipt handle unpacks its message.
+//! A released lease makes the two differ, so its message keeps its record.
 
 use super::{Context, Queue};
 use crate::faults::scaled;
