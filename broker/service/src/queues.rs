@@ -404,17 +404,16 @@ mod tests {
     async fn a_change_is_logged_when_its_caller_has_left() {
         let node = TestNode::start(1, Rules::default()).await;
         node.service.create_queue("q", Default::default(), Default::default(), None).await.unwrap();
-        // Another test that came to the log lines first would switch them off for this one too.
-        node.service.purge_queue("q").await.unwrap();
-        node.service.send("q", vec![Outgoing::text(vec![b'a']), Outgoing::text(vec![b'b'])]).await.unwrap();
-        let page = node.service.messages("q", MessageQuery::all(2)).await.unwrap();
-        let [first, second] = [0, 1].map(|at: usize| MessageName::Reference(page.messages[at].reference));
-        node.service.remove_message("q", first).await.unwrap();
+        node.service.send("q", vec![Outgoing::text(vec![b'a'])]).await.unwrap();
+        let page = node.service.messages("q", MessageQuery::all(1)).await.unwrap();
+        let message = MessageName::Reference(page.messages[0].reference);
+        // With a single subscriber, tracing asks only the thread that reaches a log line first, and caches that another test wants none.
+        let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
         let log = tempfile::NamedTempFile::new().unwrap();
         let subscriber = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
         let _logging = tracing::subscriber::set_default(subscriber);
         let logged = || std::fs::read_to_string(log.path()).unwrap();
-        leave_when_begun(node.service.remove_message("q", second));
+        leave_when_begun(node.service.remove_message("q", message));
         until("the line of the delete", || logged().contains("message deleted by an operator")).await;
         leave_when_begun(node.service.purge_queue("q"));
         until("the line of the purge", || logged().contains("queue purged")).await;
