@@ -77,6 +77,9 @@ struct Guarded {
     replay: Option<ReplayGuard>,
 }
 
+// `Access` was released as unwind safe. Keys are replaced whole, so a panic leaves none half changed.
+impl std::panic::RefUnwindSafe for Guarded {}
+
 impl Guarded {
     fn change_keys(&self, change: impl FnOnce(&Keys) -> Keys) {
         let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);

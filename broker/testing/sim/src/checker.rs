@@ -23,7 +23,7 @@ mod rewinds;
 mod times;
 
 use crate::finding::Verdict;
-use crate::history::History;
+use crate::history::{History, Observations};
 use crate::tally::Tally;
 use index::Index;
 
@@ -33,7 +33,18 @@ use index::Index;
 /// # Errors
 /// The first rule that was broken.
 pub fn check(history: &History, skew_ms: u64, is_complete: bool, tally: &mut Tally) -> Verdict {
-    let index = Index::new(history, skew_ms);
+    check_observed(history, &Observations::default(), skew_ms, is_complete, tally)
+}
+
+/// As [`check`], for a simulated run.
+pub(crate) fn check_observed(
+    history: &History,
+    observations: &Observations,
+    skew_ms: u64,
+    is_complete: bool,
+    tally: &mut Tally,
+) -> Verdict {
+    let index = Index::new(history, observations, skew_ms);
     bodies::check(&index)?;
     leases::check(&index)?;
     emptiness::check(&index)?;

@@ -316,10 +316,15 @@ pub struct History {
     pub margins_ms: BTreeMap<OperationId, u64>,
     /// Messages that were finished before a witness had their bodies. No client can know of this.
     pub overtaken: Vec<Overtaken>,
-    /// Messages of which a delivery was taken back, because it reached nobody. No client can know of this either.
-    pub released: BTreeSet<(GroupId, BodyRef)>,
+}
+
+/// What the simulator knows of a run beside its [`History`].
+#[derive(Debug, Default)]
+pub(crate) struct Observations {
+    /// Messages of which a delivery was taken back, because it reached nobody.
+    pub(crate) released: BTreeSet<(GroupId, BodyRef)>,
     /// A queue in whose life no process has ended.
-    pub without_deaths: Option<QueueNumber>,
+    pub(crate) without_deaths: Option<QueueNumber>,
 }
 
 impl History {

@@ -188,8 +188,6 @@ kinds! {
         Election => "leader elected",
         /// The others served while one node was away for 10 seconds.
         Absence => "one away for 10 s",
-        /// The latency of disks jumped and drifted, while no process ended.
-        SlowDisks => "disks slowed down",
         /// A node recovered from its disk.
         Restart => "node restarted",
         /// A node started on an older copy of its volume, while the only other one with the newest entries was down.

@@ -36,7 +36,7 @@ use fastrand::Rng;
 
 use crate::clients::{Clients, population};
 use crate::finding::{Finding, Verdict};
-use crate::history::{History, OperationId, QueueNumber};
+use crate::history::{History, Observations, OperationId, QueueNumber};
 use crate::network::Network;
 use crate::plan::Plan;
 use crate::tally::Tally;
@@ -131,6 +131,7 @@ pub(crate) struct World {
     network: Network,
     clients: Clients,
     history: History,
+    observations: Observations,
     phase: Phase,
     /// Which client waits for which operation.
     waiting: BTreeMap<OperationId, usize>,
@@ -200,6 +201,7 @@ impl World {
             network,
             clients,
             history,
+            observations: Observations::default(),
             phase: Phase::Founding,
             waiting: BTreeMap::new(),
             undrained: Vec::new(),
@@ -227,8 +229,14 @@ impl World {
     /// What clients saw is judged also when the run was cut short, and says more than what cut it short.
     fn run(&mut self) -> Verdict {
         let verdict = self.live();
-        self.history.released = self.traces.released();
-        crate::checker::check(&self.history, self.plan.skew_ms, verdict.is_ok(), &mut self.tally)?;
+        self.observations.released = self.traces.released();
+        crate::checker::check_observed(
+            &self.history,
+            &self.observations,
+            self.plan.skew_ms,
+            verdict.is_ok(),
+            &mut self.tally,
+        )?;
         verdict?;
         self.traces.check(&self.history)
     }

@@ -67,7 +67,7 @@ fn check_move(index: &Index<'_>, source: QueueNumber, before: &[&Handed<'_>], fi
             }
         }
         DeadLetterRule::MaxReceiveCount(max) => {
-            if before.is_empty() && index.history.without_deaths == Some(source) {
+            if before.is_empty() && index.observations.without_deaths == Some(source) {
                 return Err(Finding::new(
                     "no dead letter without a delivery, unless a broker died",
                     format!("{first:?}"),

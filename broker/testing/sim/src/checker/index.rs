@@ -9,8 +9,8 @@ use cmq_engine::outcome::{Deleted, Delivery, Handled, VisibilityChange};
 use cmq_replication::{GroupId, Reply};
 
 use crate::history::{
-    Action, EPOCH_MS, History, KnownQueue, Meant, Operation, OperationId, Origin, QueueNumber, SentMessage,
-    origin_of,
+    Action, EPOCH_MS, History, KnownQueue, Meant, Observations, Operation, OperationId, Origin, QueueNumber,
+    SentMessage, origin_of,
 };
 
 /// What rounding to milliseconds may add up to.
@@ -115,6 +115,7 @@ pub(super) struct Acknowledged {
 #[derive(Debug)]
 pub(super) struct Index<'a> {
     pub(super) history: &'a History,
+    pub(super) observations: &'a Observations,
     /// In the order of the operations.
     pub(super) handed: Vec<Handed<'a>>,
     /// In the order of their generations.
@@ -189,9 +190,10 @@ fn order(queue: QueueNumber, operation: &Operation) -> Order {
 }
 
 impl<'a> Index<'a> {
-    pub(super) fn new(history: &'a History, skew_ms: u64) -> Self {
+    pub(super) fn new(history: &'a History, observations: &'a Observations, skew_ms: u64) -> Self {
         let mut index = Self {
             history,
+            observations,
             handed: Vec::new(),
             by_message: BTreeMap::new(),
             by_body: BTreeMap::new(),
@@ -464,7 +466,7 @@ impl<'a> Index<'a> {
 
     /// Whether the message of a delivery was ever leased without that being counted.
     pub(super) fn was_released(&self, handed: &Handed<'_>) -> bool {
-        self.history.released.contains(&(handed.shard, handed.delivery.body))
+        self.observations.released.contains(&(handed.shard, handed.delivery.body))
     }
 
     /// Deletes of a message.

@@ -11,7 +11,6 @@ use super::{Phase, World};
 use crate::finding::{Finding, Verdict};
 use crate::history::{Action, BODY_BYTES_MIN, KnownQueue, QueueNumber, SentMessage};
 use crate::plan::pick;
-use crate::tally::Sight;
 
 /// Time between two sends, and between two receives, microseconds.
 const STEP_US: u64 = 250_000;
@@ -54,9 +53,8 @@ impl World {
         }
         let queue = self.create_probed_queue(nodes[0])?;
         if self.drivers().all(|driver| driver.has_reached_engine(RELEASES_SINCE)) {
-            self.history.without_deaths = Some(queue);
+            self.observations.without_deaths = Some(queue);
         }
-        self.tally.sight(Sight::SlowDisks);
         let probe = Probe { queue, nodes, first: self.history.operations.len(), since_us: self.now_us };
         for _ in 0..3 {
             let one = if self.rng.bool() { self.leaders()[1].first().copied() } else { None };
