@@ -94,7 +94,7 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
-    /// The rows of messages that are being delivered. Those of `finished` ones are empty, unless they are still in memory.
+    /// The rows of messages that are being delivered. Those of `finished` ones are empty, even if the read was in time for them.
     fn read_delivered(
         &self,
         deliveries: &[Delivery],
@@ -103,7 +103,8 @@ impl<T: Token> Group<T> {
     ) -> Result<Vec<Bytes>, StoreError> {
         let read = |delivery: &Delivery| {
             if finished.contains(&delivery.body) {
-                return Ok(shared.bodies.remove(self.id, delivery.body).unwrap_or_default());
+                shared.bodies.remove(self.id, delivery.body);
+                return Ok(Bytes::new());
             }
             if faults::is_active(Fault::BodyDeletedEarly) {
                 shared.batch.delete(Tree::Log, self.prefix().body(delivery.body));

@@ -69,6 +69,15 @@ fn a_message_that_is_purged_before_its_read_is_no_corruption() {
 }
 
 #[test]
+fn a_message_that_is_purged_during_its_read_is_not_handed_out() {
+    let (mut bench, queue) = with_backlog(1);
+    let mut read = begin_receives(&mut bench, queue, 1);
+    read.run(&*bench.disk);
+    bench.ask(Request::Catalogue(CatalogueCommand::Purge { name: "backlog".into(), wait_ms: 0 }));
+    assert_eq!(end(&mut bench, read).unwrap(), [Reply::Received(Vec::new())]);
+}
+
+#[test]
 fn a_sole_voter_stops_at_a_body_that_is_missing_or_unreadable() {
     let lose = |disk: &Memory| disk.with(|rows| rows.retain(|(tree, _), _| *tree != Tree::Log));
     for harm in [lose, |disk: &Memory| disk.is_damaged.store(true, Relaxed)] {
