@@ -128,16 +128,17 @@ def test_erasing_a_queue_spares_its_predecessor_and_follows_a_new_name(broker):
     assert trash(broker) == []
 
 
-def test_without_a_time_the_trash_is_erased_and_keeps_nothing(broker):
+def test_without_a_time_the_trash_keeps_what_it_has_and_takes_nothing_more(broker):
     fill(broker, "work", "one")
     broker.cmq("purge", "work", "--yes")
     broker.kill()
     broker.flags.append("--undo-seconds=0")
     broker.launch()
-    until(lambda: not trash(broker.ready()))
-    fill(broker, "work", "two")
+    fill(broker.ready(), "work", "two")
     assert "It cannot be undone" in broker.error("purge", "work")
     broker.cmq("purge", "work", "--yes")
+    assert trash(broker) == [("work", "purged_queue", 1)]
+    broker.cmq("trash", "empty", "--yes")
     assert "keeps no trash" in broker.cmq("trash").stderr
 
 

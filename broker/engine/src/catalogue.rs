@@ -10,6 +10,7 @@ mod keys;
 mod labels;
 mod members;
 mod notes;
+mod operation;
 mod owner;
 mod patch;
 mod placement;
@@ -39,6 +40,7 @@ pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
+pub use operation::{CatalogueOperation, OPERATIONS_SINCE};
 pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
@@ -250,8 +252,17 @@ impl Catalogue {
         command: &CatalogueCommand,
         stamp_ms: u64,
     ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
+        self.step(stamp_ms, |catalogue| catalogue.carry_out(command, Caller::Any))
+    }
+
+    /// Makes a change at a stamp, and adds its outcome to the hash.
+    fn step(
+        &mut self,
+        stamp_ms: u64,
+        change: impl FnOnce(&mut Self) -> Applied,
+    ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
         self.stamp_ms = self.stamp_ms.max(stamp_ms);
-        let (outcome, event) = match self.carry_out(command, Caller::Any) {
+        let (outcome, event) = match change(self) {
             Ok((id, event)) => (Ok(id), event),
             Err(refusal) => (Err(refusal), None),
         };
@@ -266,9 +277,6 @@ impl Catalogue {
     fn carry_out(&mut self, command: &CatalogueCommand, caller: Caller<'_>) -> Applied {
         if [command.queue(), command.target()].into_iter().flatten().any(|name| self.is_hidden(name)) {
             return Err(CatalogueRefusal::Missing);
-        }
-        if let Some(command) = command.for_trash().filter(|_| self.engine.has_trash()) {
-            return self.apply_trash(&command);
         }
         match command {
             CatalogueCommand::Topic(command) => self.apply_topic(command),
@@ -294,9 +302,6 @@ impl Catalogue {
                     || self.engine.has_declared_annotations() && command.only_annotates()
                 {
                     return self.relabel(name, labels);
-                }
-                if self.engine.has_ledgers() && *command == CatalogueCommand::keep_dead_copies(name) {
-                    return self.keep_dead_copies(name);
                 }
                 self.patch(name, patch, labels, *sources_max)
             }

@@ -275,6 +275,7 @@ impl<T: Token> Driver<T> {
             self.shared.confirm_empty(waiter);
         }
         self.pass()?;
+        self.groups[0].propose_operations(&mut self.shared)?;
         let snapshots = self.groups.iter().map(Group::snapshots).sum();
         for group in &mut self.groups {
             group.send_snapshots(snapshots, &mut self.shared)?;
@@ -437,6 +438,7 @@ impl<T: Token> Driver<T> {
     /// Monotonic milliseconds at which a turn is due though nothing comes in; None: never.
     pub fn next_wake_ms(&mut self) -> Option<u64> {
         let waits = !self.shared.forwarder.is_empty()
+            || !self.shared.operations.is_empty()
             || self.shared.barrier.awaits_round()
             || self.groups.iter().any(Group::has_remote_reads);
         let mut wakes = [

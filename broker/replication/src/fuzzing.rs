@@ -64,10 +64,12 @@ fn log_entries() -> Vec<Vec<u8>> {
     let bodies: Vec<Bytes> = (0..3).map(|at| Bytes::from(vec![at; 40])).collect();
     let shard = Commands::Shard(cmq_base::fuzzing::sends(3));
     let catalogue = Commands::Catalogue(cmq_base::fuzzing::catalogue_commands());
+    let restore = cmq_engine::catalogue::TrashCommand::Restore { id: 7, name: "orders".into() };
     let calls = [(0, CallId { node: 2, number: 1 << 40 })];
     vec![
         [vec![0], entry::encode(1_700_000_000_000, 1, &shard, &calls, &bodies)].concat(),
         [vec![1], entry::encode(1, 1, &catalogue, &[], &[])].concat(),
+        [vec![1], entry::encode_operations(1, 4, &[(calls[0].1, restore.into())])].concat(),
     ]
 }
 

@@ -7,6 +7,7 @@ mod apply;
 mod background;
 mod bodies;
 mod leadership;
+mod operations;
 mod propose;
 mod ready;
 mod releases;
@@ -160,6 +161,9 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         let kind = message.get_msg_type();
+        if kind == MessageType::MsgPropose && self.id == GroupId::CATALOGUE {
+            return self.take_proposal(&message, shared);
+        }
         if kind == MessageType::MsgAppend && !message.entries.is_empty() {
             if shared.is_batch_full() {
                 // The disk is slower than the leader, which sends the entries again.
@@ -268,9 +272,9 @@ impl<T: Token> Group<T> {
         self.pipeline.is_vote_durable()
     }
 
-    /// Whether no request waits for an entry or for bodies.
+    /// Whether no request waits for an entry or for bodies, and no release could be proposed.
     pub(crate) fn is_idle(&self) -> bool {
-        self.proposer.is_idle() && self.remote_reads.is_empty()
+        self.proposer.is_idle() && self.remote_reads.is_empty() && self.releases_due_ms().is_none()
     }
 
     /// Whether everything is on disk, and a checkpoint would write nothing.

@@ -17,7 +17,6 @@ use cmq_engine::codec::DecodeError;
 use cmq_engine::command::{Command, StaleHandle};
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_engine::message::{BodyRef, QueueEpoch};
-use cmq_engine::release::Release;
 use cmq_engine::row::RowKey;
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
 use cmq_storage::offline::{Gap, Image};
@@ -27,7 +26,7 @@ use raft::eraftpb::{ConfState, EntryType};
 use crate::GroupId;
 use crate::bodies::body;
 use crate::integrity::tails::Tail;
-use crate::log::entry::{self, Commands};
+use crate::log::entry::{self, Commands, Extension};
 use crate::log::keys::{self, KeyPrefix};
 use crate::log::{Progress, decode_hard_state};
 use crate::membership::roles::Roles;
@@ -243,11 +242,11 @@ impl GroupImage {
                 Ok(body)
             })?;
             if entry::has_commands(&read) {
-                let (decoded, releases, _) = entry::decode_whole(&read.data, self.id, index)?;
+                let (decoded, extension, _) = entry::decode_whole(&read.data, self.id, index)?;
                 // An entry that ends half-way has bodies too.
                 self.last = (index, read.term);
                 if applies {
-                    self.apply(&decoded, &releases, index, image)?;
+                    self.apply(&decoded, &extension, index, image)?;
                 }
             } else if read.get_entry_type() != EntryType::EntryNormal {
                 let change = entry::change_of_members(&read, self.id)?;
@@ -270,7 +269,7 @@ impl GroupImage {
     fn apply(
         &mut self,
         entry: &entry::Entry,
-        releases: &[Release],
+        Extension { releases, operations }: &Extension,
         index: u64,
         image: &Image,
     ) -> Result<(), StoreError> {
@@ -281,6 +280,7 @@ impl GroupImage {
                 for command in commands {
                     _ = catalogue.apply(command, entry.stamp_ms);
                 }
+                operations.iter().for_each(|(_, operation)| _ = catalogue.operate(operation, entry.stamp_ms));
             }
             (Commands::Shard(commands), Machine::Shard(shard)) => {
                 for command in commands {

@@ -7,6 +7,7 @@
 pub(crate) mod barrier;
 mod flow;
 pub mod forwarder;
+pub(crate) mod operations;
 pub mod pending;
 pub(crate) mod proposer;
 pub(crate) mod reads;

@@ -18,6 +18,7 @@ use crate::membership::upgrade::Upgrade;
 use crate::random::Random;
 use crate::requests::barrier::{Read, ReadBarrier};
 use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Forwarder};
+use crate::requests::operations::Operations;
 use crate::requests::pending::Caller;
 use crate::requests::receives::Receives;
 use crate::requests::waiters::Waiter;
@@ -44,6 +45,7 @@ pub(crate) struct Shared<T> {
 
     pub(crate) receives: Receives<T>,
     pub(crate) forwarder: Forwarder<T>,
+    pub(crate) operations: Operations<T>,
     pub(crate) barrier: ReadBarrier<T>,
 
     pub(crate) topology: Topology,
@@ -61,6 +63,7 @@ impl<T: Token> Shared<T> {
     ) -> Result<Self, StoreError> {
         let mut random = Random::new(config.seed);
         let timer = store.get(Tree::Meta, keys::UPGRADE)?;
+        let forwarder = Forwarder::new(random.draw());
         Ok(Self {
             world,
             is_stopping: false,
@@ -73,7 +76,8 @@ impl<T: Token> Shared<T> {
             read_budget: ReadBudget::default(),
             bodies: BodyCache::new(config.body_bytes),
             receives: Receives::new(),
-            forwarder: Forwarder::new(random.draw()),
+            operations: Operations::new(config.node, forwarder.first()),
+            forwarder,
             barrier: ReadBarrier::new(random.draw()),
             topology: Topology::new(&config),
             health: Health::new(config.node),

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use cmq_admin::names::Naming;
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{CatalogueOperation, CatalogueOutcome};
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
 use cmq_replication::upgrade::EngineWait;
@@ -106,6 +107,26 @@ impl Core {
             }
         };
         tokio::try_join!(self.refresh(), shards).map(drop)
+    }
+
+    /// Has an operation applied to the catalogue.
+    pub(crate) async fn apply_operation(
+        &self,
+        operation: CatalogueOperation,
+    ) -> Result<CatalogueOutcome, ServiceError> {
+        Ok(self.apply_operations(vec![operation]).await?.swap_remove(0))
+    }
+
+    /// Returns an outcome for each operation. After an error, any of them may have been applied.
+    pub(crate) async fn apply_operations(
+        &self,
+        operations: Vec<CatalogueOperation>,
+    ) -> Result<Vec<CatalogueOutcome>, ServiceError> {
+        let outcome = |reply| match reply {
+            Reply::Catalogue(outcome) => Ok(outcome),
+            other => Err(failure(other)),
+        };
+        self.node.operate(operations).await?.into_iter().map(outcome).collect()
     }
 
     pub(crate) async fn query_for_client<R: Send + 'static>(

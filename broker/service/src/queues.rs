@@ -172,9 +172,6 @@ impl Service {
             .into_iter()
             .flatten()
             .for_each(|name| self.add_to_trail(Object::Queue(name)));
-        if command.for_trash().is_some() {
-            return Err(ServiceError::QueueMissing(name));
-        }
         // The size of a log entry is bounded by its labels, and by how many commands it has.
         if let Some(long) = [&name, &target].into_iter().find(|name| name.len() > NAME_BYTES_MAX) {
             return Err(ServiceError::QueueMissing(format!(
@@ -189,7 +186,7 @@ impl Service {
         let command = Box::pin(self.confine(command)).await?;
         check_readable(&command)?;
         if may_fill_trash(&command) {
-            self.core.switch_trash().await?;
+            self.core.pass_on_undo_time().await?;
         }
         let _reserved = self.core.reserve_for_queue(&command)?;
         match self.core.node.request(Request::Catalogue(command)).await {

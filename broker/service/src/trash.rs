@@ -1,7 +1,7 @@
 //! Purges and deletions can be undone for a while. The catalogue lists what they have removed, and the shards keep it.
 //!
-//! The catalogue makes entries only while it is switched on. A broker sets that switch to its own setting before it passes on a purge or
-//! a deletion, so the setting holds from its first call on. The catalogue's leader decides which entries go (`trash/sweep.rs`).
+//! A broker gives the catalogue its undo time before it passes on a purge or a deletion, so the setting holds from its first call on. Each
+//! entry keeps the time that it was made with. The catalogue's leader proposes which entries go (`trash/sweep.rs`).
 
 mod sweep;
 #[cfg(test)]
@@ -13,20 +13,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cmq_admin::trash::{Erased, Trash, TrashEntry as ListedEntry, TrashKind};
-use cmq_engine::catalogue::{CatalogueOutcome, Role, TrashCause, TrashCommand, TrashEntry};
+use cmq_engine::catalogue::{Role, TrashCause, TrashCommand, TrashEntry};
 use cmq_engine::ledger::Tally;
 use cmq_engine::version::TRASH_SINCE;
 use cmq_replication::driver::Driver;
 use cmq_replication::figures::SURVEY_QUEUES;
 use cmq_replication::runtime::Token;
-use cmq_replication::{Reply, Request};
-use futures_util::future::try_join_all;
 
 use crate::directory::Directory;
 use crate::topics::subscriber_namespace;
 use crate::trail::Object;
 use crate::types::ServiceError;
-use crate::{Core, Service, failure, run_to_end};
+use crate::{Core, Service, run_to_end};
 
 pub use sweep::TRASH_ENTRIES_KEPT;
 pub(crate) use sweep::{run, sweep};
@@ -39,8 +37,8 @@ const COMMANDS_AT_ONCE: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
     undo_time: OnceLock<Duration>,
-    /// Whether the catalogue's switch agreed with it at the latest look.
-    is_switched: AtomicBool,
+    /// Whether the catalogue had that time at the latest look.
+    is_in_force: AtomicBool,
     drained: sweep::Drained,
 }
 
@@ -103,7 +101,7 @@ impl Service {
 
     /// For how many seconds a purge or deletion can be undone under this engine version. 0: not at all.
     pub fn undo_seconds(&self, engine: u32) -> u64 {
-        if engine >= TRASH_SINCE { self.core.undo_time().as_secs() } else { 0 }
+        if engine >= TRASH_SINCE { self.core.undo_seconds().into() } else { 0 }
     }
 
     /// What the caller can bring back.
@@ -111,7 +109,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn trash(&self) -> Result<Trash, ServiceError> {
-        let (held, undo_time) = (self.own_trash().await?, self.core.undo_time());
+        let held = self.own_trash().await?;
         let look =
             |driver: &Driver<Token>| driver.catalogue().map(|it| (it.engine().number, it.trash_evictions()));
         let (engine, evictions) = self.core.query_for_client(look).await?.unwrap_or_default();
@@ -132,7 +130,7 @@ impl Service {
                 .subscription()
                 .and_then(|(topic, name)| Some(format!("{topic}/{}", alias_of(topic, name)?)));
             (listed.messages, listed.bytes) = (held.messages, held.bytes);
-            (listed.removed_ms, listed.until_ms) = (entry.at_ms, entry.at_ms + undo_time.as_millis() as u64);
+            (listed.removed_ms, listed.until_ms) = (entry.at_ms, entry.until_ms());
             trash.entries.push(listed);
         }
         trash.entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.id));
@@ -152,9 +150,8 @@ impl Service {
         let erase = async move {
             let mut erased = Erased::default();
             for some in held.chunks(COMMANDS_AT_ONCE) {
-                let commands =
-                    some.iter().map(|it| core.change_trash(TrashCommand::Erase { id: it.entry.id }));
-                let outcomes = try_join_all(Vec::from_iter(commands)).await?;
+                let commands = some.iter().map(|it| TrashCommand::Erase { id: it.entry.id }.into());
+                let outcomes = core.apply_operations(commands.collect()).await?;
                 for (held, _) in
                     some.iter().zip(outcomes).filter(|(it, done)| done.is_ok() && it.messages > 0)
                 {
@@ -195,8 +192,8 @@ impl Directory {
 }
 
 impl Core {
-    fn undo_time(&self) -> Duration {
-        self.trash.undo_time.get().copied().unwrap_or_default()
+    fn undo_seconds(&self) -> u32 {
+        self.trash.undo_time.get().map_or(0, |time| u32::try_from(time.as_secs()).unwrap_or(u32::MAX))
     }
 
     /// Whether this broker has a setting for the trash.
@@ -204,23 +201,25 @@ impl Core {
         self.trash.undo_time.get().is_some()
     }
 
-    /// Makes the catalogue keep what the next purge or deletion removes, or not, as this broker is set.
-    pub(crate) async fn switch_trash(&self) -> Result<(), ServiceError> {
-        let Some(is_on) = self.trash.undo_time.get().map(|time| !time.is_zero()) else { return Ok(()) };
-        if !self.trash.is_switched.load(Ordering::Relaxed) && self.look_at_switch().await? == Some(false) {
+    /// Makes the catalogue keep what the next purge or deletion removes for as long as this broker is set to.
+    pub(crate) async fn pass_on_undo_time(&self) -> Result<(), ServiceError> {
+        if self.tends_trash()
+            && !self.trash.is_in_force.load(Ordering::Relaxed)
+            && self.compare_undo_time().await? == Some(false)
+        {
             // Only an older engine version refuses it.
-            _ = self.change_trash(TrashCommand::Switch(is_on)).await?;
+            _ = self.apply_operation(TrashCommand::KeepFor { seconds: self.undo_seconds() }.into()).await?;
         }
         Ok(())
     }
 
-    /// Whether the catalogue's switch agrees with this broker's setting. None: the engine version in force has no trash.
-    async fn look_at_switch(&self) -> Result<Option<bool>, ServiceError> {
+    /// Whether the catalogue has this broker's setting. None: the engine version in force has no trash.
+    async fn compare_undo_time(&self) -> Result<Option<bool>, ServiceError> {
         let look = |driver: &Driver<Token>| {
-            Some(driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE)?.keeps_trash())
+            Some(driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE)?.trash_seconds())
         };
-        let agrees = self.query_for_client(look).await?.map(|is_on| is_on != self.undo_time().is_zero());
-        self.trash.is_switched.store(agrees == Some(true), Ordering::Relaxed);
+        let agrees = self.query_for_client(look).await?.map(|seconds| seconds == self.undo_seconds());
+        self.trash.is_in_force.store(agrees == Some(true), Ordering::Relaxed);
         Ok(agrees)
     }
 
@@ -240,12 +239,5 @@ impl Core {
             held.extend(self.query_for_client(read).await?);
         }
         Ok(held)
-    }
-
-    async fn change_trash(&self, command: TrashCommand) -> Result<CatalogueOutcome, ServiceError> {
-        match self.node.request(Request::Catalogue(command.into())).await {
-            Reply::Catalogue(outcome) => Ok(outcome),
-            other => Err(failure(other)),
-        }
     }
 }

@@ -5,16 +5,8 @@
 
 use super::keys::DEAD_COPIES;
 use super::topics::OUTBOX_RETENTION_SECONDS;
-use super::{Applied, Catalogue, CatalogueCommand, Labels, QueueEntry};
-use crate::attributes::{AttributesPatch, QueueAttributes, QueueId};
-
-impl CatalogueCommand {
-    /// Makes a queue keep its messages for as long as an outbox does, until it is purged. A declared queue allows that too.
-    pub fn keep_dead_copies(name: &str) -> Self {
-        let (patch, labels) = (AttributesPatch::default(), vec![(DEAD_COPIES.into(), Some(Box::default()))]);
-        Self::Patch { name: name.into(), patch, labels, sources_max: 0, revision: None }
-    }
-}
+use super::{Applied, Catalogue, CatalogueRefusal, Labels, QueueEntry};
+use crate::attributes::{QueueAttributes, QueueId};
 
 impl Labels {
     pub(super) fn with_dead_copies(&self, has_any: bool) -> Self {
@@ -23,7 +15,7 @@ impl Labels {
 }
 
 impl QueueEntry {
-    /// Whether [`CatalogueCommand::keep_dead_copies`] is in force.
+    /// Whether [`KeepDeadCopies`](super::CatalogueOperation::KeepDeadCopies) is in force.
     pub fn keeps_dead_copies(&self) -> bool {
         self.labels.get(DEAD_COPIES).is_some()
     }
@@ -43,8 +35,8 @@ impl Catalogue {
     }
 
     /// Ignores the limits of labels, because a client's tags must not hold up dead letters.
-    pub(super) fn keep_dead_copies(&mut self, name: &str) -> Applied {
-        let old = self.find(name)?;
+    pub(super) fn keep_dead_copies(&mut self, id: QueueId) -> Applied {
+        let old = self.entry(id).cloned().ok_or(CatalogueRefusal::Missing)?;
         if old.keeps_dead_copies() {
             return Ok((Some(old.id), None));
         }

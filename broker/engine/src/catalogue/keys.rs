@@ -26,19 +26,6 @@ pub(super) const STARTS: &str = "engine:schedule-starts";
 /// Unix milliseconds, only in a command: the time of day of a declaration, from which stamps may have drifted. Since 3.
 pub(super) const DECLARED_AT: &str = "engine:declared-at";
 
-/// `true` or `false`, only in a [command for the trash](super::TrashCommand), as are the next five. Since 4.
-pub(super) const TRASH_SWITCH: &str = "engine:trash-switch";
-/// `ENTRY NAME`.
-pub(super) const TRASH_RESTORE: &str = "engine:trash-restore";
-/// `ENTRY QUEUE`, both numbers.
-pub(super) const TRASH_RETURN: &str = "engine:trash-return";
-/// `ENTRY`.
-pub(super) const TRASH_ERASE: &str = "engine:trash-erase";
-/// `ENTRY`.
-pub(super) const TRASH_EXPIRE: &str = "engine:trash-expire";
-/// `ENTRY MESSAGES`.
-pub(super) const TRASH_EVICT: &str = "engine:trash-evict";
-
 /// The name of the target of a redrive. Since 2.
 pub(super) fn redrive_target(number: u64) -> Box<str> {
     format!("engine:redrive-target:{number}").into()

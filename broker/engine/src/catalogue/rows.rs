@@ -53,8 +53,8 @@ impl Catalogue {
                 out.u8(self.replication_factor.unwrap_or(0));
                 out.list(&self.plan, |slots, out| _ = out.blob(slots));
                 out.list(&self.member_changes, |stamp_ms, out| _ = out.int(*stamp_ms));
-                if self.trash.is_on || self.trash.evicted != Tally::default() {
-                    self.trash.evicted.encode(out.flag(self.trash.is_on));
+                if self.trash.keeps_seconds > 0 || self.trash.evicted != Tally::default() {
+                    self.trash.evicted.encode(out.int(self.trash.keeps_seconds.into()));
                 }
             }
             RowKey::Queue(QueueEpoch { queue, epoch: next @ 1.. }) => {
@@ -97,7 +97,8 @@ impl Catalogue {
                     self.member_changes = from.list(MEMBER_CHANGES_MAX, Reader::int)?;
                 }
                 if !from.is_empty() {
-                    (self.trash.is_on, self.trash.evicted) = (from.flag()?, Tally::decode(&mut from)?);
+                    (self.trash.keeps_seconds, self.trash.evicted) =
+                        (from.int32()?, Tally::decode(&mut from)?);
                 }
             }
             RowKey::Queue(QueueEpoch { queue, epoch: next @ 1.. }) => {
@@ -166,7 +167,10 @@ impl QueueEntry {
 
 impl TrashEntry {
     fn encode(&self, out: &mut Writer) {
-        out.int(self.id).flag(self.cause == TrashCause::Purged).int(self.at_ms);
+        out.int(self.id)
+            .flag(self.cause == TrashCause::Purged)
+            .int(self.at_ms)
+            .int(self.keeps_seconds.into());
         for queue in [self.returns_to, self.dead_letter_queue] {
             out.int_option(queue.map(|id| id.0.into()));
         }
@@ -178,6 +182,7 @@ impl TrashEntry {
             id: from.int()?,
             cause: if from.flag()? { TrashCause::Purged } else { TrashCause::Deleted },
             at_ms: from.int()?,
+            keeps_seconds: from.int32()?,
             returns_to: from.int32_option()?.map(QueueId),
             dead_letter_queue: from.int32_option()?.map(QueueId),
             queue: Arc::new(QueueEntry::decode(queue, from)?),

@@ -44,6 +44,8 @@ pub struct TrashEntry {
     pub queue: Arc<QueueEntry>,
     /// The queue or subscription to which its messages are on their way; None: nobody has asked for that.
     pub returns_to: Option<QueueId>,
+    /// For how long it stays after `at_ms`.
+    pub(super) keeps_seconds: u32,
     /// Where the dead letters of its queue went.
     pub(super) dead_letter_queue: Option<QueueId>,
 }
@@ -52,6 +54,11 @@ impl TrashEntry {
     /// The epoch, by which shards know it.
     pub fn epoch(&self) -> QueueEpoch {
         QueueEpoch { queue: self.queue.id, epoch: self.queue.epoch }
+    }
+
+    /// The stamp at which its time is over.
+    pub fn until_ms(&self) -> u64 {
+        self.at_ms.saturating_add(u64::from(self.keeps_seconds) * 1_000)
     }
 
     /// Epoch 0 is the key of the queue's own row, so an entry has the key of the epoch that follows it.
@@ -85,8 +92,8 @@ impl TrashEntry {
 /// The entries, and the tables that follow from them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Trash {
-    /// Whether purges and deletions make entries.
-    pub(super) is_on: bool,
+    /// For how long new entries stay. 0: purges and deletions make none.
+    pub(super) keeps_seconds: u32,
     /// The messages of the entries that have given way.
     pub(super) evicted: Tally,
     entries: BTreeMap<QueueEpoch, Arc<TrashEntry>>,
@@ -129,9 +136,9 @@ impl Trash {
 }
 
 impl Catalogue {
-    /// Whether purges and deletions go to the trash.
-    pub fn keeps_trash(&self) -> bool {
-        self.trash.is_on
+    /// For how many seconds the next purge or deletion stays in the trash.
+    pub fn trash_seconds(&self) -> u32 {
+        self.trash.keeps_seconds
     }
 
     /// The entries of the trash, by queue and epoch.
@@ -146,13 +153,16 @@ impl Catalogue {
 
     pub(super) fn apply_trash(&mut self, command: &TrashCommand) -> Applied {
         match *command {
-            TrashCommand::Switch(is_on) => {
-                self.trash.is_on = is_on;
+            TrashCommand::KeepFor { seconds } => {
+                self.trash.keeps_seconds = seconds;
                 Ok((None, None))
             }
             TrashCommand::Restore { id, ref name } => self.restore_queue(&*self.trash.find(id)?, name),
             TrashCommand::Return { id, target } => self.start_return(&*self.trash.find(id)?, target),
             TrashCommand::Erase { id } => self.erase(&*self.trash.find(id)?),
+            TrashCommand::Expire { id } if self.stamp_ms < self.trash.find(id)?.until_ms() => {
+                Err(CatalogueRefusal::Changed)
+            }
             TrashCommand::Expire { id } => self.erase_unless_returning(id),
             TrashCommand::Evict { id, messages } => {
                 let applied = self.erase_unless_returning(id)?;
@@ -164,7 +174,8 @@ impl Catalogue {
 
     /// Puts the present epoch of a queue into the trash. The next revision must be the one that ends it.
     pub(super) fn keep_in_trash(&mut self, queue: &QueueEntry, cause: TrashCause) {
-        if !self.trash.is_on || self.trash.entries.len() >= TRASH_ENTRIES_MAX || queue.epoch == u32::MAX {
+        let keeps_seconds = self.trash.keeps_seconds;
+        if keeps_seconds == 0 || self.trash.entries.len() >= TRASH_ENTRIES_MAX || queue.epoch == u32::MAX {
             return;
         }
         let role = match queue.role {
@@ -199,6 +210,7 @@ impl Catalogue {
             at_ms: self.stamp_ms,
             queue,
             returns_to: None,
+            keeps_seconds,
             dead_letter_queue,
         });
     }

@@ -2,8 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
-use cmq_engine::catalogue::TrashCommand::{self, Erase, Evict, Expire, Restore, Return, Switch};
-use cmq_engine::catalogue::{QueueEntry, TrashEntry};
+use cmq_engine::catalogue::TrashCommand::{self, Erase, Evict, Expire, KeepFor, Restore, Return};
+use cmq_engine::catalogue::{CatalogueOperation, QueueEntry, TrashEntry};
+use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::TRASH_ENTRIES_MAX;
 use cmq_engine::version::{EngineVersion, TRASH_SINCE};
 
@@ -15,12 +16,16 @@ impl Site {
     fn new(engine: u32) -> Self {
         let mut site = Self(Catalogue::default());
         site.ok(CatalogueCommand::Raise(EngineVersion { number: engine, program: "test".into() }));
-        _ = site.run(Switch(true));
+        _ = site.operate(KeepFor { seconds: 60 });
         site
     }
 
     fn run(&mut self, command: impl Into<CatalogueCommand>) -> CatalogueOutcome {
         self.0.apply(&command.into(), 1_000).0
+    }
+
+    fn operate(&mut self, command: TrashCommand) -> CatalogueOutcome {
+        self.0.operate(&command.into(), 1_000).0
     }
 
     #[track_caller]
@@ -53,21 +58,42 @@ fn owner_in(namespace: &str) -> Owner {
 fn commands_are_read_as_they_were_written() {
     let (id, target) = (u64::MAX, QueueId(7));
     let all: [TrashCommand; 6] = [
-        Switch(true),
+        KeepFor { seconds: 60 },
         Restore { id, name: "a.fifo".into() },
         Return { id, target },
         Erase { id },
         Expire { id },
         Evict { id, messages: 3 },
     ];
-    all.into_iter()
-        .for_each(|command| assert_eq!(CatalogueCommand::from(command.clone()).for_trash(), Some(command)));
+    for operation in
+        all.map(CatalogueOperation::Trash).into_iter().chain([CatalogueOperation::KeepDeadCopies(target)])
+    {
+        let mut out = Writer::default();
+        operation.encode(&mut out);
+        let read = |bytes| CatalogueOperation::decode(&mut Reader::new(bytes, "an operation"));
+        assert_eq!(read(&out.bytes), Ok(operation));
+        assert!((0..out.bytes.len()).all(|end| read(&out.bytes[..end]).is_err()));
+    }
+}
+
+#[test]
+fn an_entry_keeps_the_time_that_it_was_made_with() {
+    let mut site = Site::new(TRASH_SINCE);
+    site.ok(create("q"));
+    site.ok(purge("q", 0));
+    site.operate(KeepFor { seconds: 0 }).unwrap();
+    let mut restored = Catalogue::default();
+    site.0.export().iter().for_each(|(key, row)| restored.restore(key, row).unwrap());
+    let expire = Expire { id: site.latest().id }.into();
+    assert_eq!(restored.operate(&expire, 60_999).0, Err(CatalogueRefusal::Changed));
+    restored.operate(&expire, 61_000).0.unwrap();
+    assert_eq!(restored.trash().count(), 0);
 }
 
 #[test]
 fn nothing_is_kept_by_an_older_engine_or_while_the_trash_is_off() {
     let (old, mut off) = (Site::new(TRASH_SINCE - 1), Site::new(TRASH_SINCE));
-    off.ok(Switch(false));
+    off.operate(KeepFor { seconds: 0 }).unwrap();
     for mut site in [old, off] {
         site.ok(create("q"));
         site.ok(purge("q", 0));
@@ -88,7 +114,7 @@ fn a_deleted_queue_closes_its_name_and_comes_back_with_its_dead_letter_queue() {
         assert_eq!(site.run(again), Err(CatalogueRefusal::RecreatedTooSoon));
         for name in order {
             let entry = site.0.trash().find(|entry| &*entry.queue.name == name).unwrap().id;
-            site.ok(Restore { id: entry, name: name.into() });
+            site.operate(Restore { id: entry, name: name.into() }).unwrap();
         }
         let policy = Some(DeadLetterPolicy { queue: dead, rule: COUNT });
         assert_eq!((site.queue("q").id, site.queue("q").attributes.dead_letter), (id, policy));
@@ -102,7 +128,7 @@ fn an_undeclared_queue_comes_back_with_the_dead_letter_queue_of_a_team() {
     let dead = site.declare("dead", "shop");
     site.ok(Put { dead_letters: Some("dead"), ..create("q") });
     site.ok(delete("q"));
-    site.ok(Restore { id: site.latest().id, name: "q".into() });
+    site.operate(Restore { id: site.latest().id, name: "q".into() }).unwrap();
     assert_eq!(site.queue("q").attributes.dead_letter, Some(DeadLetterPolicy { queue: dead, rule: COUNT }));
     assert_eq!(site.queue("q").labels.detached_dead_letter(), None);
 }
@@ -112,7 +138,7 @@ fn the_time_of_an_entry_starts_anew_when_its_return_is_stopped() {
     let mut site = Site::new(TRASH_SINCE);
     let target = site.ok(create("q"));
     site.ok(purge("q", 0));
-    site.ok(Return { id: site.latest().id, target });
+    site.operate(Return { id: site.latest().id, target }).unwrap();
     site.0.apply(&purge("q", 0), 9_000).0.unwrap();
     assert_eq!(Vec::from_iter(site.0.trash().map(|entry| entry.at_ms)), [9_000, 9_000]);
 }
@@ -123,9 +149,9 @@ fn a_declared_queue_comes_back_undeclared_and_only_to_its_tenant() {
     site.declare("q", "shop");
     site.ok(CatalogueCommand::Withdraw { name: "q".into(), owner: owner_in("shop"), revision: u64::MAX });
     let (id, target) = (site.latest().id, site.declare("q", "bank"));
-    assert_eq!(site.run(Return { id, target }), Err(CatalogueRefusal::NameTaken));
-    assert_eq!(site.run(Restore { id, name: "q".into() }), Err(CatalogueRefusal::NameTaken));
-    site.ok(Restore { id, name: "old".into() });
+    assert_eq!(site.operate(Return { id, target }), Err(CatalogueRefusal::NameTaken));
+    assert_eq!(site.operate(Restore { id, name: "q".into() }), Err(CatalogueRefusal::NameTaken));
+    site.operate(Restore { id, name: "old".into() }).unwrap();
     let old = site.queue("old");
     assert_eq!((&old.owner, old.tenant(), old.labels.grants()), (&None, Some("shop"), None));
 }
@@ -139,11 +165,11 @@ fn a_return_does_not_give_way_and_ends_when_its_queue_is_purged_or_changes_hands
         let target = site.declare("q", "shop");
         site.ok(purge("q", 0));
         let id = site.latest().id;
-        site.ok(Return { id, target });
-        assert_eq!(site.run(Expire { id }), Err(CatalogueRefusal::Changed));
-        assert_eq!(site.run(Evict { id, messages: 5 }), Err(CatalogueRefusal::Changed));
+        site.operate(Return { id, target }).unwrap();
+        assert_eq!(site.0.operate(&Expire { id }.into(), 99_000).0, Err(CatalogueRefusal::Changed));
+        assert_eq!(site.operate(Evict { id, messages: 5 }), Err(CatalogueRefusal::Changed));
         end(&mut site);
-        site.ok(Evict { id, messages: 5 });
+        site.operate(Evict { id, messages: 5 }).unwrap();
         assert_eq!(site.0.trash_evictions().messages, 5);
     }
 }
@@ -156,10 +182,10 @@ fn fifo_messages_return_only_to_a_queue_with_the_same_homes() {
     site.ok(fifo.clone());
     site.ok(delete("q"));
     let (id, target) = (site.latest().id, site.ok(fifo.clone()));
-    assert_eq!(site.run(Return { id, target }), Err(CatalogueRefusal::RedriveKind));
+    assert_eq!(site.operate(Return { id, target }), Err(CatalogueRefusal::RedriveKind));
     site.ok(delete("q"));
     let target = site.ok(fifo);
-    site.ok(Return { id, target });
+    site.operate(Return { id, target }).unwrap();
 }
 
 #[test]

@@ -88,7 +88,7 @@ impl World {
         };
         let version = EngineVersion { number: TRASH_SINCE, program: "test".into() };
         world.order(CatalogueCommand::Raise(version.clone()));
-        world.order(TrashCommand::Switch(true));
+        world.operate(TrashCommand::KeepFor { seconds: 86_400 });
         world.apply(Command::Raise(version));
         (0..NAMES.len()).for_each(|queue| world.run(&Op::Create(queue)));
         world
@@ -96,6 +96,10 @@ impl World {
 
     fn order(&mut self, command: impl Into<CatalogueCommand>) {
         _ = self.catalogue.apply(&command.into(), self.now_ms);
+    }
+
+    fn operate(&mut self, command: TrashCommand) {
+        _ = self.catalogue.operate(&command.into(), self.now_ms);
     }
 
     fn step(&mut self, step: &Step) -> Outcome {
@@ -153,12 +157,12 @@ impl World {
             Op::Undo(nth) => {
                 let Some(TrashEntry { id, queue, .. }) = self.entry(nth) else { return };
                 match self.live(&queue.name) {
-                    Some(target) => self.order(TrashCommand::Return { id, target: target.queue }),
-                    None => self.order(TrashCommand::Restore { id, name: queue.name.clone() }),
+                    Some(target) => self.operate(TrashCommand::Return { id, target: target.queue }),
+                    None => self.operate(TrashCommand::Restore { id, name: queue.name.clone() }),
                 }
             }
             Op::Erase(nth) => {
-                self.entry(nth).into_iter().for_each(|it| self.order(TrashCommand::Erase { id: it.id }))
+                self.entry(nth).into_iter().for_each(|it| self.operate(TrashCommand::Erase { id: it.id }))
             }
             Op::Wait(time_ms) => {
                 self.now_ms += time_ms;

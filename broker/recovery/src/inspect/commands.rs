@@ -1,14 +1,16 @@
 //! The commands of a log entry, as JSON: what each one is, and what it is about.
 
-use cmq_engine::catalogue::{CatalogueCommand, TopicCommand};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueOperation, TopicCommand};
 use cmq_engine::command::Command;
 use cmq_replication::entry::Commands;
 use serde_json::{Value, json};
 
-pub(super) fn shown(commands: &Commands) -> Vec<Value> {
+pub(super) fn shown(commands: &Commands, operations: &[CatalogueOperation]) -> Vec<Value> {
     match commands {
         Commands::Shard(commands) => commands.iter().map(of_shard).collect(),
-        Commands::Catalogue(commands) => commands.iter().map(of_catalogue).collect(),
+        Commands::Catalogue(commands) => {
+            commands.iter().map(of_catalogue).chain(operations.iter().map(of_operation)).collect()
+        }
     }
 }
 
@@ -29,11 +31,12 @@ fn of_shard(command: &Command) -> Value {
     }
 }
 
+fn of_operation(operation: &CatalogueOperation) -> Value {
+    json!({"command": "operate", "operation": format!("{operation:?}")})
+}
+
 fn of_catalogue(command: &CatalogueCommand) -> Value {
     let about = |command: &str, queue: &str| json!({"command": command, "queue": queue});
-    if let Some(command) = command.for_trash() {
-        return json!({"command": "changeTrash", "change": format!("{command:?}")});
-    }
     match command {
         // Its handle key is a secret, and what is shown here gets into reports.
         CatalogueCommand::Found { members, .. } => json!({"command": "found", "members": members.len()}),
@@ -78,13 +81,13 @@ mod tests {
         let purge = CatalogueCommand::Purge { name: "orders".into(), wait_ms: 0 };
         let owned = CatalogueCommand::IfOwned { owners: Vec::new(), command: purge.into() };
         assert_eq!(
-            shown(&Commands::Catalogue(vec![found, owned])),
+            shown(&Commands::Catalogue(vec![found, owned]), &[]),
             [json!({"command": "found", "members": 0}), json!({"command": "purge", "queue": "orders"})]
         );
         let receive =
             Command::Receive { queue: QueueId(3), max: 10, max_bytes: 0, visibility_ms: None, attempt: None };
         assert_eq!(
-            shown(&Commands::Shard(vec![receive])),
+            shown(&Commands::Shard(vec![receive]), &[]),
             [json!({"command": "receive", "queueId": 3, "messages": 10})]
         );
     }

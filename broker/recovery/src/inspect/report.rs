@@ -155,7 +155,7 @@ pub(super) fn entries(volume: &Volume, group: u16, from: u64, limit: usize) -> R
         .map(|(index, entry)| match entry {
             Ok((term, Some(entry))) => json!({
                 "index": index, "term": term, "stampMs": entry.stamp_ms, "engineVersion": entry.engine_version,
-                "commands": commands::shown(&entry.commands),
+                "commands": commands::shown(&entry.commands, &image.operations(&volume.image, index)),
             }),
             Ok((term, None)) => json!({"index": index, "term": term, "commands": []}),
             Err(error) => json!({"index": index, "damaged": error.to_string()}),

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::CatalogueRefusal;
+use cmq_engine::catalogue::{CatalogueOperation, CatalogueRefusal, OPERATIONS_SINCE};
 use cmq_engine::command::{Command, NewMessage};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::outcome::{Deleted, Handled, VisibilityChange};
@@ -102,6 +102,20 @@ impl<T: Token> Driver<T> {
         }
     }
 
+    /// Takes an operation on the catalogue between two turns.
+    pub(crate) fn operate(&mut self, token: T, operation: CatalogueOperation) {
+        if self.shared.is_stopping {
+            self.shared.reply(token, Reply::Stopping);
+        } else if self.groups[0].machine().engine().number < OPERATIONS_SINCE {
+            // An older member could not read the entry.
+            self.shared.reply(token, Reply::Catalogue(Err(CatalogueRefusal::Missing)));
+        } else if self.shared.operations.has_room() {
+            self.shared.operations.add(token, operation);
+        } else {
+            self.shared.reply(token, Reply::FORWARDER_FULL);
+        }
+    }
+
     /// Has something done by a group, whoever leads it.
     pub(super) fn call(&mut self, token: T, group: GroupId, work: Work) {
         let until_ms = self.shared.deadline_ms();
@@ -114,21 +128,28 @@ impl<T: Token> Driver<T> {
         let (is_receive, bytes, calls) =
             (call.work.is_receive(), call.work.body_bytes(), &self.shared.forwarder);
         let has_room = calls.has_room(bytes) && (group.is_in_touch() || calls.has_spare_room(bytes));
-        let is_late = group.lags() || self.shared.health.fitness().is_stalling();
         if group.is_serving() && !(is_receive && group.holds_back_receives(&self.shared)) {
             group.take(call, &mut self.shared);
         } else if call.group != GroupId::CATALOGUE && self.shared.health.is_left_behind(self.shared.world) {
             self.shared.fail(call.caller, Reply::DiskFull);
-        } else if is_late && (is_receive || call.work.is_send()) && self.is_held_up()
-            || is_receive && self.disk_hangs()
-        {
-            // The leader would store or hide messages, and this node could not say so in time. A delete does no harm if it is repeated.
+        } else if self.would_respond_late(&call) {
             self.shared.fail(call.caller, Reply::Busy("it is behind the others"));
         } else if has_room {
             self.shared.forwarder.wait(call);
         } else {
             self.shared.fail(call.caller, Reply::FORWARDER_FULL);
         }
+    }
+
+    /// Whether the leader would store or hide messages, and this node could not say so in time. A delete does no harm if it is repeated.
+    fn would_respond_late(&self, call: &Call<T>) -> bool {
+        let is_receive = call.work.is_receive();
+        if is_receive && self.disk_hangs() {
+            return true;
+        }
+        let is_slow =
+            self.groups[usize::from(call.group.0)].lags() || self.shared.health.fitness().is_stalling();
+        (is_receive || call.work.is_send()) && is_slow && self.is_held_up()
     }
 
     /// Puts calls that wait to the nodes that lead now.
@@ -247,6 +268,9 @@ impl<T: Token> Driver<T> {
             self.shared.fail(call.caller, Reply::Unknown);
         }
         unsent.into_iter().for_each(|call| self.shared.fail(call.caller, Reply::NoLeader));
+        for (token, was_proposed) in self.shared.operations.take_overdue(now_ms) {
+            self.shared.reply(token, if was_proposed { Reply::Unknown } else { Reply::NoLeader });
+        }
         while let Some(token) = self.shared.barrier.take_overdue(now_ms) {
             self.shared.reply(token, Reply::NoLeader);
         }

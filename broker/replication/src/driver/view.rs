@@ -81,8 +81,8 @@ impl<T: Token> Driver<T> {
     }
 
     fn has_answered(&self) -> bool {
-        let Shared { forwarder, barrier, .. } = &self.shared;
-        forwarder.is_idle() && !barrier.awaits_round() && !barrier.awaits_revision()
+        let Shared { forwarder, operations, barrier, .. } = &self.shared;
+        forwarder.is_idle() && operations.is_empty() && !barrier.awaits_round() && !barrier.awaits_revision()
     }
 
     /// The nodes that are wanted, and those that have not left yet; and whether nothing is on its way any more. All as far as this node

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, TrashCommand};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, CatalogueOutcome};
 use cmq_engine::chunk::Pages;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
@@ -15,11 +15,12 @@ use raft::eraftpb::{self, EntryType};
 use super::Group;
 use crate::bodies::local;
 use crate::integrity::hashes::{HASH_INTERVAL, StateHash};
-use crate::log::entry::{self, Commands};
+use crate::log::entry::{self, Commands, Extension};
 use crate::log::id::LogId;
 use crate::membership::roles::Role;
 use crate::membership::upgrade::check_engine;
 use crate::requests::forwarder::CallId;
+use crate::requests::operations::Proposed;
 use crate::requests::pending::Caller;
 use crate::requests::proposer::{Decided, Proposal};
 use crate::requests::receives::Settled;
@@ -31,6 +32,16 @@ use crate::{Fatal, Reply, Token};
 /// A body row that keeps no more of its entry in memory than twice its size.
 fn detached(row: Bytes, entry_bytes: usize) -> Bytes {
     if 2 * row.len() < entry_bytes { Bytes::copy_from_slice(&row) } else { row }
+}
+
+/// Responds to a change of the catalogue. A success may have to wait until all shards have a revision.
+fn respond<T: Token>(token: T, outcome: CatalogueOutcome, revision: Option<u64>, shared: &mut Shared<T>) {
+    match (outcome, revision) {
+        (Ok(queue), Some(revision)) if !faults::is_active(Fault::PurgeAnsweredEarly) => {
+            shared.barrier.await_revision(revision, token, queue, shared.now_ms());
+        }
+        (outcome, _) => shared.reply(token, Reply::Catalogue(outcome)),
+    }
 }
 
 impl<T: Token> Group<T> {
@@ -45,7 +56,7 @@ impl<T: Token> Group<T> {
             }
             self.checkpointer.changed(shared.now_ms());
         } else if !committed.data.is_empty() {
-            let mut releases = Vec::new();
+            let mut extension = Extension::default();
             let (stamp_ms, commands, bodies, callers) = match own {
                 // What this node wrote it need not read again.
                 Some(Proposal { stamp_ms, commands, callers, .. }) => {
@@ -53,7 +64,7 @@ impl<T: Token> Group<T> {
                 }
                 None => {
                     let (entry, bodies);
-                    (entry, releases, bodies) =
+                    (entry, extension, bodies) =
                         entry::decode_whole(&committed.data, self.id, committed.index)?;
                     let callers =
                         shared.forwarder.settle_entry(self.raft.node(), &entry.calls, entry.commands.len());
@@ -66,11 +77,12 @@ impl<T: Token> Group<T> {
                         local::keep(bodies, &commands, committed.index, &self.raft, &mut shared.batch)?;
                     let bodies = (kept, committed.data.len());
                     self.apply_shard(&commands, stamp_ms, committed.index, bodies, callers, shared)?;
-                    self.apply_releases(&releases, committed.index, shared);
+                    self.apply_releases(&extension.releases, committed.index, shared);
                     self.report_trace(committed.index, shared);
                 }
                 Commands::Catalogue(commands) => {
                     self.apply_catalogue(&commands, stamp_ms, callers, shared);
+                    self.apply_operations(&extension.operations, stamp_ms, shared);
                 }
             }
             self.checkpointer.changed(shared.now_ms());
@@ -128,15 +140,22 @@ impl<T: Token> Group<T> {
                 | CatalogueCommand::Rewind { .. }
                 | CatalogueCommand::Redrive { .. }
                 | CatalogueCommand::StopRedrive { .. } => true,
-                other => other.for_trash().is_some_and(|it| !matches!(it, TrashCommand::Switch(_))),
+                _ => false,
             };
             shared.follow_catalogue(catalogue, event);
-            let Some(Caller::Client(token)) = callers.next() else { continue };
-            match outcome {
-                Ok(queue) if waits_for_shards && !faults::is_active(Fault::PurgeAnsweredEarly) => {
-                    shared.barrier.await_revision(catalogue.revision(), token, queue, shared.now_ms());
-                }
-                outcome => shared.reply(token, Reply::Catalogue(outcome)),
+            if let Some(Caller::Client(token)) = callers.next() {
+                respond(token, outcome, waits_for_shards.then(|| catalogue.revision()), shared);
+            }
+        }
+    }
+
+    fn apply_operations(&mut self, operations: &[Proposed], stamp_ms: u64, shared: &mut Shared<T>) {
+        let Machine::Catalogue(catalogue) = &mut self.machine else { return };
+        for (call, operation) in operations {
+            let (outcome, event) = catalogue.operate(operation, stamp_ms);
+            shared.follow_catalogue(catalogue, event);
+            if let Some(token) = shared.operations.settle(*call) {
+                respond(token, outcome, operation.awaits_shards().then(|| catalogue.revision()), shared);
             }
         }
     }

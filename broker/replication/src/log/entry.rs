@@ -3,7 +3,8 @@
 //! ```text
 //! data    format u8 | header bytes u32 | crc32c of the header u32 | header | a length u32 for each body | bodies
 //! header  stamp | engine version | number of commands | commands | number of calls | position, node, number of each call
-//!         only if there are any: | number of releases | releases
+//!         then an extension, only if it has anything:
+//!         of a shard: number of releases | releases; of the catalogue: number of operations | node, number and operation of each
 //! body    see [`crate::bodies::body`]
 //! ```
 //! A body of length 0 is one that is not needed any more: whoever still has to replay the entry will also replay the
@@ -11,7 +12,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cmq_base::checksum;
-use cmq_engine::catalogue::CatalogueCommand;
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueOperation};
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
 use cmq_engine::limits::ENTRY_BODIES_MAX;
@@ -23,6 +24,7 @@ use raft::eraftpb;
 use crate::GroupId;
 use crate::bodies::body;
 use crate::requests::forwarder::CallId;
+use crate::requests::operations::{OPERATIONS_MAX, Proposed};
 
 const FORMAT: u8 = 3;
 const ROW_FORMAT: u8 = 1;
@@ -83,6 +85,15 @@ pub struct Entry {
     pub calls: Vec<(u32, CallId)>,
 }
 
+/// What an entry of engine version 4 may have beside its commands. [`Entry`] is released and cannot grow.
+#[derive(Debug, Default)]
+pub(crate) struct Extension {
+    /// Only in a shard.
+    pub(crate) releases: Vec<Release>,
+    /// Only in the catalogue.
+    pub(crate) operations: Vec<Proposed>,
+}
+
 /// Which entry of which group is read, for errors.
 #[derive(Clone, Copy)]
 struct At {
@@ -139,8 +150,25 @@ pub fn encode(
 
 /// Writes an entry without commands that takes deliveries back. Any replica may propose it, so its stamp may be old, and is not used.
 pub(crate) fn encode_releases(stamp_ms: u64, engine_version: u32, releases: &[Release]) -> Vec<u8> {
+    encode_extension(stamp_ms, engine_version, releases, Release::encode)
+}
+
+/// Writes an entry of the catalogue that has only operations.
+pub(crate) fn encode_operations(stamp_ms: u64, engine_version: u32, operations: &[Proposed]) -> Vec<u8> {
+    let encode = |(call, operation): &Proposed, out: &mut Writer| {
+        operation.encode(out.int(call.node).int(call.number))
+    };
+    encode_extension(stamp_ms, engine_version, operations, encode)
+}
+
+fn encode_extension<I>(
+    stamp_ms: u64,
+    engine_version: u32,
+    items: &[I],
+    encode: impl Fn(&I, &mut Writer),
+) -> Vec<u8> {
     let (mut header, mut data) = (Writer::default(), Vec::new());
-    header.int(stamp_ms).int(u64::from(engine_version)).int(0).int(0).list(releases, Release::encode);
+    header.int(stamp_ms).int(u64::from(engine_version)).int(0).int(0).list(items, encode);
     put_header(&mut data, &header.bytes);
     data
 }
@@ -188,7 +216,7 @@ fn begin_header<'a>(head: &'a [u8], at: At) -> Result<(u64, u32, Reader<'a>), St
     Ok((stamp_ms, engine_version, from))
 }
 
-fn decode_header(head: &[u8], at: At) -> Result<(Entry, Vec<Release>), StoreError> {
+fn decode_header(head: &[u8], at: At) -> Result<(Entry, Extension), StoreError> {
     let (stamp_ms, engine_version, mut from) = begin_header(head, at)?;
     let broken = |error: DecodeError| at.damaged(&error.to_string());
     let commands = decode_commands(&mut from, at.group == GroupId::CATALOGUE).map_err(broken)?;
@@ -199,12 +227,21 @@ fn decode_header(head: &[u8], at: At) -> Result<(Entry, Vec<Release>), StoreErro
         if is_there { Ok((position, call)) } else { Err(from.error()) }
     };
     let calls = from.list(commands.len(), call).map_err(broken)?;
-    let releases = if from.is_empty() {
-        Vec::new()
-    } else {
-        from.list(ENTRY_BODIES_MAX, Release::decode).map_err(broken)?
+    let extension = decode_extension(&mut from, at.group).map_err(broken)?;
+    Ok((Entry { stamp_ms, engine_version, commands, calls }, extension))
+}
+
+fn decode_extension(from: &mut Reader<'_>, group: GroupId) -> Result<Extension, DecodeError> {
+    let proposed = |from: &mut Reader<'_>| {
+        Ok((CallId { node: from.int()?, number: from.int()? }, CatalogueOperation::decode(from)?))
     };
-    Ok((Entry { stamp_ms, engine_version, commands, calls }, releases))
+    let mut extension = Extension::default();
+    match group {
+        _ if from.is_empty() => {}
+        GroupId::CATALOGUE => extension.operations = from.list(OPERATIONS_MAX, proposed)?,
+        _ => extension.releases = from.list(ENTRY_BODIES_MAX, Release::decode)?,
+    }
+    Ok(extension)
 }
 
 fn decode_commands(from: &mut Reader<'_>, is_catalogue: bool) -> Result<Commands, DecodeError> {
@@ -234,20 +271,20 @@ pub fn decode(data: &Bytes, group: GroupId, index: u64) -> Result<(Entry, Vec<By
     decode_whole(data, group, index).map(|(entry, _, bodies)| (entry, bodies))
 }
 
-/// As [`decode`], with the releases that follow the commands. Whoever applies the entry needs them.
+/// As [`decode`], with the extension that follows the commands. Whoever applies the entry needs it.
 pub(crate) fn decode_whole(
     data: &Bytes,
     group: GroupId,
     index: u64,
-) -> Result<(Entry, Vec<Release>, Vec<Bytes>), StoreError> {
+) -> Result<(Entry, Extension, Vec<Bytes>), StoreError> {
     let at = At { group, index };
     let parts = split(data, at)?;
-    let (entry, releases) = decode_header(&parts.head, at)?;
+    let (entry, extension) = decode_header(&parts.head, at)?;
     let bodies = split_bodies(&parts.tail, at)?;
     if !bodies.is_empty() && bodies.len() != entry.commands.bodies() {
         return Err(at.damaged("its commands have another number of bodies"));
     }
-    Ok((entry, releases, bodies))
+    Ok((entry, extension, bodies))
 }
 
 /// Whether an entry asks the state machine for something. Others are Raft's own: changes of members, and the first of a term.

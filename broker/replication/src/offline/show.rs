@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use cmq_engine::catalogue::{Catalogue, QueueEntry};
+use cmq_engine::catalogue::{Catalogue, CatalogueOperation, QueueEntry};
 use cmq_engine::message::BodyRef;
 use cmq_engine::shard::Shard;
 use cmq_storage::offline::Image;
-use cmq_storage::{StoreError, Tree};
+use cmq_storage::{Store, StoreError, Tree};
 
 use super::GroupImage;
 use crate::log::entry;
@@ -63,6 +63,17 @@ impl GroupImage {
             found.push((index, read));
         });
         found
+    }
+
+    /// The operations of an entry of the catalogue, which [`Self::entries`] cannot list. None where the entry is unreadable.
+    pub fn operations(&self, image: &Image, index: u64) -> Vec<CatalogueOperation> {
+        let read = || {
+            let row = image.get(Tree::Log, &self.prefix().header(index)).ok()??;
+            let read =
+                entry::from_rows(&row, self.id, index, |_| Ok(None)).ok().filter(entry::has_commands)?;
+            Some(entry::decode_whole(&read.data, self.id, index).ok()?.1.operations)
+        };
+        read().into_iter().flatten().map(|(_, operation)| operation).collect()
     }
 }
 

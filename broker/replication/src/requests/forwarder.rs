@@ -143,6 +143,11 @@ impl<T> Forwarder<T> {
         Self { first, next: first, open: BTreeMap::new(), fresh: Vec::new(), rerouted: Vec::new(), bytes: 0 }
     }
 
+    /// The random number at which the calls of this process begin.
+    pub(crate) fn first(&self) -> u64 {
+        self.first
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.open.is_empty()
     }

@@ -16,8 +16,8 @@ use super::forwarder::CALL_WITHIN_MS;
 ///
 /// Beyond it: a message that reached nobody stays hidden until its lease ends, and the receive counts.
 const WAITING_MAX: usize = ENTRY_BODIES_MAX;
-/// Milliseconds after which a release is proposed again. Raft drops proposals silently.
-const REPEAT_MS: u64 = CALL_WITHIN_MS / 3;
+/// Milliseconds after which a proposal is repeated. Raft drops proposals silently.
+pub(super) const REPEAT_MS: u64 = CALL_WITHIN_MS / 3;
 /// How often a release is proposed. A replica that applies nothing would fill the log of the others.
 const PROPOSALS_MAX: u32 = 30;
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_base::answers::AnswerShare;
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::CatalogueOperation;
 use cmq_storage::disk::DiskStore;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -140,6 +141,22 @@ impl NodeHandle {
     /// Asks and waits for the answer. Receives go by [`NodeHandle::receive`].
     pub async fn request(&self, request: Request) -> Reply {
         self.ask(request, None).await.0
+    }
+
+    /// Has operations applied to the catalogue, and waits for the response to each, which is that to a [`Request::Catalogue`].
+    ///
+    /// # Errors
+    /// The driver took none of them.
+    pub async fn operate(&self, operations: Vec<CatalogueOperation>) -> Result<Vec<Reply>, QueryError> {
+        let (senders, answers): (Vec<_>, Vec<_>) = operations.iter().map(|_| oneshot::channel()).unzip();
+        let tokens = senders.into_iter().map(|sender| Token { sender, share: None });
+        self.order(move |driver| tokens.zip(operations).for_each(|(token, it)| driver.operate(token, it)))
+            .await?;
+        let mut replies = Vec::new();
+        for answer in answers {
+            replies.push(answer.await.map_or(Reply::Unknown, |(reply, _)| reply));
+        }
+        Ok(replies)
     }
 
     /// Asks for messages and waits for them; `share` has room for the answer then. When the future is dropped, nothing is

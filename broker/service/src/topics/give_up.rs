@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use cmq_engine::catalogue::{CatalogueCommand, QueueEntry};
-use cmq_replication::{Reply, Request};
+use cmq_engine::catalogue::{CatalogueOperation, QueueEntry};
 
 use super::copy::MessageCopy;
 use super::faults::Fault;
 use super::{CopySender, FailureCause, GiveUpReason, Subscription, TopicError};
+use crate::Core;
 use crate::types::ServiceError;
-use crate::{Core, failure};
 
 impl Core {
     /// Notes that the target queue will never take a copy, and returns the error.
@@ -26,11 +25,8 @@ impl Core {
         if queue.keeps_dead_copies() || !self.has_ledgers().await? {
             return Ok(());
         }
-        match self.node.request(Request::Catalogue(CatalogueCommand::keep_dead_copies(&queue.name))).await {
-            Reply::Catalogue(Ok(_)) => Ok(()),
-            Reply::Catalogue(Err(_)) => Err(ServiceError::QueueMissing(queue.name.to_string())),
-            other => Err(failure(other)),
-        }
+        let kept = self.apply_operation(CatalogueOperation::KeepDeadCopies(queue.id)).await?;
+        kept.map(drop).map_err(|_| ServiceError::QueueMissing(queue.name.to_string()))
     }
 
     /// Creates the queue when it is first needed.

@@ -206,7 +206,7 @@ impl Core {
         entry: &QueueEntry,
         if_subscribed: IfSubscribed,
     ) -> Result<Commit, TopicError> {
-        self.switch_trash().await?;
+        self.pass_on_undo_time().await?;
         let cascades = if_subscribed == IfSubscribed::Unsubscribe;
         let command = TopicCommand::Delete { id: entry.id, revision: entry.revision, cascades };
         self.commit(command, entry.name.clone(), "deleted").await

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use cmq_engine::catalogue::TrashCommand;
 use cmq_replication::GroupId;
-use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
 use super::{COMMANDS_AT_ONCE, Held};
@@ -56,20 +55,21 @@ pub(crate) async fn run(core: &Core) {
 }
 
 pub(crate) async fn sweep(core: &Core) -> Result<(), ServiceError> {
-    let Some(undo_time) = core.trash.undo_time.get() else { return Ok(()) };
-    // A broker with another setting may have turned the switch.
-    core.look_at_switch().await?;
+    if !core.tends_trash() {
+        return Ok(());
+    }
+    // A broker with another setting may have replaced this one's.
+    core.compare_undo_time().await?;
     if !core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await? {
         return Ok(());
     }
     let (now_ms, mut commands, mut kept, mut drained) = (core.clock().0, Vec::new(), Vec::new(), Vec::new());
     for held in core.read_trash(|_| true).await? {
-        let (id, age) = (held.entry.id, Duration::from_millis(now_ms.saturating_sub(held.entry.at_ms)));
-        let is_empty = held.is_complete && held.messages == 0;
+        let (id, is_empty) = (held.entry.id, held.is_complete && held.messages == 0);
         match held.entry.returns_to {
             Some(_) => drained.extend(is_empty.then_some(id)),
             None if is_empty => commands.push(TrashCommand::Erase { id }),
-            None if age >= *undo_time => commands.push(TrashCommand::Expire { id }),
+            None if held.entry.until_ms() <= now_ms => commands.push(TrashCommand::Expire { id }),
             // One that a shard has yet to report may be empty, and must not push out another.
             None => kept.extend((held.messages > 0).then_some(held)),
         }
@@ -85,7 +85,7 @@ pub(crate) async fn sweep(core: &Core) -> Result<(), ServiceError> {
         }
     }
     for some in commands.chunks(COMMANDS_AT_ONCE) {
-        try_join_all(Vec::from_iter(some.iter().map(|command| core.change_trash(command.clone())))).await?;
+        core.apply_operations(some.iter().cloned().map(Into::into).collect()).await?;
     }
     Ok(())
 }

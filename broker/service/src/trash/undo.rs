@@ -51,7 +51,7 @@ impl Service {
         let core = self.core.clone();
         run_to_end(async move {
             let Undone { name, messages, restored, .. } = &undone;
-            match core.change_trash(command).await? {
+            match core.apply_operation(command.into()).await? {
                 Ok(_) => tracing::info!(name, messages, restored, "purge or deletion undone"),
                 Err(CatalogueRefusal::Missing) => return Err(UndoError::Missing(id)),
                 Err(refusal) => {

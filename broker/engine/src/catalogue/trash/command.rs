@@ -1,22 +1,17 @@
 //! What a log entry asks of the trash.
-//!
-//! [`CatalogueCommand`] is released and gets no new member. So a command for the trash travels as a patch of [`TRASH`], which is the name of
-//! no queue, and its arguments are the typed labels of that patch. This file alone writes and reads them.
 
-use crate::attributes::{AttributesPatch, QueueId};
-use crate::catalogue::CatalogueCommand;
-use crate::catalogue::keys::{
-    TRASH_ERASE, TRASH_EVICT, TRASH_EXPIRE, TRASH_RESTORE, TRASH_RETURN, TRASH_SWITCH,
-};
+use crate::attributes::QueueId;
+use crate::codec::{DecodeError, Reader, Writer};
 
-const TRASH: &str = "trash:";
-
-/// One operation on the trash. `id` is that of a [`TrashEntry`](super::TrashEntry). Engine versions before 4 refuse each as `Missing`.
+/// One operation on the trash. `id` is that of a [`TrashEntry`](super::TrashEntry).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TrashCommand {
-    /// Says whether purges and deletions make entries from now on. At first they do not.
-    Switch(bool),
+    /// Says for how long the entries of later purges and deletions stay. Those that exist keep their time.
+    KeepFor {
+        /// 0, as at first: purges and deletions make no entries.
+        seconds: u32,
+    },
     /// Makes a deleted queue exist again, with its id and its messages. Nobody declares it.
     Restore {
         /// The entry.
@@ -36,7 +31,7 @@ pub enum TrashCommand {
         /// The entry.
         id: u64,
     },
-    /// Drops an entry whose time is over, unless its messages are returning.
+    /// Drops an entry if its time is over, unless its messages are returning.
     Expire {
         /// The entry.
         id: u64,
@@ -50,36 +45,27 @@ pub enum TrashCommand {
     },
 }
 
-impl From<TrashCommand> for CatalogueCommand {
-    fn from(command: TrashCommand) -> Self {
-        let (key, text) = match command {
-            TrashCommand::Switch(is_on) => (TRASH_SWITCH, is_on.to_string()),
-            TrashCommand::Restore { id, name } => (TRASH_RESTORE, format!("{id} {name}")),
-            TrashCommand::Return { id, target } => (TRASH_RETURN, format!("{id} {}", target.0)),
-            TrashCommand::Erase { id } => (TRASH_ERASE, id.to_string()),
-            TrashCommand::Expire { id } => (TRASH_EXPIRE, id.to_string()),
-            TrashCommand::Evict { id, messages } => (TRASH_EVICT, format!("{id} {messages}")),
+impl TrashCommand {
+    pub(in crate::catalogue) fn encode(&self, out: &mut Writer) {
+        match self {
+            Self::KeepFor { seconds } => out.u8(1).int((*seconds).into()),
+            Self::Restore { id, name } => out.u8(2).int(*id).blob(name.as_bytes()),
+            Self::Return { id, target } => out.u8(3).int(*id).int(target.0.into()),
+            Self::Erase { id } => out.u8(4).int(*id),
+            Self::Expire { id } => out.u8(5).int(*id),
+            Self::Evict { id, messages } => out.u8(6).int(*id).int(*messages),
         };
-        let (patch, labels) = (AttributesPatch::default(), vec![(key.into(), Some(text.into()))]);
-        Self::Patch { name: TRASH.into(), patch, labels, sources_max: 0, revision: None }
     }
-}
 
-impl CatalogueCommand {
-    /// What it asks of the trash; None: it is about something else.
-    pub fn for_trash(&self) -> Option<TrashCommand> {
-        let Self::Patch { name, labels, .. } = self else { return None };
-        let (TRASH, [(key, Some(text))]) = (&**name, &labels[..]) else { return None };
-        let (first, rest) = text.split_once(' ').unwrap_or((text, ""));
-        let id = first.parse().ok();
-        Some(match &**key {
-            TRASH_SWITCH => TrashCommand::Switch(text.parse().ok()?),
-            TRASH_RESTORE => TrashCommand::Restore { id: id?, name: rest.into() },
-            TRASH_RETURN => TrashCommand::Return { id: id?, target: QueueId(rest.parse().ok()?) },
-            TRASH_ERASE => TrashCommand::Erase { id: id? },
-            TRASH_EXPIRE => TrashCommand::Expire { id: id? },
-            TRASH_EVICT => TrashCommand::Evict { id: id?, messages: rest.parse().ok()? },
-            _ => return None,
+    pub(in crate::catalogue) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(match from.u8()? {
+            1 => Self::KeepFor { seconds: from.int32()? },
+            2 => Self::Restore { id: from.int()?, name: from.text()?.into() },
+            3 => Self::Return { id: from.int()?, target: QueueId(from.int32()?) },
+            4 => Self::Erase { id: from.int()? },
+            5 => Self::Expire { id: from.int()? },
+            6 => Self::Evict { id: from.int()?, messages: from.int()? },
+            _ => return Err(from.error()),
         })
     }
 }

@@ -9,6 +9,7 @@ mod fitness;
 mod flow;
 mod full;
 mod lineage;
+mod operations;
 mod placement;
 mod rolled_back;
 mod shards;

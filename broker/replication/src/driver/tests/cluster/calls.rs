@@ -181,6 +181,20 @@ fn a_lost_release_is_repeated() {
 }
 
 #[test]
+fn a_stop_waits_for_a_release_that_was_lost() {
+    let (mut cluster, [_, follower, _]) = ClusterOf::with_group();
+    cluster.receive_slowly(follower, 200, None).is_gone.set(true);
+    cluster.unheard = Some(follower);
+    cluster.settle(follower, Some(Input::Stop));
+    cluster.pass(500);
+    assert!(!cluster.node(follower).driver.may_end());
+    cluster.unheard = None;
+    cluster.pass(1_000);
+    assert!(cluster.node(follower).driver.may_end());
+    assert_eq!(cluster.node(follower).driver.counts(QUEUE).in_flight, 0);
+}
+
+#[test]
 fn a_lease_stays_whose_response_may_have_been_written() {
     let (mut cluster, [_, follower, _]) = ClusterOf::with_group();
     cluster.receive_slowly(follower, 200, Some(7)).is_gone.set(true);
