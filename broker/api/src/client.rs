@@ -121,7 +121,8 @@ impl Handler for Port {
             // One connection of HTTP/2 may leave many answers unread.
             let is_http2 = head.version == Version::HTTP_2;
             let counted_from = if is_http2 { ANSWER_ALWAYS_BYTES_MAX + 1 } else { ANSWER_COUNTED_BYTES_MIN };
-            let other_service = OtherService::of(&head);
+            let is_sqs_call = matches!(&read, Read::Sqs(request, _) if request.has_action());
+            let other_service = if is_sqs_call { None } else { OtherService::of(&head) };
             let who = read.caller(caller.peer(), &head);
             // A long poll keeps nothing of its request.
             drop((head, body));

@@ -184,8 +184,8 @@ impl Request {
         let name = action.as_ref().and_then(Value::as_str).unwrap_or_else(|| form::action_in_head(head));
         // Metrics count a call under its action even when it is not allowed.
         self.action = Action::named(name);
-        let scope = signature::service(&head.headers, head.uri.query().unwrap_or_default());
-        if scope == Some(identity::SERVICE) && name != identity::ACTION && self.action.is_none() {
+        let scope = || signature::service(&head.headers, head.uri.query().unwrap_or_default());
+        if self.action.is_none() && name != identity::ACTION && scope() == Some(identity::SERVICE) {
             let served = [identity::ACTION, assume_role::ACTION].join(" and ");
             return Err(Error::not_served(format!("Of STS, this broker serves only {served}.")));
         }
@@ -239,6 +239,11 @@ impl Request {
     /// The key that has signed it.
     pub(crate) fn key(&self) -> Option<&Key> {
         self.client.key.as_deref()
+    }
+
+    /// Whether it names an action of SQS.
+    pub(crate) fn has_action(&self) -> bool {
+        self.action.is_some()
     }
 
     /// Whether it asks for messages.

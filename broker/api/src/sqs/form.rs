@@ -28,7 +28,9 @@ impl Form {
 
 /// Whether the headers announce form parameters.
 pub(crate) fn is_urlencoded(headers: &HeaderMap) -> bool {
-    text(headers, &CONTENT_TYPE).is_some_and(|kind| kind.starts_with("application/x-www-form-urlencoded"))
+    headers
+        .get(CONTENT_TYPE)
+        .is_some_and(|kind| kind.as_bytes().starts_with(b"application/x-www-form-urlencoded"))
 }
 
 /// Whether form parameters name an action.

@@ -212,7 +212,7 @@ fn scope_part<'a>(headers: &'a HeaderMap, query: &'a str, from_end: usize) -> Op
         None => claim::parameter(query, "X-Amz-Credential")?,
     };
     if credential.contains('/') {
-        return credential.rsplit('/').nth(from_end);
+        return claim::parts_from_end(credential).nth(from_end);
     }
     let slash = ["%2F", "%2f"].into_iter().find(|slash| credential.contains(slash))?;
     credential.rsplit(slash).nth(from_end)

@@ -56,14 +56,10 @@ impl<'de> Reader<'de> {
 
     /// Reads what follows an opening quote.
     fn string<V: Visitor<'de>>(&mut self, visitor: V) -> Result<V::Value, GaveUp> {
-        let mut plain = 0;
-        while let more @ 1.. = plain_bytes(&block(&self.rest.as_bytes()[plain..])) {
-            plain += more;
-            if more < BLOCK_BYTES {
-                break;
-            }
-        }
-        let (text, rest) = self.rest.split_at(plain);
+        let bytes = self.rest.as_bytes();
+        let in_blocks =
+            BLOCK_BYTES * bytes.as_chunks().0.iter().take_while(|it| plain_bytes(it) == BLOCK_BYTES).count();
+        let (text, rest) = self.rest.split_at(in_blocks + plain_bytes(&block(&bytes[in_blocks..])));
         if let Some(rest) = rest.strip_prefix('"') {
             self.rest = rest;
             return visitor.visit_borrowed_str(text);

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use hyper::header::{AUTHORIZATION, DATE, HeaderName};
-use memchr::{memchr_iter, memchr2_iter};
+use memchr::{memchr_iter, memchr2_iter, memrchr_iter};
 use percent_encoding::percent_decode_str;
 use time::PrimitiveDateTime;
 use time::format_description::BorrowedFormatItem;
@@ -174,11 +174,13 @@ pub(super) struct Credential<'a> {
 impl<'a> Credential<'a> {
     /// Reads from the end, for an id may have slashes.
     fn read(text: &'a str) -> Option<Self> {
-        let mut parts = text.rsplitn(5, '/');
-        let parts: [Option<&str>; 5] = std::array::from_fn(|_| parts.next());
-        let [Some(TERMINATOR), Some(service), Some(region), Some(date), Some(key_id)] = parts else {
+        let mut parts = parts_from_end(text);
+        let parts @ [TERMINATOR, service, region, date] =
+            [parts.next()?, parts.next()?, parts.next()?, parts.next()?]
+        else {
             return None;
         };
+        let key_id = &text[..text.len().checked_sub(parts.iter().map(|part| 1 + part.len()).sum())?];
         is_region(region).then(|| Self { key_id, scope: &text[key_id.len() + 1..], date, region, service })
     }
 }
@@ -208,6 +210,13 @@ fn split(text: &str, separators: impl Iterator<Item = usize>) -> impl Iterator<I
     separators.chain([text.len()]).map(move |end| &text[std::mem::replace(&mut start, end + 1)..end])
 }
 
+/// The parts of a credential, the last one first. `str::rsplit` takes several times as long.
+pub(super) fn parts_from_end(credential: &str) -> impl Iterator<Item = &str> {
+    let starts = memrchr_iter(b'/', credential.as_bytes()).map(|slash| slash + 1).chain([0]);
+    let mut after = credential.len() + 1;
+    starts.map(move |start| &credential[start..std::mem::replace(&mut after, start) - 1])
+}
+
 /// The value of a parameter, with its escapes.
 pub(super) fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
     query.split('&').find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))
@@ -222,4 +231,23 @@ fn read_stamp(text: Cow<'_, str>) -> Option<(Cow<'_, str>, u64)> {
 fn stamp_of_date(date: &str) -> Option<(Cow<'_, str>, u64)> {
     let at = PrimitiveDateTime::parse(date, &Rfc2822).ok()?;
     read_stamp(Cow::Owned(at.format(STAMP).ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_credential_is_split_as_the_standard_library_would(text in "([aé/]{0,9})(/aws4_request)?") {
+            prop_assert!(parts_from_end(&text).eq(text.rsplit('/')));
+            let due = match Vec::from_iter(text.rsplitn(5, '/'))[..] {
+                [TERMINATOR, service, region, date, id] if is_region(region) => Some([id, date, region, service]),
+                _ => None,
+            };
+            prop_assert_eq!(Credential::read(&text).map(|it| [it.key_id, it.date, it.region, it.service]), due);
+        }
+    }
 }
