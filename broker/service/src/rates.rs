@@ -3,13 +3,14 @@
 
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::limits::QUEUES_MAX;
 use tokio::time::Instant;
 
 use super::directory::Directory;
+use crate::sync::lock;
 
 /// The calls of one of so many parts of a second may come at once.
 const BURST_SHARE: u32 = 10;
@@ -128,10 +129,6 @@ impl Limiter {
     fn now(&self) -> u64 {
         self.started.elapsed().as_nanos() as u64
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -1,13 +1,15 @@
 //! Bounds the bytes of the messages that dispatchers hold, and shares them so that no subscription, topic or namespace can take all.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cmq_base::answers::{AnswerMemory, WaitList};
 use cmq_engine::attributes::QueueId;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
+
+use crate::sync::lock;
 
 /// Bytes of one pool: leased messages, and what receives on their way have reserved. Pushes and deliveries to queues have one each.
 ///
@@ -143,10 +145,6 @@ impl Drop for Charge {
         let is_stalled = self.since.elapsed() > STALLED_AFTER;
         self.account.update(|own, _| *own = Own { bytes: own.bytes - self.bytes, is_stalled });
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 //! A dispatcher is idle when it holds no lease, and either waits in a receive on a queue that has no message for it, or pauses.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Job;
 use crate::Core;
+use crate::sync::lock;
 
 /// Pause between two looks at dispatchers that are busy.
 const LOOK_PAUSE: Duration = Duration::from_millis(1);
@@ -169,8 +170,4 @@ impl Core {
         };
         lock(running).iter().filter_map(Weak::upgrade).map(without_work).collect()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

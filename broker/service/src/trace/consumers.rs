@@ -3,6 +3,7 @@
 //! A row is sent whole, so the caller's next call makes up for a message that was lost.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use cmq_admin::trace::Consumer;
 use cmq_engine::attributes::QueueId;
@@ -10,6 +11,7 @@ use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_replication::NodeId;
 
 use super::caller::{self, Caller};
+use crate::sync::lock;
 use crate::types::MessageId;
 use crate::uuid::Uuids;
 
@@ -92,13 +94,17 @@ pub(super) fn others() -> Caller {
 /// The rows of one broker.
 #[derive(Debug, Default)]
 struct Table {
-    queues: BTreeMap<QueueId, BTreeMap<Caller, Row>>,
+    queues: BTreeMap<QueueId, BTreeMap<Caller, Mutex<Row>>>,
     len: usize,
 }
 
 impl Table {
+    fn get(&self, queue: QueueId, caller: &Caller) -> Option<&Mutex<Row>> {
+        self.queues.get(&queue)?.get(caller)
+    }
+
     /// The row of a caller, who becomes `others` if there is no room.
-    fn row(&mut self, queue: QueueId, caller: &mut Caller) -> &mut Row {
+    fn row(&mut self, queue: QueueId, caller: &mut Caller) -> &Mutex<Row> {
         let rows = self.queues.entry(queue).or_default();
         if (rows.len() >= QUEUE_ROWS_MAX || self.len >= ROWS_MAX && rows.len() >= QUEUE_ROWS_MIN)
             && !rows.contains_key(caller)
@@ -107,13 +113,18 @@ impl Table {
         }
         rows.entry(caller.clone()).or_insert_with(|| {
             self.len += 1;
-            Row::default()
+            Mutex::default()
         })
+    }
+
+    fn rows(&self, queue: QueueId) -> impl Iterator<Item = (Caller, Row)> {
+        self.queues.get(&queue).into_iter().flatten().map(|(caller, row)| (caller.clone(), lock(row).clone()))
     }
 
     fn expire(&mut self, now_ms: u64) {
         self.queues.retain(|_, rows| {
             rows.retain(|_, row| {
+                let row = lock(row);
                 row.is_unsent || row.idle_ms(now_ms) < IDLE_MS || row.held(now_ms).next().is_some()
             });
             !rows.is_empty()
@@ -122,52 +133,66 @@ impl Table {
     }
 }
 
+/// The calls of known callers share the table, and each locks only its own row.
 #[derive(Debug, Default)]
 pub(super) struct Consumers {
-    own: Table,
-    /// The own rows that have changed, the earliest first.
-    unsent: VecDeque<(QueueId, Caller)>,
-    peers: BTreeMap<NodeId, Table>,
+    own: RwLock<Table>,
+    /// The own rows that have changed, the earliest first. No other lock is taken while this one is held.
+    unsent: Mutex<VecDeque<(QueueId, Caller)>>,
+    peers: Mutex<BTreeMap<NodeId, Table>>,
 }
 
 impl Consumers {
     /// Counts a call, and returns in whose row.
     pub(super) fn update(
-        &mut self,
+        &self,
         queue: QueueId,
         mut caller: Caller,
         now_ms: u64,
         change: impl FnOnce(&mut Row),
     ) -> Caller {
-        let row = self.own.row(queue, &mut caller);
-        row.last_call_ms = now_ms;
-        change(row);
-        if !std::mem::replace(&mut row.is_unsent, true) {
-            self.unsent.push_back((queue, caller.clone()));
+        let count = |row: &Mutex<Row>| {
+            let mut row = lock(row);
+            row.last_call_ms = now_ms;
+            change(&mut row);
+            std::mem::replace(&mut row.is_unsent, true)
+        };
+        let table = self.own();
+        let was_unsent = match table.get(queue, &caller) {
+            Some(row) => count(row),
+            None => {
+                drop(table);
+                count(self.own_mut().row(queue, &mut caller))
+            }
+        };
+        if !was_unsent {
+            lock(&self.unsent).push_back((queue, caller.clone()));
         }
         caller
     }
 
-    pub(super) fn expire(&mut self, now_ms: u64) {
-        self.peers.values_mut().chain([&mut self.own]).for_each(|table| table.expire(now_ms));
-        self.peers.retain(|_, table| table.len > 0);
+    pub(super) fn expire(&self, now_ms: u64) {
+        self.own_mut().expire(now_ms);
+        lock(&self.peers).retain(|_, table| {
+            table.expire(now_ms);
+            table.len > 0
+        });
     }
 
     /// The rows of a queue at all brokers.
     pub(super) fn rows(&self, queue: QueueId) -> Vec<(Caller, Row)> {
-        self.peers
-            .values()
-            .chain([&self.own])
-            .filter_map(|table| table.queues.get(&queue).cloned())
-            .flatten()
-            .collect()
+        let mut rows = Vec::from_iter(lock(&self.peers).values().flat_map(|table| table.rows(queue)));
+        rows.extend(self.own().rows(queue));
+        rows
     }
 
     /// Encodes changed rows for [`Consumers::merge`].
-    pub(super) fn take_unsent(&mut self) -> Vec<u8> {
-        let mut out = Writer::default();
-        for (queue, mut caller) in self.unsent.drain(..self.unsent.len().min(SENT_ROWS_MAX)) {
-            let row = self.own.row(queue, &mut caller);
+    pub(super) fn take_unsent(&self) -> Vec<u8> {
+        let changed =
+            Vec::from_iter(std::iter::from_fn(|| lock(&self.unsent).pop_front()).take(SENT_ROWS_MAX));
+        let (table, mut out) = (self.own(), Writer::default());
+        for (queue, caller) in changed {
+            let Some(mut row) = table.get(queue, &caller).map(lock) else { continue };
             row.is_unsent = false;
             out.int(queue.0.into()).blob(caller.bytes());
             out.int(row.waiting).int(row.received).int(row.deleted).int(row.last_call_ms);
@@ -176,11 +201,11 @@ impl Consumers {
         out.bytes
     }
 
-    pub(super) fn merge(&mut self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
-        let mut from = Reader::new(rows, "the consumers of another broker");
+    pub(super) fn merge(&self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
+        let (mut peers, mut from) = (lock(&self.peers), Reader::new(rows, "the consumers of another broker"));
         while !from.is_empty() {
             let (queue, mut caller) = (QueueId(from.int32()?), Caller::from_bytes(from.blob()?));
-            *self.peers.entry(peer).or_default().row(queue, &mut caller) = Row {
+            let row = Row {
                 waiting: from.int()?,
                 received: from.int()?,
                 deleted: from.int()?,
@@ -188,8 +213,17 @@ impl Consumers {
                 leases: from.list(rows.len(), |from| Ok((from.int()?, from.int()?)))?.into(),
                 is_unsent: false,
             };
+            *lock(peers.entry(peer).or_default().row(queue, &mut caller)) = row;
         }
         Ok(())
+    }
+
+    fn own(&self) -> RwLockReadGuard<'_, Table> {
+        self.own.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn own_mut(&self) -> RwLockWriteGuard<'_, Table> {
+        self.own.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -33,7 +33,7 @@ fn note_seeds() -> Vec<Vec<u8>> {
 }
 
 fn consumers(input: &[u8]) {
-    let mut consumers = Consumers::default();
+    let consumers = Consumers::default();
     _ = consumers.merge(2, input);
     let rows = consumers.rows(QUEUE);
     assert!(rows.len() <= QUEUE_ROWS_MAX + 1, "further callers share a row");
@@ -44,7 +44,7 @@ fn consumers(input: &[u8]) {
 }
 
 fn consumer_seeds() -> Vec<Vec<u8>> {
-    let mut consumers = Consumers::default();
+    let consumers = Consumers::default();
     consumers.update(QUEUE, worker(), 1, |row| row.receive(7, 30));
     vec![consumers.take_unsent()]
 }

@@ -15,6 +15,7 @@ use tokio::sync::mpsc;
 use super::consumers::Consumers;
 use super::record::{Chunk, Kind, Record};
 use super::store::{Cause, Store};
+use crate::sync::lock;
 
 /// Bytes of records that wait for the other brokers, and for the log.
 const SPOOL_BYTES_MAX: usize = 2 << 20;
@@ -30,7 +31,7 @@ pub(crate) struct Recorder {
     traced: RwLock<BTreeSet<QueueId>>,
     pending: Mutex<Pending>,
     store: Mutex<Store>,
-    consumers: Mutex<Consumers>,
+    consumers: Consumers,
     for_peers: Mutex<Spool>,
     for_log: Mutex<Option<Spool>>,
     heard: OnceLock<mpsc::Sender<(NodeId, Bytes)>>,
@@ -81,7 +82,7 @@ impl Recorder {
             traced: RwLock::default(),
             pending: Mutex::default(),
             store: Mutex::new(Store::new()),
-            consumers: Mutex::default(),
+            consumers: Consumers::default(),
             for_peers: Mutex::default(),
             for_log: Mutex::default(),
             heard: OnceLock::new(),
@@ -104,8 +105,8 @@ impl Recorder {
         store
     }
 
-    pub(super) fn consumers(&self) -> MutexGuard<'_, Consumers> {
-        lock(&self.consumers)
+    pub(super) fn consumers(&self) -> &Consumers {
+        &self.consumers
     }
 
     pub(super) fn add_notes<'a>(&self, notes: impl IntoIterator<Item = Record<'a>>) {
@@ -183,8 +184,4 @@ impl Observer for Recorder {
         // The next message shows the loss of this one.
         _ = self.heard.get().map(|heard| heard.try_send((from, gossip)));
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -224,7 +224,7 @@ async fn a_note_about_an_unknown_subscription_is_a_gap() {
 
 #[test]
 fn a_hung_job_keeps_its_holder_beside_busy_queues_and_other_jobs() {
-    let (mut table, worker) = (consumers::Consumers::default(), Caller::new(Some("worker"), None, None));
+    let (table, worker) = (consumers::Consumers::default(), Caller::new(Some("worker"), None, None));
     for queue in 1..=consumers::ROWS_MAX as u32 {
         table.update(QueueId(queue), worker.clone(), 0, |_| {});
     }
@@ -261,7 +261,7 @@ proptest! {
 
     #[test]
     fn wrong_bytes_of_a_peer_make_no_more_than_they_hold(bytes in prop::collection::vec(prop_oneof![9 => 0..3_u8, 1 => any::<u8>()], 0..200)) {
-        let mut consumers = consumers::Consumers::default();
+        let consumers = consumers::Consumers::default();
         _ = consumers.merge(2, &bytes);
         let callers = records(&bytes).filter_map(|record| caller::shown(record.caller));
         prop_assert!(callers.count() + consumers.rows(QueueId(0)).len() <= bytes.len());
