@@ -1,7 +1,5 @@
 //! What all calls with several entries have in common: they say of each entry what became of it.
 
-use std::collections::HashSet;
-
 use cmq_service::Service;
 use cmq_service::types::ServiceError;
 use serde::Serialize;
@@ -83,8 +81,8 @@ pub(super) fn check<T>(
                     letters long.";
         return Err(Error::new(Kind::InvalidBatchEntryId, text));
     }
-    let mut ids = HashSet::with_capacity(named.len());
-    if let Some((repeated, _)) = named.iter().find(|(id, _)| !ids.insert(id)) {
+    let is_repeated = |at: &usize| named[..*at].iter().any(|(id, _)| *id == named[*at].0);
+    if let Some((repeated, _)) = (0..named.len()).find(is_repeated).map(|at| &named[at]) {
         return Err(Error::new(Kind::BatchEntryIdsNotDistinct, format!("Id {repeated} repeated.")));
     }
     Ok(named)

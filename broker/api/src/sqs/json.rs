@@ -25,6 +25,9 @@ pub(super) fn quick_call(action: Action, json: &[u8]) -> Option<Call> {
     match action {
         Action::SendMessage => reader::read(json).map(Call::SendMessage),
         Action::SendMessageBatch => reader::read(json).map(Call::SendMessageBatch),
+        Action::ReceiveMessage => reader::read(json).map(Call::ReceiveMessage),
+        Action::DeleteMessage => reader::read(json).map(Call::DeleteMessage),
+        Action::DeleteMessageBatch => reader::read(json).map(Call::DeleteMessageBatch),
         _ => None,
     }
 }

@@ -103,8 +103,9 @@ pub(crate) fn is_word(text: &str, chars_max: usize) -> bool {
 /// Whether a text has only characters that messages may have: those of XML 1.0.
 pub(crate) fn is_allowed(text: &str) -> bool {
     let is_control = |byte: u8| byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r');
-    // Without a way out before the end, compilers make this a few vector instructions.
-    let has_control = text.bytes().fold(false, |found, byte| found | is_control(byte));
+    // Without a way out before the end, compilers make each fold a few vector instructions. The first is the cheaper one.
+    let has_control = text.bytes().fold(u8::MAX, u8::min) < b' '
+        && text.bytes().fold(false, |found, byte| found | is_control(byte));
     // Both characters that are no such begin with this byte, which few texts have.
     !has_control && (memchr(0xef, text.as_bytes()).is_none() || !text.contains(['\u{fffe}', '\u{ffff}']))
 }

@@ -1,4 +1,4 @@
-//! A quick reader for the JSON of sends.
+//! A quick reader for the JSON of sends, receives and deletes.
 //!
 //! Most bodies are JSON themselves, so every seventh byte of the request is an escape, and serde_json makes two calls for each. This
 //! reader knows only what SDKs send. It gives up at anything else, and serde_json then decides, and words the error.
@@ -246,6 +246,8 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
+    use crate::sqs::delete::{DeleteMessage, DeleteMessageBatch};
+    use crate::sqs::receive::ReceiveMessage;
     use crate::sqs::send::SendMessageBatch;
 
     /// Whether the reader takes it. If so, serde_json must read the same.
@@ -274,6 +276,16 @@ mod tests {
         for json in strings.into_iter().chain(others).chain(["{1:2}", r#"{"a":1,}"#, r#"{"a" 1}"#]) {
             assert!(read::<Value>(json.as_bytes()).is_none(), "{json}");
         }
+    }
+
+    #[test]
+    fn receives_and_deletes_are_read_as_serde_json_would() {
+        let receive = r#"{"QueueUrl":"http:\/\/h/1/q","MaxNumberOfMessages":10,"WaitTimeSeconds":"20","AttributeNames":["All"]}"#;
+        assert!(agrees::<ReceiveMessage>(receive.as_bytes()));
+        assert!(agrees::<DeleteMessage>(br#"{"QueueUrl": "q", "ReceiptHandle": "a-b_c"}"#));
+        assert!(agrees::<DeleteMessageBatch>(
+            br#"{"QueueUrl":"q","Entries":[{"Id":"0","ReceiptHandle":"a"},{}]}"#
+        ));
     }
 
     proptest! {
