@@ -5,7 +5,7 @@ import { number } from "../core/format.js";
 import { parkedHref, queueHref, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { icon } from "../ui/icons.js";
-import { card, notice, when } from "../ui/widgets.js";
+import { card, notice, when, withCommands } from "../ui/widgets.js";
 
 const SHOWN_PER_KIND = 3;
 /** @type {Record<Problem["severity"], "bad" | "warning" | "info">} */
@@ -62,9 +62,4 @@ function href({ kind, subject: { queue, topic, subscription } }) {
   if (kind === "parked" && topic && subscription) return parkedHref({ topic, name: subscription });
   if (queue) return queueHref(queue);
   return topic ? topicHref(topic) : "#/topics";
-}
-
-/** @param {string} text Has commands in backticks. */
-function withCommands(text) {
-  return text.split("`").map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
 }

@@ -5,7 +5,7 @@ import { withQuery } from "../core/api.js";
 import { duration, plural, preciseTime, shortTime } from "../core/format.js";
 import { queueHref, topicHref, traceHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
-import { notice, when } from "../ui/widgets.js";
+import { notice, when, withCommands } from "../ui/widgets.js";
 
 const SUCCESSES = ["deleted", "delivered", "pushed"];
 
@@ -75,11 +75,12 @@ export function timeline({ events, omitted, gaps }, nowMs) {
  */
 export function gapNotice(gaps, nowMs) {
   if (!gaps.length) return nothing;
-  const lines = gaps.map((gap) => {
+  const lines = gaps.map((gap, index) => {
     const from = gap.fromMs ? ` from ${shortTime(gap.fromMs, nowMs)}` : "";
     const until = gap.toMs ? ` until ${shortTime(gap.toMs, nowMs)}` : "";
     const place = when(placeName(gap), () => [" of ", placeLink(gap, "trace")]);
-    return html`<p>Events${place}${from}${until} may be missing: ${gap.detail}.</p>`;
+    const reason = gap.detail === gaps[index - 1]?.detail ? " too" : [": ", withCommands(gap.detail)];
+    return html`<p>Events${place}${from}${until} may be missing${reason}.</p>`;
   });
   return notice("info", lines);
 }

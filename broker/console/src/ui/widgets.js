@@ -60,6 +60,11 @@ export function segments(labels, current, choose) {
   </div>`;
 }
 
+/** @param {string} text Has commands in backticks. */
+export function withCommands(text) {
+  return text.split("`").map((part, index) => (index % 2 ? html`<code>${part}</code>` : part));
+}
+
 /**
  * @param {Tone} tone
  * @param {unknown} content
