@@ -78,4 +78,5 @@ class Console:
         return download.value.path().read_bytes()
 
     def shows(self, text):
-        expect(self.page.get_by_text(text).first).to_be_visible()
+        # The tooltip of a chart may have the same text, and is never visible.
+        expect(self.page.get_by_text(text).filter(visible=True).first).to_be_visible()
