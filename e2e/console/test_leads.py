@@ -4,7 +4,7 @@ import json
 import re
 from urllib.parse import urlencode
 
-from harness import http, wait_until, web_server
+from harness import brokers, http, wait_until, web_server
 from playwright.sync_api import expect
 
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -48,8 +48,8 @@ def test_a_queue_is_changed_and_deleted(broker, console):
     expect(console.rows).to_have_text([re.compile("orders-dead")])
 
 
-def test_a_retention_that_drops_messages_is_confirmed(start, console):
-    broker = start(clock="manual")
+def test_a_retention_that_drops_messages_is_confirmed(servers, console):
+    [broker] = servers.enter_context(brokers(1, clock="manual"))
     broker.call("PUT", "queues/orders")
     broker.send("orders", "old")
     broker.call("POST", "clock?advance=10m")
