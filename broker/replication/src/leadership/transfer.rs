@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS};
+use super::fitness::{HEIR_WITHIN_MS, SLOW_SYNC_MS, STALL_MS_MAX};
 use super::health::Health;
 use super::pulse::{Pulse, Pulses};
 use crate::consensus::RaftNode;
@@ -113,7 +113,9 @@ impl Leader {
     ) -> Self {
         let (pulses, fitness, now_ms) = (health.pulses(), health.fitness(), world.monotonic_ms);
         let (disk, has_fast_quorum) = if fitness.hangs() {
-            let faster = pulses.present(now_ms, |other| fitness.stalls_longer_than(other));
+            // In an outage the leader completes no call, so the proof is enough. A disk that has just recovered still reports its slow syncs.
+            let is_out = fitness.newest_ms() > STALL_MS_MAX;
+            let faster = pulses.present(now_ms, |other| is_out || fitness.stalls_longer_than(other));
             (
                 Disk::Hung,
                 raft.is_quorum(faster.filter(|node| raft.matched(*node) > Some(raft.persisted_index()))),

@@ -53,6 +53,17 @@ fn a_leader_whose_disk_hangs_without_an_entry_hands_over() {
 }
 
 #[test]
+fn a_leader_in_an_outage_hands_over_although_another_disk_has_only_just_recovered() {
+    let (mut cluster, [leader, recovered, fast]) = Cluster::of_three();
+    cluster.sync_ms.insert(recovered, 2_400);
+    cluster.load(&[leader], 15_000);
+    cluster.sync_ms = [(leader, 3_300)].into();
+    cluster.load(&[fast], 4_200);
+    assert_eq!(cluster.leader(), fast);
+    assert!(cluster.load(&[fast], 900) > 0);
+}
+
+#[test]
 fn an_election_on_slow_disks_takes_one_term() {
     for sync_ms in [700, 1_500, 4_000] {
         let (mut cluster, nodes) = Cluster::of_three();
