@@ -18,8 +18,8 @@ pub mod simulated;
 mod tenants;
 mod volume;
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -34,7 +34,7 @@ use crate::bodies::ColdRead;
 use crate::driver::{Config, Driver};
 use crate::requests::forwarder::CALL_WITHIN_MS;
 use crate::requests::share::Share;
-use crate::{Fatal, Input, NodeId, PeerMessage, Reply, World};
+use crate::{Fatal, Input, NodeId, PeerMessage, World};
 use clock::Clock;
 use inbox::{Inbox, Query, Urgency, Waiting};
 use readers::Readers;
@@ -173,17 +173,7 @@ struct Over {
 impl Drop for Over {
     fn drop(&mut self) {
         self.inbox.sends_clients_away.store(true, Ordering::Relaxed);
-        let mut mail = self.inbox.lock();
-        mail.is_over = true;
-        for input in mail.inputs.drain(..) {
-            // The driver never saw it, so it was surely not done.
-            if let Input::Request(token, _) = input {
-                token.answer(Reply::Stopping);
-            }
-        }
-        mail.queries.clear();
-        drop(mail);
-        self.inbox.emptied.notify_waiters();
+        self.inbox.close();
         self.ready.send_replace(false);
     }
 }
@@ -295,15 +285,11 @@ impl Turning {
                 break;
             }
             let now = self.clock.started.elapsed();
-            mail.waiting = wants;
-            mail = match wake_ms.map(|wake_ms| Duration::from_millis(wake_ms).saturating_sub(now)) {
-                Some(timeout) if timeout.is_zero() => break,
-                Some(timeout) => {
-                    let waited = self.inbox.arrived.wait_timeout(mail, timeout);
-                    waited.unwrap_or_else(PoisonError::into_inner).0
-                }
-                None => self.inbox.arrived.wait(mail).unwrap_or_else(PoisonError::into_inner),
-            };
+            let timeout = wake_ms.map(|wake_ms| Duration::from_millis(wake_ms).saturating_sub(now));
+            if timeout == Some(Duration::ZERO) {
+                break;
+            }
+            mail = self.inbox.wait(mail, wants, timeout);
         }
         let reads = std::mem::take(&mut mail.reads);
         Ok((self.inbox.take(mail, inputs), reads))
@@ -318,7 +304,7 @@ mod tests {
     use tokio::sync::oneshot;
 
     use super::*;
-    use crate::Request;
+    use crate::{Reply, Request};
 
     #[test]
     fn what_came_while_the_disk_failed_was_surely_not_done() {

@@ -14,15 +14,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::clock::Clock;
 use super::counters::RuntimeFigures;
-use super::inbox::{Inbox, Urgency};
+use super::inbox::{Inbox, Posted, Urgency};
 use super::volume::Volume;
 use crate::backup::relay::Lines;
 use crate::driver::Driver;
 use crate::requests::share::Share;
 use crate::{GroupId, Input, NodeId, PeerBody, PeerMessage, Receive, Reply, Request};
 
-/// What a request counts beside its bodies, in bytes.
-const REQUEST_BYTES: usize = 256;
 /// Queries of metrics and of the admin API that wait for the driver.
 ///
 /// Beyond it: `/metrics` omits the metrics of queues. Redrives and autoscalers may use a quarter, and then wait.
@@ -192,28 +190,16 @@ impl NodeHandle {
     }
 
     fn post(&self, token: Token, request: Request) -> Option<Reply> {
-        let body_bytes = request.bytes();
-        let (bytes, queue, hangs) = (REQUEST_BYTES + body_bytes, request.queue(), self.hangs());
-        // All workers share this lock, so nothing is done under it that can be done before.
-        let mut mail = self.inbox.lock();
-        if mail.is_over {
-            return Some(Reply::Stopping);
-        }
-        if hangs {
+        if self.hangs() && !self.inbox.lock().is_over {
             let busy = Reply::Busy("its disk does not answer");
             self.inbox.counters.answered(&busy);
             return Some(busy);
         }
-        let total = mail.taken;
-        let share = mail.shares.entry(queue).or_default();
-        if !share.may_take(body_bytes, total, self.inbox.max) {
+        let (queue, body_bytes) = (request.queue(), request.bytes());
+        if !self.inbox.post(Posted { token, request, queue, body_bytes }) {
             self.inbox.counters.inbox_was_full();
             return Some(Reply::INBOX_FULL);
         }
-        share.add(bytes);
-        mail.taken.add(bytes);
-        mail.inputs.push(Input::Request(token, request));
-        self.inbox.wake(mail, Urgency::WithTheDisk);
         None
     }
 
@@ -436,6 +422,7 @@ mod tests {
 
     use super::testing::handle;
     use super::*;
+    use crate::runtime::inbox::{REQUEST_BYTES, Waiting};
 
     fn send(queue: u32, bytes: usize) -> Request {
         Request::Send {
@@ -474,6 +461,64 @@ mod tests {
         let handle = handle(Share { requests: 1_000, bytes: 100 * (REQUEST_BYTES + 1_000) });
         assert_eq!(fill(&handle, &send(1, 1_000)), 50);
         assert_eq!(fill(&handle, &send(2, 1_000)), 25);
+    }
+
+    #[test]
+    fn the_driver_is_woken_for_each_request_and_a_cancellation_follows_its_receive() {
+        const WORKERS: u64 = 4;
+        const ROUNDS: u64 = 5_000;
+        let handle = handle(Share { requests: 2 * WORKERS as usize, bytes: 1 << 20 });
+        let work = |worker: u64| {
+            for ticket in (0..ROUNDS).map(|round| round * WORKERS + worker) {
+                let (sender, answer) = oneshot::channel();
+                let queue = QueueId(worker as u32);
+                let receive = Receive { queue, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
+                let request = Request::Receive { ticket, receive };
+                assert_eq!(handle.post(Token { sender, share: None }, request), None);
+                let leaving =
+                    (worker == 0).then(|| Leaving { inbox: &handle.inbox, waiter: Some((queue, ticket)) });
+                drop(leaving);
+                answer.blocking_recv().unwrap();
+            }
+        };
+        std::thread::scope(|scope| {
+            (0..WORKERS).for_each(|worker| _ = scope.spawn(move || work(worker)));
+            let (mut seen, mut inputs) = (std::collections::HashSet::new(), Vec::new());
+            while seen.len() < (WORKERS * ROUNDS) as usize {
+                let mut mail = handle.inbox.lock();
+                while mail.inputs.is_empty() {
+                    mail = handle.inbox.wait(mail, Waiting::Anything, None);
+                }
+                handle.inbox.take(mail, &mut inputs);
+                for input in inputs.drain(..) {
+                    match input {
+                        Input::Request(token, Request::Receive { ticket, .. }) => {
+                            assert!(seen.insert(ticket));
+                            token.answer(Reply::Received(Vec::new()));
+                        }
+                        Input::Left(_, ticket) => assert!(seen.contains(&ticket)),
+                        _ => unreachable!(),
+                    }
+                }
+            }
+        });
+    }
+
+    #[test]
+    fn a_request_for_a_busy_driver_needs_no_lock_and_is_refused_if_the_driver_ends() {
+        let handle = handle(Share { requests: 100, bytes: 1 << 20 });
+        let post = || {
+            let (sender, answer) = oneshot::channel();
+            assert_eq!(handle.post(Token { sender, share: None }, send(1, 10)), None);
+            answer
+        };
+        let mail = handle.inbox.wait(handle.inbox.lock(), Waiting::Anything, Some(Duration::ZERO));
+        let before = post();
+        drop(mail);
+        handle.inbox.close();
+        for mut answer in std::iter::once(before).chain(std::iter::repeat_with(post).take(200)) {
+            assert!(matches!(answer.try_recv(), Ok((Reply::Stopping, None))));
+        }
     }
 
     #[tokio::test]
