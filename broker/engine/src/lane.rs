@@ -36,7 +36,7 @@ pub(crate) enum State {
     Delayed { due_ms: u64 },
     /// Handed out at `since_ms`; comes back when the stamp reaches `until_ms`.
     Leased { since_ms: u64, until_ms: u64 },
-    /// Hidden after a lease that ended, until the stamp reaches `until_ms`: its queue lets it wait before it is tried again.
+    /// Hidden after a lease that ended, until the stamp reaches `until_ms`: it waits for its retry, or for a confirmation.
     Waiting { until_ms: u64 },
     /// Ready again after a lease, or after a delay where it needs a timer for its age. One that has failed often is
     /// *parked* until `fresh` has reached `behind`; for the others that is 0.
@@ -52,11 +52,19 @@ pub(crate) struct Record {
     pub(crate) state: State,
     /// Of the latest delivery from this place; 0 before the first.
     pub(crate) generation: u32,
+    /// The latest delivery is the last that the queue allows, and awaits its [confirmation](crate::disposition). Such a message keeps
+    /// its record.
+    pub(crate) is_unconfirmed: bool,
 }
 
 impl Record {
     pub(crate) fn new(slot: Slot, state: State) -> Self {
-        Self { slot, state, generation: 0 }
+        Self { slot, state, generation: 0, is_unconfirmed: false }
+    }
+
+    /// Whether it is hidden until its last delivery is confirmed.
+    pub(crate) fn is_held(&self) -> bool {
+        self.is_unconfirmed && matches!(self.state, State::Waiting { .. })
     }
 
     pub(crate) fn is_returned(&self) -> bool {
@@ -72,6 +80,7 @@ impl Record {
     fn lease(&mut self, stamp_ms: u64, until_ms: u64) {
         self.state = State::Leased { since_ms: stamp_ms, until_ms };
         self.generation += 1;
+        self.is_unconfirmed = false;
         if self.slot.receive_count == 0 {
             self.slot.first_received_ms = stamp_ms;
         }
@@ -323,7 +332,7 @@ impl Lane {
         stamp_ms: u64,
         until_ms: u64,
     ) -> Record {
-        let mut record = Record { slot, state: State::Returned { behind: 0 }, generation };
+        let mut record = Record { generation, ..Record::new(slot, State::Returned { behind: 0 }) };
         record.lease(stamp_ms, until_ms);
         self.records.set(self.fresh, record);
         record

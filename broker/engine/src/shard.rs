@@ -7,11 +7,11 @@
 mod browse;
 mod budget;
 mod demand;
+mod disposition;
 mod follow;
 mod headroom;
 mod ledger;
 mod queues;
-mod release;
 mod retention;
 mod rows;
 mod salvage;

@@ -279,7 +279,7 @@ impl<T: Token> Driver<T> {
         let snapshots = self.groups.iter().map(Group::snapshots).sum();
         for group in &mut self.groups {
             group.send_snapshots(snapshots, &mut self.shared)?;
-            group.propose_releases(&mut self.shared)?;
+            group.propose_dispositions(&mut self.shared)?;
             group.maintain(&mut self.shared)?;
         }
         self.end_if_damaged()?;
@@ -445,7 +445,7 @@ impl<T: Token> Driver<T> {
             (!self.shared.topology.is_alone() || waits).then_some(self.next_tick_ms),
             self.shared.receives.waiters().next_due_ms(),
             self.upgrade_wake_ms(),
-            self.groups.iter().filter_map(Group::releases_due_ms).min(),
+            self.groups.iter().filter_map(Group::dispositions_due_ms).min(),
             self.shared.batch.flush_due_ms(),
         ]
         .into_iter()

@@ -6,11 +6,11 @@
 mod apply;
 mod background;
 mod bodies;
+mod dispositions;
 mod leadership;
 mod operations;
 mod propose;
 mod ready;
-mod releases;
 mod speculation;
 
 use std::fmt;
@@ -35,9 +35,9 @@ use crate::log::GroupLog;
 use crate::log::keys::KeyPrefix;
 use crate::membership::Membership;
 use crate::membership::placement::Placement;
+use crate::requests::dispositions::Dispositions;
 use crate::requests::proposer::Proposer;
 use crate::requests::reads::Rounds;
-use crate::requests::releases::Releases;
 use crate::shared::Shared;
 use crate::snapshot::receiver::SnapshotReceiver;
 use crate::snapshot::sender::SnapshotSender;
@@ -54,7 +54,7 @@ pub(crate) struct Group<T> {
     pipeline: ReadyPipeline,
     proposer: Proposer<T>,
     rounds: Rounds,
-    releases: Releases,
+    dispositions: Dispositions,
     /// What this follower has appended since the driver last looked.
     arrivals: speculation::Arrivals,
 
@@ -93,7 +93,7 @@ impl<T: Token> Group<T> {
             pipeline: ReadyPipeline::default(),
             proposer: Proposer::new(),
             rounds: shared.barrier.new_rounds(),
-            releases: Releases::default(),
+            dispositions: Dispositions::default(),
             arrivals: speculation::Arrivals::new(),
             machine: Machine::read(log.prefix(), &**store, &config.engines)?,
             pages: PageCache::default(),
@@ -274,7 +274,7 @@ impl<T: Token> Group<T> {
 
     /// Whether no request waits for an entry or for bodies, and no release could be proposed.
     pub(crate) fn is_idle(&self) -> bool {
-        self.proposer.is_idle() && self.remote_reads.is_empty() && self.releases_due_ms().is_none()
+        self.proposer.is_idle() && self.remote_reads.is_empty() && self.dispositions_due_ms().is_none()
     }
 
     /// Whether everything is on disk, and a checkpoint would write nothing.

@@ -269,7 +269,7 @@ impl GroupImage {
     fn apply(
         &mut self,
         entry: &entry::Entry,
-        Extension { releases, operations }: &Extension,
+        Extension { dispositions, operations }: &Extension,
         index: u64,
         image: &Image,
     ) -> Result<(), StoreError> {
@@ -298,13 +298,14 @@ impl GroupImage {
                         };
                         pages.insert(key, Arc::new(chunk));
                     }
-                    let (_, effects) = shard.apply(command, first, &pages);
+                    let (outcome, effects) = shard.apply(command, first, &pages);
+                    shard.await_confirmations(&outcome);
                     let closed = effects.closed_chunks.into_iter();
                     self.closed.extend(closed.map(|(key, row)| (key, Bytes::from(row))));
                     self.finished.extend(effects.dead_bodies);
                     first.position += command.bodies() as u16;
                 }
-                let closed = releases.iter().flat_map(|release| shard.release(release).closed_chunks);
+                let closed = dispositions.iter().flat_map(|it| shard.dispose(it).closed_chunks);
                 self.closed.extend(closed.map(|(key, row)| (key, Bytes::from(row))));
             }
             _ => {}

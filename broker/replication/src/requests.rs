@@ -5,6 +5,7 @@
 //! *empty*, needs no entry, and waits at the read `barrier`.
 
 pub(crate) mod barrier;
+pub(crate) mod dispositions;
 mod flow;
 pub mod forwarder;
 pub(crate) mod operations;
@@ -12,7 +13,6 @@ pub mod pending;
 pub(crate) mod proposer;
 pub(crate) mod reads;
 pub(crate) mod receives;
-pub(crate) mod releases;
 pub(crate) mod share;
 mod sizes;
 pub mod waiters;

@@ -10,6 +10,8 @@ pub enum DiskFault {
     UnseenLeaseKept,
     /// A lease is released although its response was written.
     SeenLeaseReleased,
+    /// The last receive of a message counts without a confirmation.
+    UnconfirmedCounts,
 }
 
 #[cfg(feature = "test-faults")]

@@ -14,6 +14,7 @@ impl Lane {
         while !self.fresh.is_multiple_of(CHUNK_MESSAGES)
             && let Some(record) = self.records.get(self.fresh - 1)
             && record.is_returned()
+            && !record.is_unconfirmed
             && record.generation == record.slot.receives_here()
         {
             self.fresh -= 1;

@@ -9,6 +9,8 @@ use crate::message::Slot;
 
 const LANE_FORMAT: u8 = 1;
 const RECORDS_FORMAT: u8 = 1;
+/// The tag that precedes the state of an unconfirmed record, from engine version 4 on.
+const UNCONFIRMED: u8 = 6;
 
 impl Role {
     fn encode(&self, out: &mut Writer) {
@@ -98,6 +100,9 @@ impl Lane {
             out.int(sequence);
             record.slot.encode(&base, &mut out);
             base = record.slot;
+            if record.is_unconfirmed {
+                out.u8(UNCONFIRMED);
+            }
             match record.state {
                 State::Returned { behind: 0 } => out.u8(0),
                 State::Delayed { due_ms } => out.u8(1).delta(due_ms, base.sent_ms),
@@ -137,7 +142,9 @@ impl Lane {
         while !from.is_empty() {
             let sequence = from.int()?;
             base = Slot::decode(&base, &mut from)?;
-            let state = match from.u8()? {
+            let tag = from.u8()?;
+            let is_unconfirmed = tag == UNCONFIRMED;
+            let state = match if is_unconfirmed { from.u8()? } else { tag } {
                 0 => State::Returned { behind: 0 },
                 1 => State::Delayed { due_ms: from.delta(base.sent_ms)? },
                 2 => {
@@ -149,14 +156,14 @@ impl Lane {
                 5 => State::Returned { behind: from.int()? },
                 _ => return Err(from.error()),
             };
-            let record = Record { slot: base, state, generation: from.int32()? };
+            let record = Record { slot: base, state, generation: from.int32()?, is_unconfirmed };
             let is_in_place = sequence < self.tail && sequence / CHUNK_MESSAGES == number;
             // What was handed out is below `fresh`; what is finished needs no record there.
             let is_possible = match state {
                 State::Leased { .. } | State::Waiting { .. } => sequence < self.fresh,
                 State::Returned { behind } => sequence < self.fresh && behind <= self.tail,
                 State::Finished => sequence >= self.fresh,
-                State::Delayed { .. } => true,
+                State::Delayed { .. } => !is_unconfirmed,
             };
             if !is_in_place || !is_possible {
                 return Err(from.error());

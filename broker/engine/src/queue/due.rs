@@ -38,7 +38,10 @@ impl Queue {
                 context.trace.add_at(due_ms, record.slot.body, Step::TimedOut);
             }
             if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
-                self.end_lease(id, sequence, context);
+                match record.is_held() {
+                    true => self.confirm(id, sequence, record, context),
+                    false => self.end_lease(id, sequence, context),
+                }
             } else if self.is_fifo() && self.moves_by_age() && !record.is_returned() {
                 // Those in front of it may not have moved yet. Among them it goes by its age, and so in its turn.
                 self.make_ready(id, sequence, context);
@@ -90,7 +93,8 @@ impl Queue {
             let shortened = |(sequence, record): (u64, &Record)| {
                 let State::Waiting { until_ms } = record.state else { return None };
                 let wait_ms = backoff.map_or(0, |backoff| backoff.after(record.slot.receive_count));
-                Some((sequence, context.stamp_ms.saturating_add(wait_ms).min(until_ms)))
+                (!record.is_held())
+                    .then(|| (sequence, context.stamp_ms.saturating_add(wait_ms).min(until_ms)))
             };
             for (sequence, until_ms) in Vec::from_iter(lane.records.unpacked().filter_map(shortened)) {
                 lane.let_wait(sequence, until_ms);
@@ -126,7 +130,7 @@ impl Queue {
                 } else {
                     moves_by_age || lane.returned() < RETURNED_MAX
                 };
-                (true, is_fifo || has_place && !context.is_crowded)
+                (true, is_fifo || record.is_unconfirmed || has_place && !context.is_crowded)
             }
             State::Delayed { .. } => {
                 let is_timed = moves_by_age && !is_timed_elsewhere && !context.is_crowded;

@@ -73,7 +73,8 @@ impl Queue {
         {
             let (sequence, role) = (lane.fresh, lane.role);
             let state = State::Returned { behind: 0 };
-            lane.records.set(sequence, Record { slot, state, generation: slot.receives_here() });
+            lane.records
+                .set(sequence, Record { generation: slot.receives_here(), ..Record::new(slot, state) });
             self.records += 1;
             self.timers.insert((self.ages().due_ms(slot.sent_ms, role), id, sequence));
             context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));

@@ -21,7 +21,7 @@ const DELIVERIES_TYPICAL: usize = 16;
 enum Taken {
     /// It was handed out.
     Message(Delivery),
-    /// Its time was over, or it moved to the dead-letter queue.
+    /// Its time was over, or it is due for the dead-letter queue.
     Dropped,
     /// There is none.
     Nothing,
@@ -160,6 +160,10 @@ impl Queue {
                 return Taken::Ended(End::Cut);
             }
             context.steps -= 1;
+            if record.is_unconfirmed && !is_too_old {
+                self.hold(id, sequence, record, context);
+                return Taken::Dropped;
+            }
             self.finish(id, sequence, context);
             if is_too_old {
                 self.age_out(id, record.slot, context);

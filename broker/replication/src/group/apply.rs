@@ -77,7 +77,7 @@ impl<T: Token> Group<T> {
                         local::keep(bodies, &commands, committed.index, &self.raft, &mut shared.batch)?;
                     let bodies = (kept, committed.data.len());
                     self.apply_shard(&commands, stamp_ms, committed.index, bodies, callers, shared)?;
-                    self.apply_releases(&extension.releases, committed.index, shared);
+                    self.apply_dispositions(&extension.dispositions, committed.index, shared);
                     self.report_trace(committed.index, shared);
                 }
                 Commands::Catalogue(commands) => {
@@ -244,6 +244,7 @@ impl<T: Token> Group<T> {
             self.pages.load(&keys, prefix, &*shared.store, shared.page_bytes(), pages)?;
         }
         let (outcome, effects) = shard.apply(command, first, pages);
+        shard.await_confirmations(&outcome);
         // Its client may have lost the connection, and asked again here.
         if let Command::Receive { queue, attempt: Some(attempt), .. } = command
             && matches!(&outcome, Outcome::Received { deliveries, .. } if !deliveries.is_empty())

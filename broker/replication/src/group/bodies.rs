@@ -139,6 +139,7 @@ impl<T: Token> Group<T> {
         if DiskFault::SeenLeaseReleased.is_active() {
             self.release(&deliveries, waiter.attempt);
         }
+        self.confirm(&deliveries);
         shared.receives.wake(waiter.queue);
         // A turn that reads many bodies takes milliseconds. Meanwhile other cores can write the first responses.
         shared.out.replies.extend(waiter.token.answer_early(Reply::Received(received)));

@@ -113,7 +113,7 @@ impl Leader {
     ) -> Self {
         let (pulses, fitness, now_ms) = (health.pulses(), health.fitness(), world.monotonic_ms);
         let (disk, has_fast_quorum) = if fitness.hangs() {
-            // In an outage the leader completes no call, so the proof is enough. A disk that has just recovered still reports its slow syncs.
+            // At such a stall calls time out, so the proof is enough. A disk that has just recovered still reports its slow syncs.
             let is_out = fitness.newest_ms() > STALL_MS_MAX;
             let faster = pulses.present(now_ms, |other| is_out || fitness.stalls_longer_than(other));
             (

@@ -4,7 +4,7 @@
 //! data    format u8 | header bytes u32 | crc32c of the header u32 | header | a length u32 for each body | bodies
 //! header  stamp | engine version | number of commands | commands | number of calls | position, node, number of each call
 //!         then an extension, only if it has anything:
-//!         of a shard: number of releases | releases; of the catalogue: number of operations | node, number and operation of each
+//!         of a shard: number of dispositions | dispositions; of the catalogue: number of operations | node, number and operation of each
 //! body    see [`crate::bodies::body`]
 //! ```
 //! A body of length 0 is one that is not needed any more: whoever still has to replay the entry will also replay the
@@ -15,8 +15,8 @@ use cmq_base::checksum;
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueOperation};
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
+use cmq_engine::disposition::Disposition;
 use cmq_engine::limits::ENTRY_BODIES_MAX;
-use cmq_engine::release::Release;
 use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_storage::StoreError;
 use raft::eraftpb;
@@ -89,7 +89,7 @@ pub struct Entry {
 #[derive(Debug, Default)]
 pub(crate) struct Extension {
     /// Only in a shard.
-    pub(crate) releases: Vec<Release>,
+    pub(crate) dispositions: Vec<Disposition>,
     /// Only in the catalogue.
     pub(crate) operations: Vec<Proposed>,
 }
@@ -148,9 +148,13 @@ pub fn encode(
     data
 }
 
-/// Writes an entry without commands that takes deliveries back. Any replica may propose it, so its stamp may be old, and is not used.
-pub(crate) fn encode_releases(stamp_ms: u64, engine_version: u32, releases: &[Release]) -> Vec<u8> {
-    encode_extension(stamp_ms, engine_version, releases, Release::encode)
+/// Writes an entry that has only dispositions. Any replica may propose it, so its stamp may be old, and is not used.
+pub(crate) fn encode_dispositions(
+    stamp_ms: u64,
+    engine_version: u32,
+    dispositions: &[Disposition],
+) -> Vec<u8> {
+    encode_extension(stamp_ms, engine_version, dispositions, Disposition::encode)
 }
 
 /// Writes an entry of the catalogue that has only operations.
@@ -239,7 +243,7 @@ fn decode_extension(from: &mut Reader<'_>, group: GroupId) -> Result<Extension, 
     match group {
         _ if from.is_empty() => {}
         GroupId::CATALOGUE => extension.operations = from.list(OPERATIONS_MAX, proposed)?,
-        _ => extension.releases = from.list(ENTRY_BODIES_MAX, Release::decode)?,
+        _ => extension.dispositions = from.list(ENTRY_BODIES_MAX, Disposition::decode)?,
     }
     Ok(extension)
 }

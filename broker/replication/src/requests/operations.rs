@@ -1,14 +1,14 @@
 //! This node's [operations on the catalogue](CatalogueOperation), until it has seen them in the log.
 //!
 //! A forwarded call carries only the released commands. So an operation goes to the leader as a Raft proposal, like a
-//! [release](super::releases), and is repeated until it is applied here or its time is over.
+//! [disposition](super::dispositions), and is repeated until it is applied here or its time is over.
 
 use std::collections::BTreeMap;
 
 use cmq_engine::catalogue::CatalogueOperation;
 
+use super::dispositions::REPEAT_MS;
 use super::forwarder::{CALL_WITHIN_MS, CallId};
-use super::releases::REPEAT_MS;
 use crate::NodeId;
 
 /// Changes of the trash, and other operations on the catalogue, that wait at one broker.

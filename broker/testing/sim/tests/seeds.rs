@@ -74,6 +74,7 @@ fn bugs_on_slow_disks_are_found() {
     for (fault, rule) in [
         (DiskFault::ElectionsIgnoreSyncs, "sends succeed while a quorum can sync"),
         (DiskFault::UnseenLeaseKept, "no dead letter without a delivery, unless a broker died"),
+        (DiskFault::UnconfirmedCounts, "no dead letter without a delivery, unless a broker died"),
         (DiskFault::SeenLeaseReleased, "no two live leases"),
     ] {
         let mut seeds = (0..SEEDS).filter(|seed| Plan::new(*seed).has_slow_disks());

@@ -3,6 +3,7 @@
 mod balance;
 mod behind;
 mod calls;
+mod confirmations;
 mod cuts;
 mod damage;
 mod fitness;

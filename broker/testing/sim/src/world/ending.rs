@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::Catalogue;
+use cmq_engine::disposition::CONFIRMATION_WITHIN_MS;
 use cmq_engine::row::RowKey;
 use cmq_replication::driver::Driver;
 use cmq_replication::keys::KeyPrefix;
@@ -24,8 +25,8 @@ use crate::tally::Sight;
 const HEALING_US: u64 = 2_000_000;
 /// Time for which clients work without any fault, microseconds.
 const FAIR_US: u64 = 6_000_000;
-/// Time after which every lease, delay, and short retention is over, microseconds.
-const REST_US: u64 = 40_000_000;
+/// Time after which every lease, delay, short retention and wait for a confirmation is over, microseconds.
+const REST_US: u64 = 5_000_000 + CONFIRMATION_WITHIN_MS * 1_000;
 /// Time in which a healed broker must be ready and its replicas level, microseconds.
 const LEVEL_US: u64 = 60_000_000;
 /// Time in which a broker that nobody uses must have written its last checkpoint, microseconds.

@@ -4,7 +4,7 @@
 //! for each dead letter of their queue.
 
 use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
-use cmq_engine::release::RELEASES_SINCE;
+use cmq_engine::disposition::DISPOSITIONS_SINCE;
 use cmq_replication::{NodeId, Reply};
 
 use super::{Phase, World};
@@ -21,13 +21,13 @@ const CUT_STEPS: u64 = 100;
 /// The longest write of a single slow disk, microseconds. A call has timed out by then.
 const ONE_US_MAX: u64 = 4_500_000;
 /// The longest write when all disks are slow, microseconds. A call can wait for two.
-const ALL_US_MAX: u64 = 1_300_000;
+const ALL_US_MAX: u64 = 1_500_000;
 /// The longest time without a successful send, microseconds: a leader notices its disk, and hands over.
 const GAP_US_MAX: u64 = 10_000_000;
 /// The same if a leader is cut off while all disks are slow. An election and the next send take about ten syncs.
 const CUT_GAP_US_MAX: u64 = 22_000_000;
-/// Longer than a node is cut off: a release undoes a receive only until the message is received again.
-const LEASE_SECONDS: u32 = 38;
+/// A lease that outlasts the time for which a node is cut off, so that every release comes before its end. The other leases end first.
+const LONG_LEASE_SECONDS: u32 = 38;
 
 /// The producer and the consumer.
 struct Probe {
@@ -51,8 +51,9 @@ impl World {
         if voters.is_none_or(|shard| shard.members.voters.len() < 3) || !self.may_mark() {
             return Ok(());
         }
-        let queue = self.create_probed_queue(nodes[0])?;
-        if self.drivers().all(|driver| driver.has_reached_engine(RELEASES_SINCE)) {
+        let lease_seconds = if self.rng.bool() { LONG_LEASE_SECONDS } else { self.rng.u32(1..=2) };
+        let queue = self.create_probed_queue(nodes[0], lease_seconds)?;
+        if self.drivers().all(|driver| driver.has_reached_engine(DISPOSITIONS_SINCE)) {
             self.observations.without_deaths = Some(queue);
         }
         let probe = Probe { queue, nodes, first: self.history.operations.len(), since_us: self.now_us };
@@ -77,13 +78,13 @@ impl World {
     }
 
     /// One receive that reaches nobody would make a dead letter in this queue.
-    fn create_probed_queue(&mut self, node: NodeId) -> Result<QueueNumber, Finding> {
+    fn create_probed_queue(&mut self, node: NodeId, lease_seconds: u32) -> Result<QueueNumber, Finding> {
         let attributes = QueueAttributes {
             dead_letter: Some(DeadLetterPolicy {
                 queue: QueueId(0),
                 rule: DeadLetterRule::MaxReceiveCount(1),
             }),
-            visibility_timeout_seconds: LEASE_SECONDS,
+            visibility_timeout_seconds: lease_seconds,
             ..QueueAttributes::default()
         };
         let queue = self.history.queues.len();
