@@ -37,11 +37,11 @@ impl Queue {
             if matches!(record.state, State::Leased { .. }) && !faults::omits_timeouts() {
                 context.trace.add_at(due_ms, record.slot.body, Step::TimedOut);
             }
-            if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
-                match record.is_held() {
-                    true => self.confirm(id, sequence, record, context),
-                    false => self.end_lease(id, sequence, context),
-                }
+            if record.is_held() {
+                // A receive would have moved a held message in time, so the end of its retention must not expire it.
+                self.confirm(id, sequence, record, context);
+            } else if !self.ages().is_too_old(&record.slot, lane.role, context.stamp_ms) {
+                self.end_lease(id, sequence, context);
             } else if self.is_fifo() && self.moves_by_age() && !record.is_returned() {
                 // Those in front of it may not have moved yet. Among them it goes by its age, and so in its turn.
                 self.make_ready(id, sequence, context);

@@ -18,11 +18,18 @@ fn receive() -> Request {
 impl ClusterOf<u64> {
     /// Three nodes, the leader first, and a message that may be received once.
     fn with_last_chance(kind: QueueKind) -> (Self, [NodeId; 3]) {
+        Self::with_source_retention(kind, QueueAttributes::default().retention_seconds)
+    }
+
+    fn with_source_retention(kind: QueueKind, retention_seconds: u32) -> (Self, [NodeId; 3]) {
         let mut cluster = Self::new(3, &[1; 3]);
         for (name, target) in [("dead", None), ("source", Some("dead"))] {
             let mut put = creation(name);
             let CatalogueCommand::Put { attributes, dead_letter_queue, .. } = &mut put else { panic!() };
             attributes.kind = kind;
+            if target.is_some() {
+                attributes.retention_seconds = retention_seconds;
+            }
             attributes.dead_letter =
                 target.map(|_| DeadLetterPolicy { queue: DEAD, rule: DeadLetterRule::MaxReceiveCount(1) });
             *dead_letter_queue = target.map(Into::into);
@@ -116,5 +123,16 @@ fn a_lost_confirmation_only_delays_the_move_also_across_restarts() {
         assert_eq!((cluster.count_at(leader), cluster.dead_letters(leader)), (None, 0));
         cluster.pass(CONFIRMATION_WITHIN_MS);
         assert_eq!((cluster.dead_letters(leader), cluster.count_at(leader)), (1, None));
+    }
+}
+
+#[test]
+fn a_message_whose_retention_ends_while_it_is_held_moves_and_does_not_expire() {
+    for kind in KINDS {
+        let (mut cluster, [leader, follower, _]) = ClusterOf::with_source_retention(kind, 60);
+        cluster.respond_unheard(follower);
+        assert_eq!((cluster.count_at(leader), cluster.dead_letters(leader)), (None, 0));
+        cluster.pass(CONFIRMATION_WITHIN_MS);
+        assert_eq!(cluster.dead_letters(leader), 1);
     }
 }
