@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -93,8 +93,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -318,8 +318,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -347,8 +347,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -369,8 +369,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 spec:
   replicas: 1
   strategy:
@@ -391,8 +391,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cmq-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cmq-0.5.0
     spec:
       serviceAccountName: cmq-operator
       terminationGracePeriodSeconds: 30
@@ -422,7 +422,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        image: cmq-operator:0.4.0
+        image: cmq-operator:0.5.0
         imagePullPolicy: IfNotPresent
         env:
         - name: CMQ_OPERATOR_NAMESPACE
@@ -442,7 +442,7 @@ spec:
         - name: CMQ_OPERATOR_ADDR
           value: 0.0.0.0:8080
         - name: CMQ_OPERATOR_BROKER_IMAGE
-          value: cmq-broker:0.4.0
+          value: cmq-broker:0.5.0
         - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
           value: IfNotPresent
         ports:
@@ -490,8 +490,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -507,8 +507,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cmq-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cmq-0.5.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -529,7 +529,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: uninstall
-        image: cmq-operator:0.4.0
+        image: cmq-operator:0.5.0
         imagePullPolicy: IfNotPresent
         args:
         - uninstall
@@ -579,8 +579,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 ---
 apiVersion: v1
 kind: Pod
@@ -593,8 +593,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -618,7 +618,7 @@ spec:
       type: RuntimeDefault
   containers:
   - name: preflight
-    image: cmq-operator:0.4.0
+    image: cmq-operator:0.5.0
     imagePullPolicy: IfNotPresent
     args:
     - preflight
@@ -662,8 +662,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -692,8 +692,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -714,8 +714,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -739,5 +739,5 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0

@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -47,8 +47,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 rules:
 - apiGroups:
@@ -95,8 +95,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 rules:
 - apiGroups:
@@ -344,8 +344,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
@@ -374,8 +374,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -397,8 +397,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 spec:
   replicas: 2
@@ -420,8 +420,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cmq-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cmq-0.5.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -527,8 +527,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
   annotations:
     helm.sh/hook: pre-delete
@@ -545,8 +545,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cmq-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cmq-0.5.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -626,8 +626,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 ---
 apiVersion: v1
@@ -641,8 +641,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
   annotations:
     example.com/scrape: 'true'
@@ -718,8 +718,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 spec:
   maxUnavailable: 1
@@ -741,8 +741,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 rules:
 - apiGroups:
@@ -772,8 +772,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -795,8 +795,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
 spec:
   clusterIP: None
@@ -821,8 +821,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
     team: platform
   annotations:
     example.com/role: queues

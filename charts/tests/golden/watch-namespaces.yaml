@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 spec:
   replicas: 1
   strategy:
@@ -31,8 +31,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cmq-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cmq-0.5.0
     spec:
       serviceAccountName: cmq-operator
       terminationGracePeriodSeconds: 30
@@ -62,7 +62,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        image: cmq-operator:0.4.0
+        image: cmq-operator:0.5.0
         imagePullPolicy: IfNotPresent
         env:
         - name: CMQ_OPERATOR_NAMESPACE
@@ -84,7 +84,7 @@ spec:
         - name: CMQ_OPERATOR_ADDR
           value: 0.0.0.0:8080
         - name: CMQ_OPERATOR_BROKER_IMAGE
-          value: cmq-broker:0.4.0
+          value: cmq-broker:0.5.0
         - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
           value: IfNotPresent
         ports:
@@ -132,8 +132,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -149,8 +149,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.4.0
-        helm.sh/chart: cmq-0.4.0
+        app.kubernetes.io/version: 0.5.0
+        helm.sh/chart: cmq-0.5.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -171,7 +171,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: uninstall
-        image: cmq-operator:0.4.0
+        image: cmq-operator:0.5.0
         imagePullPolicy: IfNotPresent
         args:
         - uninstall
@@ -223,8 +223,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 ---
 apiVersion: v1
 kind: Pod
@@ -237,8 +237,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -262,7 +262,7 @@ spec:
       type: RuntimeDefault
   containers:
   - name: preflight
-    image: cmq-operator:0.4.0
+    image: cmq-operator:0.5.0
     imagePullPolicy: IfNotPresent
     args:
     - preflight
@@ -308,8 +308,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -356,8 +356,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -404,8 +404,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -605,8 +605,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -631,8 +631,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -661,8 +661,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -709,8 +709,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -757,8 +757,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -958,8 +958,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -984,8 +984,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1006,8 +1006,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1028,8 +1028,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1050,8 +1050,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1075,5 +1075,5 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.4.0
-    helm.sh/chart: cmq-0.4.0
+    app.kubernetes.io/version: 0.5.0
+    helm.sh/chart: cmq-0.5.0
