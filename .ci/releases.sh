@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # The programs of earlier releases, built from this repository's history.
 
-LAST_RELEASE=ee530fa4
-# Those that can be rolled from, newest first: 0.3.0, 0.2.0 and 0.1.0.
-RELEASES=("$LAST_RELEASE" 8560191c 1c0bbb34)
+LAST_RELEASE=825601a4
+# Those that can be rolled from, newest first: 0.4.0, 0.3.0, 0.2.0 and 0.1.0.
+RELEASES=("$LAST_RELEASE" ee530fa4 8560191c 1c0bbb34)
 FORMAT_1_RELEASE=4e862080
 
 # extract_release COMMIT FOLDER

@@ -16,7 +16,7 @@ from ledger import Ledger, verify, wait_for_traffic
 from process import newest_engine_version, until
 
 QUEUES = {"orders": {"broker": {"replicas": 3, "storage": {"size": "2Gi"}}}, "held": {"brokerRef": {"name": "orders"}}}
-ENGINE_VERSIONS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 3}
+ENGINE_VERSIONS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 3, "0.4.0": 4}
 ENDPOINT = "http://orders-cmq.default.svc:9324"
 RECIPIENT = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"
 
