@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Has the broker of a release write the archive that broker/tests/releases opens.
 
+    make_fixture.py target/releases/825601a4/cmq-broker broker/tests/releases/0.4.0.tar.gz
     make_fixture.py target/releases/ee530fa4/cmq-broker broker/tests/releases/0.3.0.tar.gz
     make_fixture.py target/releases/8560191c/cmq-broker broker/tests/releases/0.2.0.tar.gz
     make_fixture.py target/releases/1c0bbb34/cmq-broker broker/tests/releases/0.1.0.tar.gz
@@ -9,8 +10,8 @@
 The archive has the volume `killed`, and in `expected.json` what that release itself finds in it. It also has a `backup`
 or, for format 1, the volume `stopped`. From 0.3.0 on, it has `backup.age` too, with its key in `backup.key`.
 
-So that no message ever expires, the broker runs with a manual clock. The one of format 1 has none, and runs in the next
-century by libfaketime.
+So that no message and no entry of the trash ever expires, the broker runs with a manual clock. The one of format 1 has
+none, and runs in the next century by libfaketime.
 """
 
 import argparse
@@ -21,20 +22,31 @@ import tempfile
 import time
 from pathlib import Path
 
+import floors
 import names
 import parked
 import scenario
 import schedules
 import topics
+import trash
 from process import Broker
 
 # A key pair of age that protects nothing but these archives.
 PUBLIC_KEY = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"
 PRIVATE_KEY = "AGE-SECRET-KEY-1DAHXC7FQVEHHYGR5DPJJQCMVW4EHGETJYP6X2UM5WVAZQCMDWYHQ4WESH3"
+# For so long the trash holds delayed messages and those in flight. The other checks advance the clock by less.
+HIDDEN_S = 3600
 
 
 def expectation(broker):
     return {"clusterId": broker.admin("GET", "/broker")["clusterId"], "queues": scenario.describe(broker)}
+
+
+def forget_messages(expected: topics.Json, queues: tuple[str, ...]) -> None:
+    """A later release may resume a fan-out or an undo at once. The tests receive these messages instead."""
+    for queue in queues:
+        for field in ("messages", "counts", "shards"):
+            del expected["queues"][queue][field]
 
 
 def switch_naming(broker: Broker, program: str) -> None:
@@ -56,8 +68,14 @@ def write_current(program, work, out):
     with Broker(work / "data", "--shards=2", "--clock=manual") as broker:
         broker.start(program)
         engine = broker.engine_version()
+        if engine >= 4:
+            floors.fill_dead_letters(broker)
+            floors.fill_redriven(broker)
         if engine >= 3:
             schedules.fill(broker)
+        if engine >= 4:
+            redriven_ms = floors.restart_retention(broker)
+            trash.fill_entries(broker, HIDDEN_S)
         scenario.fill_backlogs(broker)
         # Each start begins a segment of the log, and from nine segments on the oldest moves to the tables.
         for _ in range(10):
@@ -76,6 +94,8 @@ def write_current(program, work, out):
         time.sleep(2)
         if engine >= 3:
             parked.fill_fifo(broker)
+        if engine >= 4:
+            trash.begin_undos(broker, HIDDEN_S)
         handle = scenario.fill_sqs(broker)
         broker.kill()
         assert list(broker.data_dir.glob("db/trees/keyspaces/[1-9]/tables/*")), "no rows are in tables"
@@ -94,10 +114,11 @@ def write_current(program, work, out):
         if engine >= 2:
             topics.assert_half_done(broker)
             expected |= topics.describe(broker)
-            # A later release may resume the fan-out at once. The tests receive these messages instead.
-            for queue in topics.FIFO_TARGETS:
-                for field in ("messages", "counts", "shards"):
-                    del expected["queues"][queue][field]
+            forget_messages(expected, topics.FIFO_TARGETS)
+        if engine >= 4:
+            trash.assert_half_done(broker)
+            expected |= {"trash": trash.describe(broker), "redrivenMs": redriven_ms}
+            forget_messages(expected, trash.RETURNING)
         return expected
 
 

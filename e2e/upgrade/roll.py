@@ -6,12 +6,17 @@ import sys
 import tempfile
 from pathlib import Path
 
+import floors
 import parked
 import scenario
 import schedules
 import topics
+import trash
 from ledger import Ledger, verify, wait_for_traffic
 from process import Broker, newest_engine_version, until
+
+# For so long the undos of the old release stay under way, while the brokers roll.
+HIDDEN_S = 150
 
 
 def roll(brokers, program, ledgers):
@@ -38,8 +43,8 @@ def publish_into_old_queue(brokers):
     assert sorted(third.drain("purged")) == ["after the purge", "published"]
 
 
-def undo_purge_of_old_messages(brokers: list[Broker]) -> None:
-    """What was removed before the finish is gone. The backlog was stored under the old engine version."""
+def undo_purge_of_old_messages(brokers: list[Broker], had_trash: bool) -> None:
+    """What was removed without a trash is gone. The backlog was stored under the old engine version."""
     first, second, third = brokers
 
     def ids() -> list[str]:
@@ -47,8 +52,9 @@ def undo_purge_of_old_messages(brokers: list[Broker]) -> None:
 
     before = ids()
     first.cmq("ClearQueue", queueName="backlog")
-    (entry,) = [it for it in second.admin("GET", "/trash")["entries"] if it["name"] in ("backlog", "purged", "deleted")]
-    assert (entry["name"], entry["messages"]) == ("backlog", scenario.BACKLOG)
+    assert [len(trash.entries(second, name)) for name in ("purged", "deleted")] == [int(had_trash)] * 2
+    (entry,) = trash.entries(second, "backlog")
+    assert entry["messages"] == scenario.BACKLOG
     second.admin("POST", f"/trash/{entry['id']}/undo")
     until("the backlog is back", lambda: ids() == before)
 
@@ -75,7 +81,12 @@ def main(old, new, stack):
     scenario.fill_sqs(first)
     at_rest = scenario.describe(first)
     has_topics, newest = first.engine_version() >= 2, newest_engine_version()
-    has_engine_3 = first.engine_version() >= 3
+    has_engine_3, has_trash = first.engine_version() >= 3, first.engine_version() >= 4
+    if has_trash:
+        floors.fill_dead_letters(first)
+        trash.fill_entries(first, HIDDEN_S)
+        trash.begin_undos(first, HIDDEN_S)
+        removed = trash.describe(first)
     if has_engine_3:
         schedules.fill(first)
         parked.fill(first)
@@ -128,8 +139,12 @@ def main(old, new, stack):
         scenario.assert_contains(parked.describe(first), given_up)
         parked.assert_redrives_arrive(first)
         schedules.assert_each_tick_once(first)
+    if has_trash:
+        scenario.assert_contains(trash.describe(first), removed)
+        trash.assert_all_comes_back(first)
+        floors.assert_dead_letters_stay(first)
     publish_into_old_queue(brokers)
-    undo_purge_of_old_messages(brokers)
+    undo_purge_of_old_messages(brokers, has_trash)
     assert declare_grants(first) == []
     print("the upgrade is finished, and a topic delivers into a queue of the old release")
 

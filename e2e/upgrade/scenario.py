@@ -119,11 +119,11 @@ def fill_sqs(broker):
 
 
 def describe(broker):
-    """Every queue with its messages as the admin API shows them, without what changes by itself."""
+    """Every queue with its messages as the admin API shows them, without what changes by itself or with the port."""
     queues = {}
     for name in [queue["name"] for queue in broker.admin("GET", "/queues?limit=100")["queues"]]:
         queue = queues[name] = broker.admin("GET", f"/queues/{name}")
-        for field in ("counters", "atMs"):
+        for field in ("counters", "atMs", "url"):
             queue.pop(field, None)
         for part in (queue, *queue["shards"]):
             part["counts"] = {state: part["counts"][state] for state in ("ready", "inFlight", "delayed", "rewindable")}

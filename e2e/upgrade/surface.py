@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Prints the public surface of a version, one item a line, or checks that it has every item of a release's list.
 
-    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.3.0.txt
+    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.4.0.txt
     surface.py SOURCE BROKER OPERATOR CMQ --check surface-*.txt
 
 Flags and variables come from the programs' help. Routes, response fields and metrics come from a running broker.
@@ -282,6 +282,21 @@ def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
             "peek TOPIC/SUBSCRIPTION": ["peek", "invoices/shop.small"],
             "redrive TOPIC/SUBSCRIPTION": ["redrive", "invoices/shop.rejecting"],
             "purge TOPIC/SUBSCRIPTION": ["purge", "invoices/shop.small"],
+            "search": ["search", "invoice"],
+            "history": ["history", "purged"],
+            "queue create": ["queue", "create", "made", "--dead-letter-queue", "dead"],
+            "queue change": ["queue", "change", "made", "--delay", "5"],
+            "topic create": ["topic", "create", "made"],
+            "subscription create": ["subscription", "create", "made", "made"],
+            "subscription pause": ["subscription", "pause", "made/made"],
+            "subscription resume": ["subscription", "resume", "made/made"],
+            "subscription delete": ["subscription", "delete", "made/made"],
+            "topic delete": ["topic", "delete", "made"],
+            "queue delete": ["queue", "delete", "made"],
+            "trash": ["trash"],
+            "undo": ["undo", "deleted"],
+            "purge --erase": ["purge", "deleted", "--erase"],
+            "trash empty": ["trash", "empty", "purged"],
         }
         for label, arguments in commands.items():
             command = [cli, *arguments, "-o", "json", "--yes"]
