@@ -1,12 +1,14 @@
 //! What a release stored opens whole. The releases themselves wrote the archives here, by `e2e/upgrade/make_fixture.py`.
 
 mod fixture;
+mod floors;
 mod format1;
 mod names;
 mod parked;
 mod paths;
 mod schedules;
 mod topics;
+mod trash;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -147,8 +149,13 @@ fn a_backup_of_0_2_0_is_whole_after_the_upgrade() {
 
 /// Checks all of the archive of 0.3.0 at an engine version: 3, or the newest.
 fn assert_whole_0_3_0(fixture: &Fixture, dir: &Path, engine: u32) {
+    assert_features_of_0_3_0(fixture, dir, 3, engine);
+}
+
+/// Checks what an archive of the engine version `stored` has in common with that of 0.3.0.
+fn assert_features_of_0_3_0(fixture: &Fixture, dir: &Path, stored: u32, engine: u32) {
     let flags = ["--clock=manual", names::FLAG];
-    let broker = start_at(dir, &flags, 3, engine);
+    let broker = start_at(dir, &flags, stored, engine);
     fixture.assert_served_by(&broker);
     fixture.assert_topics_of(&broker);
     fixture.assert_parked_copies_of(&broker);
@@ -230,4 +237,57 @@ fn an_encrypted_backup_of_0_3_0_restores_whole() {
     assert!(run(&dir, &restore[..3]).unwrap_err().contains("--decrypt-with"));
     run(&dir, &restore).unwrap();
     assert_whole_0_3_0(&fixture, &dir, 3);
+}
+
+/// Checks all of the archive of 0.4.0 at an engine version: 4, or the newest.
+fn assert_whole_0_4_0(fixture: &Fixture, dir: &Path, engine: u32) {
+    assert_features_of_0_3_0(fixture, dir, 4, engine);
+    let broker = start(dir, &["--clock=manual", names::FLAG]);
+    fixture.assert_trash_of(&broker);
+    trash::assert_all_comes_back(fixture, &broker);
+    floors::assert_messages_stay(fixture, &broker);
+    assert_eq!(engine_version(&broker), engine);
+}
+
+fn open_killed_0_4_0(engine: u32) {
+    let fixture = Fixture::unpack("0.4.0");
+    let dir = fixture.path("killed");
+    assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
+    assert_whole_0_4_0(&fixture, &dir, engine);
+}
+
+fn restore_0_4_0(engine: u32) {
+    let fixture = Fixture::unpack("0.4.0").without_sqs_ids();
+    let dir = fixture.path("restored");
+    run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
+    assert_whole_0_4_0(&fixture, &dir, engine);
+}
+
+#[test]
+fn a_killed_volume_of_0_4_0_opens_whole() {
+    open_killed_0_4_0(4);
+}
+
+#[test]
+fn a_killed_volume_of_0_4_0_is_whole_after_the_upgrade() {
+    open_killed_0_4_0(*ENGINE_VERSIONS.end());
+}
+
+#[test]
+fn a_backup_of_0_4_0_restores_whole() {
+    restore_0_4_0(4);
+}
+
+#[test]
+fn a_backup_of_0_4_0_is_whole_after_the_upgrade() {
+    restore_0_4_0(*ENGINE_VERSIONS.end());
+}
+
+#[test]
+fn an_encrypted_backup_of_0_4_0_restores_whole() {
+    let fixture = Fixture::unpack("0.4.0").without_sqs_ids();
+    let [dir, backup, key] = ["restored", "backup.age", "backup.key"].map(|name| fixture.path(name));
+    let restore = ["restore", "--from", backup.to_str().unwrap(), "--decrypt-with", key.to_str().unwrap()];
+    run(&dir, &restore).unwrap();
+    assert_whole_0_4_0(&fixture, &dir, 4);
 }

@@ -52,6 +52,21 @@ impl Fixture {
         messages.iter().map(|message| message["body"]["text"].as_str().unwrap())
     }
 
+    /// When the first message of a queue was sent, in Unix milliseconds.
+    pub(crate) fn first_sent_ms(&self, queue: &str) -> u64 {
+        self.expected["queues"][queue]["messages"][0]["sentMs"].as_u64().unwrap()
+    }
+
+    /// When the redrive of the queue `redriven` began, in Unix milliseconds.
+    pub(crate) fn redriven_ms(&self) -> u64 {
+        self.expected["redrivenMs"].as_u64().unwrap()
+    }
+
+    /// The entries of the trash that nobody has undone, as the release showed them.
+    pub(crate) fn trash(&self) -> &[Value] {
+        self.expected["trash"].as_array().unwrap()
+    }
+
     /// A schedule of the one queue that has any, as the release showed it.
     pub(crate) fn schedule(&self, name: &str) -> &Value {
         let schedules = self.expected["schedules"][0]["schedules"].as_array().unwrap();
@@ -68,6 +83,13 @@ impl Fixture {
     /// Compares every schedule, with its last, next and missed ticks, with what the release showed.
     pub(crate) fn assert_schedules_of(&self, broker: &Broker) {
         assert_contains(&get(broker, "/schedules")["queues"], &self.expected["schedules"], "schedules");
+    }
+
+    /// Compares those entries, with their sizes and times, with what the release showed.
+    pub(crate) fn assert_trash_of(&self, broker: &Broker) {
+        let mut entries = get(broker, "/trash")["entries"].take();
+        entries.as_array_mut().unwrap().retain(|entry| entry["returning"] == false);
+        assert_contains(&entries, &self.expected["trash"], "trash");
     }
 
     /// Compares the settings of every topic and subscription with what the release showed.
