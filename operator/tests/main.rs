@@ -10,3 +10,5 @@ mod kinds;
 mod written_for_0_2_0;
 #[path = "releases/written_for_0_3_0.rs"]
 mod written_for_0_3_0;
+#[path = "releases/written_for_0_4_0.rs"]
+mod written_for_0_4_0;
