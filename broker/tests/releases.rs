@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use cmq_base::testing::SOON;
-use cmq_engine::version::ENGINE_VERSIONS;
+use cmq_engine::version::{ENGINE_VERSIONS, LEDGER_SINCE};
 use cmq_harness::blocking::Broker;
 use cmq_harness::{cmq, sqs};
 use fixture::{Fixture, drain, get, run, start};
@@ -213,7 +213,7 @@ fn an_old_backup_of_0_3_0_keeps_its_messages_or_counts_them() {
         let dir = fixture.path(name);
         run(&dir, &[&["restore", "--from", backup.to_str().unwrap()], flags].concat()).unwrap();
         let broker = start(&dir, &["--clock=manual", names::FLAG]);
-        assert_eq!(engine_version(&broker), *ENGINE_VERSIONS.end());
+        assert_eq!(engine_version(&broker), LEDGER_SINCE);
         assert_eq!(broker.order("/api/v1/clock?advance=1ms").0, 200);
         broker
     };

@@ -38,6 +38,7 @@ use crate::version::{EngineVersion, GRANTS_SINCE};
 
 pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
+pub use dead_copies::DEAD_COPIES_LEASE_MS;
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
 pub use operation::{CatalogueOperation, OPERATIONS_SINCE};
@@ -384,7 +385,11 @@ impl Catalogue {
         if attributes.rewind_seconds > 0 && attributes.kind != QueueKind::Standard {
             return Err(CatalogueRefusal::RewindFifo);
         }
-        let id = existing.as_ref().map_or(QueueId(self.next_id), |existing| existing.id);
+        let mut entry = match existing.as_deref() {
+            Some(old) => old.clone(),
+            None => self.new_queue(name, &attributes, owner.as_ref()),
+        };
+        let id = entry.id;
         if let Some(policy) = &mut attributes.dead_letter {
             let target = self.dead_letter_target(
                 id,
@@ -404,19 +409,23 @@ impl Catalogue {
                 if self.engine.has_declared_trace() { kept.with_trace(labels.is_traced()) } else { kept }
             }
             Some(existing) if existing.attributes.kind != attributes.kind => labels.pinned(),
+            None if entry.labels.is_pinned() => labels.pinned(),
             _ => labels.clone(),
         };
+        if attributes.retention_seconds < entry.attributes.retention_seconds
+            && self.engine.has_bounded_floors()
+        {
+            labels = labels.without_dead_copies();
+        }
         if self.engine.has_schedules() && *mode != PutMode::Update {
             labels = labels.with_schedules_of(declared, self.stamp_ms);
         }
         self.check_labels(existing.as_deref(), &labels)?;
         let is_same =
             |old: &QueueEntry| old.attributes == attributes && old.labels == labels && old.owner == *owner;
-        let mut entry = match existing.as_deref() {
-            Some(old) if is_same(old) => return Ok((Some(id), None)),
-            Some(old) => old.clone(),
-            None => QueueEntry::new(id, name, attributes.clone(), self.shards(), self.stamp_ms),
-        };
+        if existing.as_deref().is_some_and(is_same) {
+            return Ok((Some(id), None));
+        }
         let reach_ms = attributes.rewind_reach_ms();
         if entry.attributes.rewind_reach_ms() > reach_ms {
             entry.rewind_floor_ms = entry.rewind_floor_ms.max((self.stamp_ms + 1).saturating_sub(reach_ms));
@@ -458,7 +467,9 @@ impl Catalogue {
     /// Makes a new revision, in which an entry takes the place of the one of its name.
     fn store(&mut self, entry: QueueEntry) -> Applied {
         if let Some(old) = self.queues.get(&entry.name).cloned() {
-            if entry.attributes.closed || entry.tenant() != old.tenant() {
+            // A closed queue counts what returns to it, and so is not found empty before that is consumed.
+            let takes_returns = entry.role == Role::Queue && self.engine.has_whole_returns();
+            if entry.attributes.closed && !takes_returns || entry.tenant() != old.tenant() {
                 self.stop_returns_to(entry.id);
             }
             self.unlist(&old);

@@ -276,6 +276,10 @@ pub enum LossFault {
     TrashDelivers,
     /// A shard keeps an epoch that has left the trash.
     TrashStays,
+    /// A receipt handle no longer finds its message after an undo.
+    UndoForgetsLeases,
+    /// A delete does not reach a message in the trash.
+    TrashIgnoresDeletes,
 }
 
 #[cfg(feature = "test-faults")]

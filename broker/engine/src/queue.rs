@@ -10,6 +10,7 @@
 mod ages;
 mod attempts;
 mod browse;
+mod carried;
 mod delete;
 mod demand;
 mod disposition;
@@ -54,12 +55,14 @@ use crate::trace::QueueTrace;
 use crate::version::EngineVersion;
 
 use attempts::Attempt;
+use carried::CarriedLeases;
 use lanes::Lanes;
 use redrive::Task;
 pub(crate) use rows::{Standing, capture_contents};
 use schedules::Schedules;
 pub(crate) use send::Load;
 pub(crate) use tables::relist;
+use trash::Hidden;
 use watermarks::Watermarks;
 use work::Work;
 
@@ -103,8 +106,8 @@ pub(crate) enum Cause {
     RedriveOne,
     /// A redrive of the whole queue sends it back, perhaps only if the dead letters of the target still come to this queue.
     RedriveAll { to_sources_only: bool },
-    /// It returns from the trash, and goes on with its old life.
-    Undo,
+    /// It returns from the trash, and goes on with its old life. None: it is ready.
+    Undo(Option<Hidden>),
 }
 
 /// What a receive would get first, for the choice between shards.
@@ -172,6 +175,7 @@ pub(crate) struct Queue {
     redrive: Task,
     /// Where all its messages go. Only an epoch in the trash has one.
     returns_to: Option<QueueId>,
+    carried: CarriedLeases,
     deduplication: Deduplication,
     pub(crate) watermarks: Watermarks,
     pub(crate) schedules: Schedules,
@@ -192,6 +196,8 @@ pub(crate) struct Queue {
     group_bytes: usize,
     /// The entry of this queue in the shard's table of what is due next.
     pub(crate) registered_due_ms: Option<u64>,
+    /// Its entry in the shard's table of the epochs that return.
+    pub(crate) registered_target: Option<QueueId>,
     pub(crate) totals: Totals,
     /// What this replica applied while its shard did not count.
     pub(crate) uncounted: Totals,
@@ -218,6 +224,7 @@ impl Queue {
             rewinds_done: 0,
             redrive: Task::default(),
             returns_to: None,
+            carried: CarriedLeases::default(),
             deduplication: Deduplication::default(),
             watermarks: Watermarks::default(),
             schedules: Schedules::default(),
@@ -234,6 +241,7 @@ impl Queue {
             stored_bytes: 0,
             group_bytes: 0,
             registered_due_ms: None,
+            registered_target: None,
             totals: Totals::default(),
             uncounted: Totals::default(),
             work: None,

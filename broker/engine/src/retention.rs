@@ -2,82 +2,161 @@
 
 use crate::codec::{DecodeError, Reader, Writer};
 
-/// How often in one retention a floor may follow its queue's oldest message. Each step rebuilds the timers of the queue.
+/// How often in one retention a floor may move. Each step rebuilds the timers of the queue.
 const STEPS: u64 = 16;
 
-/// The least time for which a queue keeps its messages, whatever its own retention is. It holds until the queue is empty.
+/// The least time for which a queue keeps its messages, whatever its own retention is. It ends when the queue is empty.
 ///
-/// A dead letter raises the floor of its new queue to the retention of its source, so that it does not expire on arrival. A restore
-/// or a redrive can raise it to start every retention anew. The floor belongs to the queue, because a deadline for each message would enlarge every
-/// slot.
+/// A dead letter raises the floor of its new queue to the retention of its source, so that it does not expire on arrival. A restore can raise
+/// it to start every retention anew. The floor belongs to the queue, because a deadline for each message would enlarge every slot.
 ///
 /// Dead letters arrive in any order of age, and a queue sees only the heads of its lanes. So the floor also follows the oldest message in
-/// sight. An older one behind it ages from there, and cannot expire before the queue has warned of an expiry.
+/// sight. An older one behind it gets a *head start*: it ages from there, and cannot expire before the queue has warned of an expiry. A redrive
+/// gives all messages a head start, so that they do not expire while they wait for their turn.
+///
+/// From engine version 5 on, a floor is *bounded*. A head start is at most one retention, so no message stays for more than two. The retention
+/// of another queue therefore holds for twice its length after the last message that brought it. A lowered retention clears the floor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RetentionFloor {
-    retention_seconds: u32,
+    /// The longest retention that messages have brought, and a shorter one that outlasts it.
+    holds: [Hold; 2],
     /// Older messages age from this stamp on.
     start_ms: u64,
-    /// The latest send time that the oldest message in sight has had, rounded down to a step. Older messages age from it too.
+    /// The stamp up to which messages get a head start.
     head_ms: u64,
+    is_bounded: bool,
+}
+
+/// The retention of another queue.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Hold {
+    seconds: u32,
+    /// It keeps no message beyond this stamp.
+    until_ms: u64,
 }
 
 impl RetentionFloor {
+    /// The floor that keeps messages for so many seconds.
+    pub(crate) fn of(seconds: u32) -> Self {
+        Self::default().with(Hold { seconds, until_ms: u64::MAX })
+    }
+
     pub(crate) fn starting_at(start_ms: u64) -> Self {
         Self { start_ms, ..Self::default() }
     }
 
+    /// The bounded floor that gives a head start to all that was sent before `head_ms`.
+    pub(crate) fn with_head_start(head_ms: u64) -> Self {
+        Self { head_ms, is_bounded: true, ..Self::default() }
+    }
+
     /// When a message expires in a queue that has this floor and `retention_seconds` of its own.
     pub fn expires_ms(self, retention_seconds: u32, sent_ms: u64) -> u64 {
-        sent_ms.max(self.start_ms()).saturating_add(self.retention_ms(retention_seconds))
+        let end_ms = |seconds: u32| self.ages_from_ms(seconds, sent_ms).saturating_add(milliseconds(seconds));
+        let held = self.holds.iter().take_while(|hold| hold.seconds > retention_seconds);
+        held.map(|hold| end_ms(hold.seconds).min(hold.until_ms)).fold(end_ms(retention_seconds), u64::max)
     }
 
-    pub(crate) fn start_ms(self) -> u64 {
-        self.start_ms.max(self.head_ms)
+    /// The retention in force in a queue that has this floor and `retention_seconds` of its own.
+    pub fn retention_seconds(self, retention_seconds: u32) -> u32 {
+        retention_seconds.max(self.holds[0].seconds)
     }
 
-    pub(crate) fn retention_ms(self, retention_seconds: u32) -> u64 {
-        u64::from(retention_seconds.max(self.retention_seconds)) * 1_000
+    /// The stamp from which a retention of so many seconds counts for a message.
+    pub(crate) fn ages_from_ms(self, seconds: u32, sent_ms: u64) -> u64 {
+        let start_ms = sent_ms.max(self.start_ms);
+        let latest_ms =
+            if self.is_bounded { start_ms.saturating_add(milliseconds(seconds)) } else { u64::MAX };
+        self.head_ms.clamp(start_ms, latest_ms)
     }
 
-    /// The floor that keeps a message for as long as a queue with this one and `retention_seconds` of its own would.
-    pub(crate) fn including(self, retention_seconds: u32) -> Self {
-        self.max(Self { retention_seconds, ..Self::default() })
-    }
-
-    /// The floor that a dead letter of the age `age_ms` takes from a queue with this one and `retention_seconds` of its own.
+    /// What a dead letter of the age `age_ms` takes along of this floor, from a queue that has `retention_seconds` of its own.
     pub(crate) fn passed_on(self, retention_seconds: u32, age_ms: u64) -> Self {
         // A young message needs no head start. If each passed one on, nothing would ever expire at the end of a chain.
-        let head_ms = if age_ms < self.retention_ms(retention_seconds) / 2 { 0 } else { self.head_ms };
-        Self { head_ms, ..self.including(retention_seconds) }
+        let is_young = age_ms < milliseconds(self.retention_seconds(retention_seconds)) / 2;
+        Self { head_ms: if is_young { 0 } else { self.head_ms }, ..self }
     }
 
     /// This floor in a queue whose oldest message in sight was sent at `oldest_ms`. It changes only where dead letters have arrived.
     pub(crate) fn following(self, retention_seconds: u32, oldest_ms: u64) -> Self {
-        if self.retention_seconds == 0 {
+        if self.holds[0].seconds == 0 {
             return self;
         }
-        let step_ms = self.retention_ms(retention_seconds) / STEPS;
+        let step_ms = milliseconds(self.retention_seconds(retention_seconds)) / STEPS;
         Self { head_ms: self.head_ms.max(oldest_ms - oldest_ms % step_ms), ..self }
     }
 
+    /// This floor as a bounded one at a stamp, without the holds that have ended. No message that the queue has now expires earlier by that.
+    pub(crate) fn bounded(self, retention_seconds: u32, stamp_ms: u64) -> Self {
+        let start_ms = if self.is_bounded { self.start_ms } else { self.start_ms.max(self.head_ms) };
+        let mut floor = Self { holds: Default::default(), start_ms, is_bounded: true, ..self };
+        for mut hold in self.holds.into_iter().filter(|hold| hold.until_ms > stamp_ms) {
+            if !self.is_bounded {
+                let retention_ms = milliseconds(retention_seconds.max(hold.seconds));
+                let until_ms = stamp_ms.saturating_add(2 * retention_ms);
+                hold.until_ms = until_ms.checked_next_multiple_of(retention_ms / STEPS).unwrap_or(until_ms);
+            }
+            floor = floor.with(hold);
+        }
+        floor
+    }
+
+    /// Whether a bounded floor keeps nothing any more in a queue that has `retention_seconds` of its own.
+    pub(crate) fn has_ended(self, retention_seconds: u32, stamp_ms: u64) -> bool {
+        let ends_ms = self.start_ms.max(self.head_ms).saturating_add(milliseconds(retention_seconds));
+        self.is_bounded && self.holds[0].seconds == 0 && (ends_ms <= stamp_ms || !self.is_set())
+    }
+
+    /// Both floors must be bounded, or neither.
     pub(crate) fn max(self, other: Self) -> Self {
         Self {
-            retention_seconds: self.retention_seconds.max(other.retention_seconds),
             start_ms: self.start_ms.max(other.start_ms),
             head_ms: self.head_ms.max(other.head_ms),
+            is_bounded: self.is_bounded || other.is_bounded,
+            ..other.holds.into_iter().fold(self, Self::with)
         }
     }
 
-    pub(crate) fn is_set(self) -> bool {
-        self != Self::default()
+    /// A shorter retention does not renew a longer one.
+    fn with(mut self, new: Hold) -> Self {
+        let hold = &mut self.holds[usize::from(new.seconds < self.holds[0].seconds)];
+        *hold = Hold { seconds: hold.seconds.max(new.seconds), until_ms: hold.until_ms.max(new.until_ms) };
+        if self.holds[1].until_ms <= self.holds[0].until_ms {
+            self.holds[1] = Hold::default();
+        }
+        self
+    }
+
+    /// Whether it can keep any message for longer than its queue would.
+    pub fn is_set(self) -> bool {
+        self.holds[0].seconds > 0 || self.start_ms > 0 || self.head_ms > 0
+    }
+
+    pub(crate) fn is_bounded(self) -> bool {
+        self.is_bounded
     }
 
     pub(crate) fn encode(self, out: &mut Writer) {
-        out.int(self.retention_seconds.into()).int(self.start_ms).int(self.head_ms);
+        let [longest, next] = self.holds;
+        out.int(longest.seconds.into()).int(self.start_ms).int(self.head_ms);
+        if self.is_bounded {
+            out.int(longest.until_ms).int(next.seconds.into()).int(next.until_ms);
+        }
     }
 
     pub(crate) fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { retention_seconds: from.int32()?, start_ms: from.int()?, head_ms: from.int()? })
+        let held = Some(from.int32()?).filter(|seconds| *seconds > 0).map(Self::of).unwrap_or_default();
+        Ok(Self { start_ms: from.int()?, head_ms: from.int()?, ..held })
     }
+
+    pub(crate) fn decode_bounded(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut floor = Self { is_bounded: true, ..Self::decode(from)? };
+        floor.holds[0].until_ms = from.int()?;
+        floor.holds[1] = Hold { seconds: from.int32()?, until_ms: from.int()? };
+        Ok(floor)
+    }
+}
+
+fn milliseconds(seconds: u32) -> u64 {
+    u64::from(seconds) * 1_000
 }

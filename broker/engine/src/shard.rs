@@ -9,10 +9,12 @@ mod budget;
 mod demand;
 mod disposition;
 mod follow;
+mod handles;
 mod headroom;
 mod ledger;
 mod queues;
 mod retention;
+mod returns;
 mod rows;
 mod salvage;
 mod stray;
@@ -26,7 +28,7 @@ use std::sync::Arc;
 
 use crate::attributes::QueueId;
 use crate::chunk::{Chunk, ChunkKey, NamedPages, Pages};
-use crate::command::{Command, NewMessage, StaleHandle};
+use crate::command::{Command, NewMessage};
 use crate::faults::{self, Fault, LossFault};
 use crate::ledger::{DeletedQueue, RemovalCause, Removals};
 use crate::limits::{
@@ -34,7 +36,7 @@ use crate::limits::{
     RECORDS_CROWDED, STEPS_MAX,
 };
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
-use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals, VisibilityChange};
+use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals};
 use crate::queue::{Cause, Context, Load, Move, Queue, relist};
 use crate::row::{Dirty, RowKey};
 use crate::trace::{Recorder, Step};
@@ -90,6 +92,7 @@ struct Prepared {
     closed: Pages,
     aged: Vec<(QueueId, LaneId)>,
     aged_in_trash: Vec<(QueueEpoch, LaneId)>,
+    returning: Vec<(QueueEpoch, LaneId)>,
     /// Queues with a retention floor that the command has touched.
     floored: BTreeSet<QueueId>,
 }
@@ -158,6 +161,7 @@ impl Shard {
             }
         }
         pages.extend(self.prefetch_trash());
+        pages.extend(self.prefetch_returns());
         pages
     }
 
@@ -215,10 +219,7 @@ impl Shard {
             }
             Command::ChangeVisibility { deliveries, stale } => {
                 let change = |(id, visibility_ms): &(DeliveryId, u64)| {
-                    self.on_queue(id.queue.queue, pages, |queue, context| {
-                        queue.change_visibility(id, *visibility_ms, *stale, context)
-                    })
-                    .unwrap_or(VisibilityChange::Missing)
+                    self.change_visibility(id, *visibility_ms, *stale, pages)
                 };
                 Outcome::VisibilityChanged(deliveries.iter().map(change).collect())
             }
@@ -227,6 +228,7 @@ impl Shard {
                     self.on_queue(id, pages, |queue, context| queue.age_lane(lane, context));
                 }
                 self.age_trash(pages);
+                self.return_messages(pages);
                 Outcome::Done
             }
             Command::Remove { message } => {
@@ -272,10 +274,16 @@ impl Shard {
 
     /// What [`Command::Raise`] does. A restore calls it on a shard that nobody serves.
     pub fn raise(&mut self, version: &EngineVersion) {
-        let had_ledgers = self.engine.has_ledgers();
+        let before = self.engine.clone();
         self.engine.raise(version);
-        if !had_ledgers {
+        if !before.has_ledgers() {
             self.open_ledgers();
+        }
+        if self.engine.has_whole_returns() && !before.has_whole_returns() {
+            self.restart_returns();
+        }
+        if self.engine.has_bounded_floors() && !before.has_bounded_floors() {
+            self.bound_floors();
         }
     }
 
@@ -306,23 +314,6 @@ impl Shard {
         let sent =
             self.on_queue(id, &Pages::default(), |queue, context| queue.send(new, first_body, context));
         sent.unwrap_or(Outcome::Refused(Refusal::QueueMissing))
-    }
-
-    fn delete_messages(
-        &mut self,
-        deliveries: &[DeliveryId],
-        stale: StaleHandle,
-        pages: &Pages,
-    ) -> Vec<Deleted> {
-        let mut verdicts = Vec::with_capacity(deliveries.len());
-        for of_queue in deliveries.chunk_by(|one, next| one.queue.queue == next.queue.queue) {
-            let end = verdicts.len() + of_queue.len();
-            self.on_holder(of_queue[0].queue.queue, pages, |queue, context| {
-                verdicts.extend(of_queue.iter().map(|id| queue.delete(id, stale, context)));
-            });
-            verdicts.resize(end, Deleted::Unknown);
-        }
-        verdicts
     }
 
     /// Why a send would be refused now; the leader asks before it writes bodies for nothing.
@@ -449,7 +440,7 @@ impl Shard {
     /// message that is refused by both would be lost.
     fn finish_moves(&mut self) {
         for mut message in std::mem::take(&mut self.prepared.moves) {
-            if message.cause == Cause::Undo {
+            if let Cause::Undo(_) = message.cause {
                 self.finish_return(message);
                 continue;
             }

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 use crate::codec::{DecodeError, Reader, Writer};
 
 /// The versions that this program knows.
-pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=4;
+pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=5;
 
 /// The first version that may be sent [`crate::attributes::AttributesPatch::deduplication_scope`].
 pub const SQS_RULES_SINCE: u32 = 2;
@@ -43,6 +43,11 @@ pub const LEDGER_SINCE: u32 = 4;
 
 /// The first version with a [trash](crate::catalogue::TrashEntry).
 pub const TRASH_SINCE: u32 = 4;
+
+/// The first version whose [retention floors](crate::retention) end by time, and when a retention is lowered.
+pub const BOUNDED_FLOORS_SINCE: u32 = 5;
+
+const WHOLE_RETURNS_SINCE: u32 = 5;
 
 const DECLARED_TRACE_SINCE: u32 = 3;
 const DECLARED_ANNOTATIONS_SINCE: u32 = 3;
@@ -129,6 +134,16 @@ impl EngineVersion {
 
     pub(crate) fn has_trash(&self) -> bool {
         self.number >= TRASH_SINCE
+    }
+
+    /// Whether an undo moves delayed and leased messages at once, receipt handles follow their messages through the trash, and a FIFO
+    /// queue gets the shards of its predecessor there.
+    pub(crate) fn has_whole_returns(&self) -> bool {
+        self.number >= WHOLE_RETURNS_SINCE
+    }
+
+    pub(crate) fn has_bounded_floors(&self) -> bool {
+        self.number >= BOUNDED_FLOORS_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

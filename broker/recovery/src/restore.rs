@@ -63,7 +63,7 @@ pub struct RestoreOptions {
     #[arg(long)]
     pub instance_metadata: bool,
     /// Keep the messages of an old backup: each gets one full retention from now on. Without this flag, a broker deletes the messages
-    /// that are past their retention when it starts. It raises the data to the engine version of this release.
+    /// that are past their retention when it starts. It raises older data to engine version 4.
     #[arg(long)]
     pub keep_expired: bool,
 }

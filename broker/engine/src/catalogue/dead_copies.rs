@@ -1,16 +1,21 @@
 //! Lets the dead letters of subscriptions live as long as they would have in their outbox, from engine version 4 on.
 //!
 //! They reach their queue as ordinary sends, so a shard cannot raise a [floor](crate::retention::RetentionFloor) for them. Instead the service
-//! marks the queue before the first one, and the catalogue gives shards a longer retention for it. Clients still see the queue's own.
+//! marks the queue before it sends them, and the catalogue gives shards a longer retention for it. Clients still see the queue's own.
+//!
+//! A purge ends the mark. From engine version 5 on, a lowered retention does too, and so does the service when the dead letters have gone.
 
 use super::keys::DEAD_COPIES;
 use super::topics::OUTBOX_RETENTION_SECONDS;
 use super::{Applied, Catalogue, CatalogueRefusal, Labels, QueueEntry};
 use crate::attributes::{QueueAttributes, QueueId};
 
+/// Milliseconds for which the mark of dead copies stays at least. Copies that are sent well within that time need no new one.
+pub const DEAD_COPIES_LEASE_MS: u64 = 600_000;
+
 impl Labels {
-    pub(super) fn with_dead_copies(&self, has_any: bool) -> Self {
-        self.with(&[(DEAD_COPIES.into(), has_any.then(Box::default))])
+    pub(super) fn without_dead_copies(&self) -> Self {
+        self.with(&[(DEAD_COPIES.into(), None)])
     }
 }
 
@@ -18,6 +23,11 @@ impl QueueEntry {
     /// Whether [`KeepDeadCopies`](super::CatalogueOperation::KeepDeadCopies) is in force.
     pub fn keeps_dead_copies(&self) -> bool {
         self.labels.get(DEAD_COPIES).is_some()
+    }
+
+    /// The stamp of the latest [`KeepDeadCopies`](super::CatalogueOperation::KeepDeadCopies). Engine version 4 notes none.
+    pub fn dead_copies_marked_ms(&self) -> Option<u64> {
+        self.labels.get(DEAD_COPIES)?.parse().ok()
     }
 
     /// The attributes by which shards work.
@@ -37,9 +47,22 @@ impl Catalogue {
     /// Ignores the limits of labels, because a client's tags must not hold up dead letters.
     pub(super) fn keep_dead_copies(&mut self, id: QueueId) -> Applied {
         let old = self.entry(id).cloned().ok_or(CatalogueRefusal::Missing)?;
-        if old.keeps_dead_copies() {
+        let mark = if self.engine.has_bounded_floors() { self.stamp_ms.to_string() } else { String::new() };
+        let labels = old.labels.with(&[(DEAD_COPIES.into(), Some(mark.into()))]);
+        if labels == old.labels {
             return Ok((Some(old.id), None));
         }
-        self.store(QueueEntry { labels: old.labels.with_dead_copies(true), ..QueueEntry::clone(&old) })
+        self.store(QueueEntry { labels, ..QueueEntry::clone(&old) })
+    }
+
+    /// Shards take this for a lowered retention, and clear their floors. So the dead-letter queue of a queue keeps its mark, because a dead
+    /// letter may be raising a floor there at this moment.
+    pub(super) fn end_dead_copies(&mut self, id: QueueId) -> Applied {
+        let old = self.entry(id).cloned().ok_or(CatalogueRefusal::Missing)?;
+        let ends_ms = old.dead_copies_marked_ms().map(|at_ms| at_ms.saturating_add(DEAD_COPIES_LEASE_MS));
+        if ends_ms.is_none_or(|ends_ms| self.stamp_ms < ends_ms) || self.sources.contains_key(&id) {
+            return Err(CatalogueRefusal::Changed);
+        }
+        self.store(QueueEntry { labels: old.labels.without_dead_copies(), ..QueueEntry::clone(&old) })
     }
 }

@@ -20,7 +20,7 @@ impl Catalogue {
         let epoch = old.epoch.checked_add(1).ok_or(CatalogueRefusal::PurgedTooSoon)?;
         self.stop_returns_to(old.id);
         self.keep_in_trash(&old, TrashCause::Purged);
-        let labels = old.labels.with_dead_copies(false);
+        let labels = old.labels.without_dead_copies();
         self.store(QueueEntry { epoch, labels, purged_ms: Some(self.stamp_ms), ..QueueEntry::clone(&old) })
     }
 

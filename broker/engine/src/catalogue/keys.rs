@@ -16,7 +16,7 @@ pub(super) const REDRIVE_STARTER: &str = "engine:redrive-starter";
 pub(super) const RETAINED_BY: &str = "engine:retained-by";
 /// Empty: the trace is on. A declaration changes it since 3.
 pub(super) const TRACE: &str = "engine:trace";
-/// Empty: a subscription has stored a dead letter in the queue since its last purge. Since 4.
+/// The queue may hold dead letters of subscriptions. Since 4, where it is empty; since 5, the stamp at which that was last announced.
 pub(super) const DEAD_COPIES: &str = "engine:dead-copies";
 /// A line `TIMING<tab>REST` for each schedule, which only the service parses further. Since 3.
 pub(super) const SCHEDULES: &str = "engine:schedules";

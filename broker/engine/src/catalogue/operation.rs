@@ -13,8 +13,11 @@ pub const OPERATIONS_SINCE: u32 = 4;
 pub enum CatalogueOperation {
     /// Changes the trash.
     Trash(TrashCommand),
-    /// Makes a queue keep its messages for as long as an outbox does, until it is purged. A declared queue allows that too.
+    /// Makes a queue keep its messages for as long as an outbox does. A declared queue allows that too.
     KeepDeadCopies(QueueId),
+    /// Ends that, unless it was asked for within the last [`DEAD_COPIES_LEASE_MS`](super::DEAD_COPIES_LEASE_MS), or other queues send their
+    /// dead letters there. From engine version 5 on.
+    EndDeadCopies(QueueId),
 }
 
 impl From<TrashCommand> for CatalogueOperation {
@@ -34,6 +37,7 @@ impl CatalogueOperation {
         match self {
             Self::Trash(command) => command.encode(out.u8(1)),
             Self::KeepDeadCopies(queue) => _ = out.u8(2).int(queue.0.into()),
+            Self::EndDeadCopies(queue) => _ = out.u8(3).int(queue.0.into()),
         }
     }
 
@@ -45,6 +49,7 @@ impl CatalogueOperation {
         match from.u8()? {
             1 => TrashCommand::decode(from).map(Self::Trash),
             2 => Ok(Self::KeepDeadCopies(QueueId(from.int32()?))),
+            3 => Ok(Self::EndDeadCopies(QueueId(from.int32()?))),
             _ => Err(from.error()),
         }
     }
@@ -61,6 +66,7 @@ impl Catalogue {
             _ if catalogue.engine.number < OPERATIONS_SINCE => Err(CatalogueRefusal::Missing),
             CatalogueOperation::Trash(command) => catalogue.apply_trash(command),
             CatalogueOperation::KeepDeadCopies(queue) => catalogue.keep_dead_copies(*queue),
+            CatalogueOperation::EndDeadCopies(queue) => catalogue.end_dead_copies(*queue),
         })
     }
 }

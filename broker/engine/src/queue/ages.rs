@@ -10,37 +10,39 @@ use crate::message::Slot;
 use crate::retention::RetentionFloor;
 use crate::row::RowKey;
 
-/// Milliseconds after its send at which something becomes of a message.
+/// When something becomes of the messages of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ages {
-    /// It expires, or moves to the dead-letter queue.
-    limit_ms: u64,
-    /// It expires.
-    retention_ms: u64,
-    /// It is out of the reach of a rewind once it is deleted.
+    retention_seconds: u32,
+    floor: RetentionFloor,
+    /// Milliseconds after which a message moves to the dead-letter queue.
+    time_to_live_ms: Option<u64>,
+    /// Milliseconds after its send at which a deleted message is out of the reach of a rewind.
     pub(super) reach_ms: u64,
-    /// Limit and retention count from this stamp at the earliest.
-    start_ms: u64,
 }
 
 impl Queue {
     pub(super) fn ages(&self) -> Ages {
-        let retention_ms = self.floor.retention_ms(self.attributes.retention_seconds);
-        let limit_ms = match self.dead_letter_policy().map(|policy| policy.rule) {
-            Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => {
-                retention_ms.min(u64::from(seconds) * 1_000)
-            }
-            _ => retention_ms,
+        let time_to_live_ms = match self.dead_letter_policy().map(|policy| policy.rule) {
+            Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => Some(u64::from(seconds) * 1_000),
+            _ => None,
         };
-        let (reach_ms, start_ms) = (self.attributes.rewind_reach_ms(), self.floor.start_ms());
-        Ages { limit_ms, retention_ms, reach_ms, start_ms }
+        let (retention_seconds, reach_ms) =
+            (self.attributes.retention_seconds, self.attributes.rewind_reach_ms());
+        Ages { retention_seconds, floor: self.floor, time_to_live_ms, reach_ms }
+    }
+
+    /// See [`crate::shard::Shard::retention_seconds`].
+    pub(crate) fn retention_seconds(&self) -> u32 {
+        self.floor.retention_seconds(self.attributes.retention_seconds)
     }
 
     /// See [`crate::shard::Shard::expiry`].
     pub(crate) fn expiry(&self) -> Option<Expiry> {
-        let ages = self.ages();
-        let sent_ms = self.oldest_ms().filter(|_| !self.is_empty() && ages.limit_ms == ages.retention_ms)?;
-        Some(Expiry { at_ms: ages.expires_ms(sent_ms), retention_ms: ages.retention_ms })
+        let (ages, retention_ms) = (self.ages(), u64::from(self.retention_seconds()) * 1_000);
+        let moves_first = ages.time_to_live_ms.is_some_and(|time_ms| time_ms < retention_ms);
+        let sent_ms = self.oldest_ms().filter(|_| !self.is_empty() && !moves_first)?;
+        Some(Expiry { at_ms: ages.expires_ms(sent_ms), retention_ms })
     }
 
     pub(crate) fn floor(&self) -> RetentionFloor {
@@ -48,12 +50,7 @@ impl Queue {
     }
 
     pub(crate) fn raise_floor(&mut self, floor: RetentionFloor, context: &mut Context<'_>) {
-        let before = self.ages();
-        self.floor = self.floor.max(floor);
-        context.dirty.mark(RowKey::Queue(self.epoch));
-        if self.ages() != before {
-            self.index_all();
-        }
+        self.set_floor(self.in_force(self.floor, context).max(self.in_force(floor, context)), context);
     }
 
     /// Ends the floor of an empty queue, which has no timer that depends on it. Any other floor follows the oldest message.
@@ -62,24 +59,43 @@ impl Queue {
             self.floor = RetentionFloor::default();
             context.dirty.mark(RowKey::Queue(self.epoch));
         } else if let Some(oldest_ms) = self.oldest_ms() {
-            let floor = self.floor.following(self.attributes.retention_seconds, oldest_ms);
-            if floor != self.floor {
-                self.raise_floor(floor, context);
-            }
+            let (floor, seconds) = (self.in_force(self.floor, context), self.attributes.retention_seconds);
+            let floor = Some(floor.following(seconds, oldest_ms))
+                .filter(|it| !it.has_ended(seconds, context.stamp_ms));
+            self.set_floor(floor.unwrap_or_default(), context);
+        }
+    }
+
+    /// What the engine version makes of a floor in this queue now.
+    fn in_force(&self, floor: RetentionFloor, context: &Context<'_>) -> RetentionFloor {
+        match context.engine.has_bounded_floors() {
+            true => floor.bounded(self.attributes.retention_seconds, context.stamp_ms),
+            false => floor,
+        }
+    }
+
+    fn set_floor(&mut self, floor: RetentionFloor, context: &mut Context<'_>) {
+        if floor != self.floor {
+            self.floor = floor;
+            context.dirty.mark(RowKey::Queue(self.epoch));
+            self.index_all();
         }
     }
 }
 
 impl Ages {
     pub(super) fn expires_ms(&self, sent_ms: u64) -> u64 {
-        sent_ms.max(self.start_ms).saturating_add(self.retention_ms)
+        self.floor.expires_ms(self.retention_seconds, sent_ms)
     }
 
     /// When a message that is not deleted is too old. For one that came back, the time to the dead-letter queue begins
     /// again, or a rewind beyond it would only fill that queue.
     pub(super) fn due_ms(&self, sent_ms: u64, role: Role) -> u64 {
-        let since_ms = if let Role::Rewound { at_ms, .. } = role { at_ms.max(sent_ms) } else { sent_ms };
-        self.expires_ms(sent_ms).min(since_ms.max(self.start_ms).saturating_add(self.limit_ms))
+        let expires_ms = self.expires_ms(sent_ms);
+        let Some(time_to_live_ms) = self.time_to_live_ms else { return expires_ms };
+        let since_ms = self.floor.ages_from_ms(self.retention_seconds, sent_ms);
+        let since_ms = if let Role::Rewound { at_ms, .. } = role { at_ms.max(since_ms) } else { since_ms };
+        expires_ms.min(since_ms.saturating_add(time_to_live_ms))
     }
 
     pub(super) fn is_too_old(&self, slot: &Slot, role: Role, stamp_ms: u64) -> bool {

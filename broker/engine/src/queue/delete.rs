@@ -16,6 +16,9 @@ impl Queue {
         stale: StaleHandle,
         context: &mut Context<'_>,
     ) -> Deleted {
+        if id.queue.epoch != self.epoch.epoch {
+            return self.delete_carried(id, stale, context);
+        }
         self.with_record(id, context, |queue, context| queue.delete_record(id, stale, context))
     }
 
@@ -28,13 +31,24 @@ impl Queue {
             }
         };
         self.note_work(id, &record, context.stamp_ms);
+        self.finish_deleted((id.lane, id.sequence), &record, id, context)
+    }
+
+    /// Finishes the message at a place, for the consumer that has `handle`.
+    pub(super) fn finish_deleted(
+        &mut self,
+        (lane, sequence): (LaneId, u64),
+        record: &Record,
+        handle: &DeliveryId,
+        context: &mut Context<'_>,
+    ) -> Deleted {
         let was_full = self.room() == 0;
-        self.finish(id.lane, id.sequence, context);
+        self.finish(lane, sequence, context);
         self.let_go(record.slot, context);
         self.totals.deleted += 1;
         self.count_deleted(context);
-        context.trace.add(record.slot.body, Step::Deleted(*id));
-        self.settle(id.lane, context);
+        context.trace.add(record.slot.body, Step::Deleted(*handle));
+        self.settle(lane, context);
         if self.locks_groups() || was_full {
             // The group may be unlocked now, or the queue below its limit.
             context.effects.wake(self.epoch.queue);

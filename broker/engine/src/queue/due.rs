@@ -176,6 +176,7 @@ impl Queue {
             self.timers.remove(&(due_ms, id, sequence));
         }
         if matches!(old.state, State::Delayed { .. }) {
+            self.end_carried((id, sequence), context);
             let records = &self.lanes[&id].records;
             self.timers.extend(records.delay_timer(sequence).map(|(due_ms, next)| (due_ms, id, next)));
             if records.is_tombstone(sequence) {

@@ -193,7 +193,11 @@ impl Queue {
         }
         if is_new && !order.is_stopped && !self.is_fifo() && context.engine.has_ledgers() {
             // An overdue dead letter stays while it is behind a younger one. The redrive must move it, and not let it expire at the head.
-            self.raise_floor(RetentionFloor::starting_at(context.stamp_ms), context);
+            let floor = match context.engine.has_bounded_floors() {
+                true => RetentionFloor::with_head_start(context.stamp_ms),
+                false => RetentionFloor::starting_at(context.stamp_ms),
+            };
+            self.raise_floor(floor, context);
         }
         self.mark_lanes(!order.is_stopped, context);
     }
@@ -280,7 +284,7 @@ impl Queue {
             if self.ages().is_too_old(&slot, role, context.stamp_ms) {
                 self.age_out(id, slot, context);
             } else if let Some(target) = self.returns_to {
-                self.give_back(id, slot, target, context);
+                self.give_back(id, slot, None, target, context);
             } else {
                 let Way { target, to_sources_only } = self.redrive.way;
                 self.give_away(id, slot, target, Cause::RedriveAll { to_sources_only }, context);

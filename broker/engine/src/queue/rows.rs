@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::attempts::Attempt;
 use super::redrive::Task;
-use super::{Lanes, Queue, Schedules, Watermarks};
+use super::{CarriedLeases, Lanes, Queue, Schedules, Watermarks};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::chunk::ChunkKey;
 use crate::codec::{DecodeError, Reader, Writer};
@@ -27,6 +27,10 @@ const LEDGER_FORMAT: u8 = 6;
 
 /// Likewise for an epoch in the trash, with the target of its return. Only engine version 4 has any.
 const TRASH_FORMAT: u8 = 7;
+/// Likewise for the leases that an undo has carried here. Only engine version 5 has any.
+const CARRIED_FORMAT: u8 = 8;
+/// As [`LEDGER_FORMAT`], with a floor that is bounded, which only engine version 5 has.
+const BOUNDED_FLOOR_FORMAT: u8 = 9;
 
 /// What an epoch is to its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +47,9 @@ impl Queue {
         if standing == Standing::Trashed {
             out.u8(TRASH_FORMAT).int_option(self.returns_to.map(|target| target.0.into()));
         }
+        if self.carried.len() > 0 {
+            self.carried.encode(out.u8(CARRIED_FORMAT));
+        }
         if !self.watermarks.is_empty() {
             self.watermarks.encode(out.u8(WATERMARKS_FORMAT));
         }
@@ -50,7 +57,8 @@ impl Queue {
             self.schedules.encode(out.u8(SCHEDULES_FORMAT));
         }
         if self.ledger != Ledger::default() || self.floor.is_set() {
-            self.ledger.encode(out.u8(LEDGER_FORMAT));
+            let format = if self.floor.is_bounded() { BOUNDED_FLOOR_FORMAT } else { LEDGER_FORMAT };
+            self.ledger.encode(out.u8(format));
             self.floor.encode(&mut out);
         }
         match (self.stored_bytes, self.redrive.unmarked) {
@@ -74,6 +82,10 @@ impl Queue {
             TRASH_FORMAT => (Standing::Trashed, from.int32_option()?.map(QueueId), from.u8()?),
             format => (Standing::Live, None, format),
         };
+        let (carried, format) = match format {
+            CARRIED_FORMAT => (CarriedLeases::decode(&mut from)?, from.u8()?),
+            format => (CarriedLeases::default(), format),
+        };
         let (watermarks, format) = match format {
             WATERMARKS_FORMAT => (Watermarks::decode(&mut from)?, from.u8()?),
             format => (Watermarks::default(), format),
@@ -84,6 +96,9 @@ impl Queue {
         };
         let (ledger, floor, format) = match format {
             LEDGER_FORMAT => (Ledger::decode(&mut from)?, RetentionFloor::decode(&mut from)?, from.u8()?),
+            BOUNDED_FLOOR_FORMAT => {
+                (Ledger::decode(&mut from)?, RetentionFloor::decode_bounded(&mut from)?, from.u8()?)
+            }
             format => (Ledger::default(), RetentionFloor::default(), format),
         };
         let (stored_bytes, unmarked) = match format {
@@ -97,7 +112,7 @@ impl Queue {
         let mut queue = Self::new(epoch, QueueAttributes::decode(&mut from)?);
         (queue.redrive, queue.watermarks, queue.schedules) = (redrive, watermarks, schedules);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
-        (queue.ledger, queue.floor, queue.returns_to) = (ledger, floor, returns_to);
+        (queue.ledger, queue.floor, queue.returns_to, queue.carried) = (ledger, floor, returns_to, carried);
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();
         }

@@ -1,12 +1,12 @@
 //! The beginning of a message's life in a queue: it is sent, or given up by another queue.
 
-use super::{Cause, Context, DELAYED_LANE, Move, Queue, priority_lane, relist};
+use super::{Cause, Context, DELAYED_LANE, Hidden, Move, Queue, priority_lane, relist};
 use crate::attributes::FORMER_MAX_DELAYED;
 use crate::chunk::ChunkKey;
 use crate::command::NewMessage;
 use crate::faults::{self, Fault, scaled};
 use crate::lane::{Lane, Record, State};
-use crate::limits::{CHUNK_MESSAGES, OWN_LANES_MAX};
+use crate::limits::{CARRIED_LEASES_MAX, CHUNK_MESSAGES, OWN_LANES_MAX};
 use crate::memory::{DELAY_BYTES, GROUP_BYTES, ID_BYTES, SLOT_BYTES};
 use crate::message::{BodyRef, DEFAULT_LANE, LaneId, Slot};
 use crate::outcome::{Outcome, Refusal};
@@ -136,12 +136,20 @@ impl Queue {
     /// Stores a message that another queue gave up.
     pub(crate) fn adopt(&mut self, message: &Move, context: &mut Context<'_>) {
         let Slot { body, bytes, .. } = message.slot;
-        let slot = if matches!(message.cause, Cause::DeadLetter | Cause::Undo) {
-            message.slot
-        } else {
-            Slot::new(body, bytes, context.stamp_ms)
+        let (slot, hidden) = match message.cause {
+            Cause::DeadLetter => (message.slot, None),
+            Cause::Undo(hidden) => (message.slot, hidden),
+            Cause::RedriveOne | Cause::RedriveAll { .. } => (Slot::new(body, bytes, context.stamp_ms), None),
         };
-        let id = self.store(slot, (message.group.as_deref(), message.priority), 0, context);
+        let delay_ms = hidden.map_or(0, |hidden| hidden.until_ms - context.stamp_ms);
+        let id = self.store(slot, (message.group.as_deref(), message.priority), delay_ms, context);
+        // No handle of a predecessor reaches this queue.
+        if let Some(Hidden { until_ms, lease: Some(lease) }) = hidden
+            && lease.handle.queue.queue == self.epoch.queue
+            && self.carried.len() < CARRIED_LEASES_MAX
+        {
+            self.carry((id, self.lanes[&id].tail - 1), lease, until_ms, context);
+        }
         self.settle(id, context);
         context.effects.wake(self.epoch.queue);
     }

@@ -8,13 +8,14 @@ use crate::faults::{self, Fault};
 use crate::lane::{Lane, Listing, OptionalStamp, ReadyKey, Role, State};
 use crate::message::{DEFAULT_LANE, LaneId};
 use crate::queue::Context;
+use crate::retention::RetentionFloor;
 use crate::row::RowKey;
 
 impl Queue {
     /// Brings the tables in line with a lane that was touched. One without messages ends.
     pub(super) fn settle(&mut self, id: LaneId, context: &mut Context<'_>) {
         self.pack(id, context);
-        if self.returns_to.is_some() {
+        if self.returns_to.is_some() && !context.engine.has_whole_returns() {
             self.extend_return(id);
         }
         context.dirty.mark(RowKey::Lane(self.epoch, id));
@@ -106,6 +107,11 @@ impl Queue {
         let before = self.ages();
         let has_other_groups = self.attributes.group_max_in_flight != attributes.group_max_in_flight;
         let has_other_backoff = self.attributes.retry_backoff != attributes.retry_backoff;
+        if attributes.retention_seconds < self.attributes.retention_seconds
+            && context.engine.has_bounded_floors()
+        {
+            self.floor = RetentionFloor::default();
+        }
         self.attributes = attributes;
         if has_other_backoff {
             self.shorten_waits(context);

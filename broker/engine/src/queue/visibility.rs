@@ -12,7 +12,7 @@ use crate::row::RowKey;
 use crate::trace::Step;
 
 /// Milliseconds for which a message stays hidden at most after one receive, however often that is changed.
-const FLIGHT_MS_MAX: u64 = *VISIBILITY_TIMEOUT_SECONDS.end() as u64 * 1_000;
+pub(super) const FLIGHT_MS_MAX: u64 = *VISIBILITY_TIMEOUT_SECONDS.end() as u64 * 1_000;
 
 impl Queue {
     /// Hides a message for `visibility_ms` from now; 0 makes it ready.
@@ -23,6 +23,9 @@ impl Queue {
         stale: StaleHandle,
         context: &mut Context<'_>,
     ) -> VisibilityChange {
+        if message.queue != self.epoch {
+            return self.hide_carried(message, visibility_ms, stale, context);
+        }
         self.with_record(message, context, |queue, context| {
             queue.hide_record(message, visibility_ms, stale, context)
         })

@@ -5,13 +5,14 @@ use crate::attributes::QueueId;
 use crate::chunk::Pages;
 use crate::ledger::{DeletedQueue, Ledger, RemovalCause, Removals};
 use crate::limits::DELETED_QUEUES_MAX;
-use crate::queue::Queue;
 use crate::row::RowKey;
 
 impl Shard {
-    /// What became of the messages of a queue.
+    /// What became of the messages of a queue. As in its [counts](Shard::counts), those that an undo is returning have entered it.
     pub fn ledger(&self, queue: QueueId) -> Option<Ledger> {
-        self.queues.get(&queue).map(Queue::ledger)
+        let mut ledger = self.queues.get(&queue)?.ledger();
+        ledger.entered += self.returning_to(queue).map(|epoch| epoch.counts().0).sum::<u64>();
+        Some(ledger)
     }
 
     /// The removals of all queues, also of those that are deleted.

@@ -13,7 +13,13 @@ impl Shard {
     ///
     /// It sees what [`Counts::oldest_ms`](super::Counts::oldest_ms) sees.
     pub fn expiry(&self, queue: QueueId) -> Option<Expiry> {
-        self.queues.get(&queue)?.expiry()
+        let epochs = self.queues.get(&queue).into_iter().chain(self.returning_to(queue));
+        epochs.filter_map(Queue::expiry).min_by_key(|expiry| expiry.at_ms)
+    }
+
+    /// The retention in force, which dead letters and an undo can make longer than the queue's own.
+    pub fn retention_seconds(&self, queue: QueueId) -> Option<u32> {
+        self.queues.get(&queue).map(Queue::retention_seconds)
     }
 
     /// What keeps the messages of a queue beyond its retention.
@@ -44,8 +50,23 @@ impl Shard {
             && let Some(source) = self.queues.get(&source)
         {
             let age_ms = self.stamp_ms.saturating_sub(sent_ms);
-            let floor = source.floor().passed_on(source.attributes.retention_seconds, age_ms);
-            self.on_queue(target, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
+            let seconds = source.attributes.retention_seconds;
+            let floor = source.floor().passed_on(seconds, age_ms);
+            self.on_queue(target, &Pages::default(), |queue, context| {
+                queue.raise_floor(floor, context);
+                queue.raise_floor(RetentionFloor::of(seconds), context);
+            });
+        }
+    }
+
+    /// Converts the floors of engine version 4.
+    pub(super) fn bound_floors(&mut self) {
+        let floored = self.queues.iter().filter(|(_, queue)| queue.floor().is_set()).map(|(id, _)| *id);
+        for id in Vec::from_iter(floored) {
+            self.on_queue(id, &Pages::default(), Queue::settle_floor);
+        }
+        for epoch in Vec::from_iter(self.trash()) {
+            self.on_trashed(epoch, &Pages::default(), Queue::settle_floor);
         }
     }
 

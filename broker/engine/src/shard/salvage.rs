@@ -144,7 +144,8 @@ impl Shard {
     pub fn restore_without_row(&mut self, epoch: QueueEpoch, attributes: QueueAttributes) {
         self.counted_from = None;
         // The row may have had a retention floor. The highest possible one lets no message expire early.
-        let highest = RetentionFloor::starting_at(self.stamp_ms).including(*RETENTION_SECONDS.end());
+        let highest =
+            RetentionFloor::starting_at(self.stamp_ms).max(RetentionFloor::of(*RETENTION_SECONDS.end()));
         let floor = if self.engine.has_ledgers() { highest } else { RetentionFloor::default() };
         self.queues.insert(epoch.queue, Queue::without_row(epoch, attributes, floor));
     }

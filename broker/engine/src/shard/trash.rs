@@ -14,10 +14,9 @@ use crate::faults::LossFault;
 use crate::ledger::{Ledger, RemovalCause, Removals};
 use crate::limits::LANES_TOUCHED_MAX;
 use crate::message::QueueEpoch;
-use crate::outcome::Moved;
-use crate::queue::{Context, Move, Queue, relist};
+use crate::queue::{Context, Queue, relist};
 use crate::row::RowKey;
-use crate::trace::{Recorder, Step};
+use crate::trace::Recorder;
 
 /// What a shard holds of one epoch in the trash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,6 +36,8 @@ pub struct Trashed {
 pub(super) struct Trash {
     pub(super) queues: BTreeMap<QueueEpoch, Queue>,
     due: BTreeSet<(u64, QueueEpoch)>,
+    /// The epochs that have messages left to return, by their targets.
+    pub(super) returning: BTreeSet<(QueueId, QueueEpoch)>,
 }
 
 impl Trash {
@@ -52,6 +53,7 @@ impl Trash {
     fn take(&mut self, epoch: QueueEpoch) -> Option<Queue> {
         let mut queue = self.queues.remove(&epoch)?;
         relist(&mut self.due, &mut queue.registered_due_ms, None, |due_ms| (due_ms, epoch));
+        relist(&mut self.returning, &mut queue.registered_target, None, |target| (target, epoch));
         Some(queue)
     }
 }
@@ -126,7 +128,8 @@ impl Shard {
         // A target may come later in the command than the epoch that returns to it.
         let running = self.trash.queues.values().filter_map(|it| Some((it.epoch, Some(it.returns_to()?))));
         for (epoch, target) in BTreeMap::from_iter(running.chain(returns)) {
-            let target = target.filter(|id| self.queues.get(id).is_some_and(|it| !it.attributes.closed));
+            let takes_returns = |queue: &Queue| !queue.attributes.closed || self.engine.has_whole_returns();
+            let target = target.filter(|id| self.queues.get(id).is_some_and(takes_returns));
             if self.trash.queues.get(&epoch).is_some_and(|queue| queue.returns_to() != target) {
                 self.on_trashed(epoch, &Pages::default(), |queue, context| queue.set_return(target, context));
             }
@@ -198,30 +201,6 @@ impl Shard {
         }
     }
 
-    /// Lets the target of a return keep the messages for as long as their epoch would.
-    fn pass_retention_back(&mut self, epoch: QueueEpoch) {
-        let Some(source) = self.trash.queues.get(&epoch) else { return };
-        let Some(target) = source.returns_to().and_then(|id| self.queues.get(&id)) else { return };
-        let (floor, seconds) = (source.floor(), source.attributes.retention_seconds);
-        if floor.is_set() || seconds > target.attributes.retention_seconds {
-            let raise = |queue: &mut Queue, context: &mut Context<'_>| {
-                queue.raise_floor(floor.including(seconds), context);
-            };
-            self.on_queue(target.epoch.queue, &Pages::default(), raise);
-        }
-    }
-
-    /// Stores a message that has left the trash. Limits of the target do not hold: it had accepted the message before.
-    pub(super) fn finish_return(&mut self, mut message: Move) {
-        let moved = Moved { from: message.source, to: message.target, body: message.slot.body };
-        message.group = self.shared_lane_for(&message).or(message.group);
-        let adopted =
-            self.on_queue(moved.to, &Pages::default(), |queue, context| queue.adopt(&message, context));
-        adopted.expect("a return ends with the change that takes its target away");
-        self.prepared.effects.moved.push(moved);
-        self.trace.of(moved.to, self.stamp_ms).add(moved.body, Step::MovedIn(moved.from));
-    }
-
     /// The queue in which a message can be read and deleted. That may be a relay in the trash, whose copies the service sends anew.
     pub(super) fn holder(&self, id: QueueId) -> Option<&Queue> {
         let trashed = || self.trash.queues.get(&self.trash.epochs_of(id).next()?);
@@ -265,7 +244,10 @@ impl Shard {
         };
         let result = operation(queue, &mut context);
         (self.prepared.steps_left, queue.totals) = (context.steps, totals);
-        let due_ms = queue.next_due_ms();
+        let target = queue.returns_to().filter(|_| !queue.is_empty());
+        relist(&mut self.trash.returning, &mut queue.registered_target, target, |target| (target, epoch));
+        let is_moving = target.is_some() && self.engine.has_whole_returns();
+        let due_ms = if is_moving { Some(0) } else { queue.next_due_ms() };
         relist(&mut self.trash.due, &mut queue.registered_due_ms, due_ms, |due_ms| (due_ms, epoch));
         let (after, deleted_ms) = (queue.ledger(), before.removals.of(RemovalCause::QueueDeleted).latest_ms);
         let saved = after.moved + after.deleted - before.moved - before.deleted;

@@ -169,28 +169,36 @@ impl Shard {
         self.queues.range((from, Bound::Unbounded)).map(|(id, _)| *id)
     }
 
-    /// How many messages of a queue are in which state.
+    /// How many messages of a queue are in which state. Those that an undo is returning to it count too.
     pub fn counts(&self, queue: QueueId) -> Option<Counts> {
-        let queue = self.queues.get(&queue)?;
+        let own = self.counts_of(self.queues.get(&queue)?);
+        Some(self.returning_to(queue).fold(own, |sum, epoch| sum.plus(&self.counts_of(epoch))))
+    }
+
+    fn counts_of(&self, queue: &Queue) -> Counts {
         let (stored, in_flight, delayed) = queue.counts();
-        let oldest_ms = if stored == 0 { None } else { queue.oldest_ms() };
-        let (active, rewindable) = (stored - in_flight - delayed, queue.rewindable());
-        let late_work_s = queue.late_work_s(self.stamp_ms);
-        Some(Counts {
-            active,
+        Counts {
+            active: stored - in_flight - delayed,
             in_flight,
             delayed,
-            rewindable,
+            rewindable: queue.rewindable(),
             bytes: queue.stored_bytes(),
-            oldest_ms,
-            late_work_s,
-        })
+            oldest_ms: if stored == 0 { None } else { queue.oldest_ms() },
+            late_work_s: queue.late_work_s(self.stamp_ms),
+        }
     }
 
     /// Bodies that its messages need, also those that a rewind or an undo can bring back. More may wait to be freed.
     pub fn bodies(&self) -> u64 {
         let all = self.queues.values().chain(self.trash.queues.values());
         all.map(|queue| queue.counts().0 + queue.rewindable()).sum()
+    }
+
+    /// The bodies of its queues without the trash, and their bytes as far as [`Counts::bytes`] counts them.
+    pub fn live_bodies(&self) -> (u64, u64) {
+        let each =
+            self.queues.values().map(|queue| (queue.counts().0 + queue.rewindable(), queue.stored_bytes()));
+        each.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
     }
 
     /// The earliest send time in the oldest segment of a queue's rewind history, and the end of that segment. A

@@ -3,10 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
 use cmq_engine::catalogue::TrashCommand::{self, Erase, Evict, Expire, KeepFor, Restore, Return};
-use cmq_engine::catalogue::{CatalogueOperation, QueueEntry, TrashEntry};
+use cmq_engine::catalogue::{CatalogueOperation, DEAD_COPIES_LEASE_MS, QueueEntry, TrashEntry};
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::TRASH_ENTRIES_MAX;
-use cmq_engine::version::{EngineVersion, TRASH_SINCE};
+use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion, TRASH_SINCE};
 
 use super::*;
 
@@ -65,8 +65,10 @@ fn commands_are_read_as_they_were_written() {
         Expire { id },
         Evict { id, messages: 3 },
     ];
-    for operation in
-        all.map(CatalogueOperation::Trash).into_iter().chain([CatalogueOperation::KeepDeadCopies(target)])
+    for operation in all
+        .map(CatalogueOperation::Trash)
+        .into_iter()
+        .chain([CatalogueOperation::KeepDeadCopies(target), CatalogueOperation::EndDeadCopies(target)])
     {
         let mut out = Writer::default();
         operation.encode(&mut out);
@@ -186,6 +188,60 @@ fn fifo_messages_return_only_to_a_queue_with_the_same_homes() {
     site.ok(delete("q"));
     let target = site.ok(fifo);
     site.operate(Return { id, target }).unwrap();
+}
+
+#[test]
+fn a_fifo_queue_that_is_created_again_takes_its_messages_back_with_any_shards() {
+    for (shards, kind) in (1..8).flat_map(|shards| [(shards, FIFO), (shards, FIFO_BY_GROUP)]) {
+        let mut site = Site::new(*ENGINE_VERSIONS.end());
+        site.ok(CatalogueCommand::Grow(Growth::to(shards)));
+        let fifo = Put { kind, ..create("q") };
+        site.ok(fifo.clone());
+        site.ok(purge("q", 0));
+        site.ok(delete("q"));
+        site.ok(create("other"));
+        site.ok(CatalogueCommand::Grow(Growth::to(11)));
+        let target = site.ok(fifo);
+        for id in Vec::from_iter(site.0.trash().map(|entry| entry.id)) {
+            site.operate(Return { id, target }).unwrap();
+        }
+        assert!(site.ok(create("next")) > target);
+    }
+}
+
+#[test]
+fn a_return_goes_on_into_a_queue_that_is_closed() {
+    let mut site = Site::new(*ENGINE_VERSIONS.end());
+    let target = site.ok(Put { mode: PutMode::Declare, owner: Some("q"), ..create("q") });
+    site.ok(purge("q", 0));
+    site.operate(Return { id: site.latest().id, target }).unwrap();
+    site.ok(withdraw("q", "q", DeletionPolicy::DeleteIfEmpty));
+    assert_eq!((site.queue("q").attributes.closed, site.latest().returns_to), (true, Some(target)));
+}
+
+#[test]
+fn the_retention_of_dead_copies_ends_after_its_lease_or_with_a_lowered_retention() {
+    let (keep, end) =
+        (CatalogueOperation::KeepDeadCopies(QueueId(0)), CatalogueOperation::EndDeadCopies(QueueId(0)));
+    let retention =
+        |days: u32| patch("dead", AttributesPatch { retention_seconds: Some(days * 86_400), ..no_change() });
+    let mut site = Site::new(*ENGINE_VERSIONS.end());
+    site.ok(create("dead"));
+    site.0.operate(&keep, 1_000).0.unwrap();
+    site.ok(retention(5));
+    assert!(site.queue("dead").keeps_dead_copies());
+    site.ok(retention(1));
+    assert!(!site.queue("dead").keeps_dead_copies());
+
+    for stamp_ms in [1_000, 5_000] {
+        site.0.operate(&keep, stamp_ms).0.unwrap();
+    }
+    assert_eq!(site.0.operate(&end, 4_999 + DEAD_COPIES_LEASE_MS).0, Err(CatalogueRefusal::Changed));
+    site.ok(Put { dead_letters: Some("dead"), ..create("source") });
+    assert_eq!(site.0.operate(&end, 5_000 + DEAD_COPIES_LEASE_MS).0, Err(CatalogueRefusal::Changed));
+    site.ok(delete("source"));
+    site.0.operate(&end, 0).0.unwrap();
+    assert!(!site.queue("dead").keeps_dead_copies());
 }
 
 #[test]

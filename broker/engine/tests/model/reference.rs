@@ -193,6 +193,7 @@ pub(crate) struct Model {
     pub(crate) is_version_2: bool,
     pub(crate) is_version_3: bool,
     pub(crate) is_version_4: bool,
+    pub(crate) is_version_5: bool,
     /// What all queues have counted, also those that are gone.
     removed: Removed,
     pub(crate) raised_at: Option<BodyRef>,
@@ -221,7 +222,7 @@ impl Queue {
     }
 
     fn is_expired(&self, message: &Message, now: u64) -> bool {
-        message.sent_ms.max(self.floor.start_ms()) + u64::from(self.retention_seconds()) * 1_000 <= now
+        self.expires_ms(message.sent_ms) <= now
     }
 
     /// Whether a message must go to the dead-letter queue when it is seen next.
@@ -229,7 +230,7 @@ impl Queue {
         match self.rule() {
             Some(DeadLetterRule::MaxReceiveCount(max)) => message.receives_here() >= max,
             Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => {
-                message.sent_ms.max(message.rewound_ms).max(self.floor.start_ms())
+                self.start_ms(message.sent_ms, self.own_retention_ms()).max(message.rewound_ms)
                     + u64::from(seconds) * 1_000
                     <= now
             }

@@ -1,5 +1,5 @@
 //! The trash against a naive model: a list of messages for each epoch. A real catalogue decides which epochs there are, and the shard
-//! hears of its changes late and merged. Catalogue and shard crash now and then.
+//! hears of its changes late and merged. Catalogue and shard crash now and then, and a run may begin with engine version 4.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
@@ -9,10 +9,10 @@ use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, Queue
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Labels, PutMode, TrashCommand, TrashEntry};
 use cmq_engine::command::{Command, NewMessage, StaleHandle};
 use cmq_engine::ledger::RemovalCause;
-use cmq_engine::message::{BodyRef, QueueEpoch};
-use cmq_engine::outcome::Outcome;
+use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
+use cmq_engine::outcome::{Deleted, Outcome, VisibilityChange};
 use cmq_engine::row::RowKey;
-use cmq_engine::version::{EngineVersion, TRASH_SINCE};
+use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion, TRASH_SINCE};
 use proptest::prelude::*;
 
 use super::config;
@@ -23,8 +23,22 @@ const HIDDEN_MS: u64 = 5_000;
 
 #[derive(Clone, Debug)]
 enum Op {
-    Send { queue: usize, group: u8, count: usize, is_delayed: bool },
-    Receive { queue: usize, deletes: bool },
+    Send {
+        queue: usize,
+        group: u8,
+        count: usize,
+        is_delayed: bool,
+    },
+    Receive {
+        queue: usize,
+        deletes: bool,
+    },
+    /// A consumer deletes the message of a lease, or changes its visibility.
+    Finish {
+        nth: usize,
+        hides_ms: Option<u64>,
+    },
+    Raise,
     Create(usize),
     Purge(usize),
     Delete(usize),
@@ -41,6 +55,9 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
     let op = prop_oneof![
         6 => send.prop_map(|(queue, group, count, is_delayed)| Op::Send { queue, group, count, is_delayed }),
         3 => (queue.clone(), any::<bool>()).prop_map(|(queue, deletes)| Op::Receive { queue, deletes }),
+        3 => (0..8_usize, prop::option::of(prop_oneof![Just(0), 0..HIDDEN_MS]))
+            .prop_map(|(nth, hides_ms)| Op::Finish { nth, hides_ms }),
+        1 => Just(Op::Raise),
         2 => queue.clone().prop_map(Op::Create),
         2 => queue.clone().prop_map(Op::Purge),
         1 => queue.prop_map(Op::Delete),
@@ -60,7 +77,9 @@ struct Message {
     sent_ms: u64,
     delayed_until_ms: u64,
     leased_until_ms: u64,
-    /// The moments at which it has returned, each with its entry. Messages of a group that share them have an order.
+    /// Of its latest delivery.
+    handle: Option<DeliveryId>,
+    /// The moments at which it has returned, under engine version 4 each with its entry. Messages of a group that share them have an order.
     way: Vec<(u64, u64)>,
 }
 
@@ -77,6 +96,10 @@ struct World {
 
 impl World {
     fn new() -> Self {
+        Self::with_engine(*ENGINE_VERSIONS.end())
+    }
+
+    fn with_engine(engine: u32) -> Self {
         let mut world = Self {
             catalogue: Catalogue::default(),
             catalogue_rows: BTreeMap::new(),
@@ -86,12 +109,20 @@ impl World {
             model: BTreeMap::new(),
             bodies: BTreeSet::new(),
         };
-        let version = EngineVersion { number: TRASH_SINCE, program: "test".into() };
-        world.order(CatalogueCommand::Raise(version.clone()));
+        world.raise(engine);
         world.operate(TrashCommand::KeepFor { seconds: 86_400 });
-        world.apply(Command::Raise(version));
         (0..NAMES.len()).for_each(|queue| world.run(&Op::Create(queue)));
         world
+    }
+
+    fn raise(&mut self, number: u32) {
+        let version = EngineVersion { number, program: "test".into() };
+        self.order(CatalogueCommand::Raise(version.clone()));
+        self.apply(Command::Raise(version));
+    }
+
+    fn is_newest(&self) -> bool {
+        self.catalogue.engine().number > TRASH_SINCE
     }
 
     fn order(&mut self, command: impl Into<CatalogueCommand>) {
@@ -132,6 +163,8 @@ impl World {
         match *op {
             Op::Send { queue, group, count, is_delayed } => self.send(NAMES[queue], group, count, is_delayed),
             Op::Receive { queue, deletes } => _ = self.receive(NAMES[queue], deletes),
+            Op::Finish { nth, hides_ms } => self.finish(nth, hides_ms),
+            Op::Raise => self.raise(*ENGINE_VERSIONS.end()),
             Op::Create(queue) => {
                 let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
                 let kind = if NAMES[queue].ends_with(".fifo") { fifo } else { QueueKind::Standard };
@@ -202,8 +235,15 @@ impl World {
         let outcome = self.apply(Command::Send { queue: epoch.queue, messages: vec![message; count] });
         let Outcome::Sent(bodies) = outcome else { panic!("{outcome:?}") };
         let (sent_ms, delayed_until_ms) = (self.now_ms, self.now_ms + delay_ms);
-        let sent =
-            |body| Message { body, group, sent_ms, delayed_until_ms, leased_until_ms: 0, way: Vec::new() };
+        let sent = |body| Message {
+            body,
+            group,
+            sent_ms,
+            delayed_until_ms,
+            leased_until_ms: 0,
+            handle: None,
+            way: Vec::new(),
+        };
         self.model.entry(epoch).or_default().extend(bodies.into_iter().map(sent));
     }
 
@@ -228,7 +268,7 @@ impl World {
             let is_ahead = |it: &Message| (it.group, &it.way) == (message.group, &message.way);
             let is_passed = messages[..at].iter().any(|it| is_ahead(it) && it.leased_until_ms <= now_ms);
             assert!(!is_passed || !name.ends_with(".fifo"), "{message:?} is out of order");
-            messages[at].leased_until_ms = now_ms + HIDDEN_MS;
+            (messages[at].leased_until_ms, messages[at].handle) = (now_ms + HIDDEN_MS, Some(delivery.id));
         }
         if deletes && !deliveries.is_empty() {
             messages.retain(|it| deliveries.iter().all(|delivery| delivery.body != it.body));
@@ -238,15 +278,60 @@ impl World {
         deliveries.len()
     }
 
-    /// Lets the shard hear of the catalogue and do what is due. Then it must hold what the model holds.
-    fn settle(&mut self) {
+    /// Uses a handle whose queue exists, wherever its message is now.
+    fn finish(&mut self, nth: usize, hides_ms: Option<u64>) {
+        self.settle();
+        let mut leases = Vec::new();
+        for (epoch, messages) in self.model.iter().filter(|(epoch, _)| self.catalogue.has(epoch.queue)) {
+            let leased = messages.iter().enumerate().filter(|(_, it)| it.leased_until_ms > self.now_ms);
+            leases.extend(leased.filter_map(|(at, it)| Some((*epoch, at, it.handle?))));
+        }
+        leases.retain(|(epoch, _, handle)| epoch.queue == handle.queue.queue && self.is_newest());
+        let Some(&(epoch, at, handle)) = leases.get(nth % leases.len().max(1)) else { return };
+        let (is_live, stale) = (self.replica.shard.epoch(epoch.queue) == Some(epoch), StaleHandle::Refuse);
+        if let Some(hides_ms) = hides_ms {
+            let outcome =
+                self.apply(Command::ChangeVisibility { deliveries: vec![(handle, hides_ms)], stale });
+            let verdict = if is_live { VisibilityChange::Done } else { VisibilityChange::Missing };
+            assert_eq!(outcome, Outcome::VisibilityChanged(vec![verdict]));
+            if is_live {
+                self.model.get_mut(&epoch).unwrap()[at].leased_until_ms = self.now_ms + hides_ms;
+            }
+        } else {
+            let outcome = self.apply(Command::Delete { deliveries: vec![handle], stale });
+            assert_eq!(outcome, Outcome::Deleted(vec![if is_live { Deleted::Done } else { Deleted::Gone }]));
+            self.model.get_mut(&epoch).unwrap().remove(at);
+        }
+    }
+
+    fn hear_catalogue(&mut self) {
         let (revision, is_complete, changes) =
             self.catalogue.changes_since(self.replica.shard.revision(), usize::MAX);
         self.apply(Command::Catalogue { revision, is_complete, changes });
+    }
+
+    /// A queue counts what it holds, and what is returning to it.
+    fn check_counts(&self) {
+        let (shard, held) =
+            (&self.replica.shard, |epoch| self.model.get(&epoch).map_or(0, |it| it.len() as u64));
+        for epoch in NAMES.iter().filter_map(|name| self.live(name)) {
+            let returning = self.catalogue.trash().filter(|entry| entry.returns_to == Some(epoch.queue));
+            let expected = held(epoch) + returning.map(|entry| held(entry.epoch())).sum::<u64>();
+            let counts = shard.counts(epoch.queue).unwrap();
+            assert_eq!(counts.active + counts.in_flight + counts.delayed, expected, "{epoch:?}");
+            assert_eq!([counts.oldest_ms.is_some(), shard.expiry(epoch.queue).is_some()], [expected > 0; 2]);
+            assert!(shard.ledger(epoch.queue).unwrap().balances(expected));
+        }
+    }
+
+    /// Lets the shard hear of the catalogue and do what is due. At each step it must hold what the model holds.
+    fn settle(&mut self) {
+        self.hear_catalogue();
         for steps in 0.. {
             if self.replica.shard.next_due_ms().is_none_or(|due_ms| due_ms > self.now_ms) {
                 break;
             }
+            self.check_counts();
             assert!(steps < 1_000, "something is due for ever");
             self.apply(Command::Expire);
         }
@@ -259,13 +344,9 @@ impl World {
                 self.model.entry(*target).or_default().extend(returned);
             }
         }
+        self.check_counts();
         let (shard, held) =
             (&self.replica.shard, |epoch| self.model.get(&epoch).map_or(0, |it| it.len() as u64));
-        for epoch in live {
-            let counts = shard.counts(epoch.queue).unwrap();
-            assert_eq!(counts.active + counts.in_flight + counts.delayed, held(epoch), "{epoch:?}");
-            assert!(shard.ledger(epoch.queue).unwrap().balances(held(epoch)));
-        }
         for epoch in trash.iter().map(|entry| entry.epoch()) {
             let trashed = shard.trashed(epoch).unwrap_or_default();
             assert_eq!(trashed.messages, held(epoch), "{epoch:?} in the trash");
@@ -274,8 +355,9 @@ impl World {
         assert!(shard.trash().all(|epoch| trash.iter().any(|entry| entry.epoch() == epoch)));
     }
 
-    /// Takes the messages of an entry that nothing hides or holds up.
+    /// Takes the messages of an entry. Engine version 4 leaves those that something hides or holds up.
     fn take_ready(&mut self, entry: &TrashEntry) -> Vec<Message> {
+        let takes_all = self.is_newest();
         let (messages, now_ms) = (self.model.entry(entry.epoch()).or_default(), self.now_ms);
         let is_fifo = entry.queue.attributes.kind != QueueKind::Standard;
         let mut held_up =
@@ -283,10 +365,12 @@ impl World {
         let is_ready = |message: &mut Message| {
             let is_hidden = message.delayed_until_ms.max(message.leased_until_ms) > now_ms;
             held_up.extend(is_hidden.then_some(message.group));
-            !(is_hidden || is_fifo && held_up.contains(&message.group))
+            takes_all || !(is_hidden || is_fifo && held_up.contains(&message.group))
         };
         let mut ready = Vec::from_iter(messages.extract_if(.., is_ready));
-        ready.iter_mut().for_each(|message| message.way.push((self.index, entry.id)));
+        ready
+            .iter_mut()
+            .for_each(|message| message.way.push((self.index, if takes_all { 0 } else { entry.id })));
         ready
     }
 
@@ -312,20 +396,20 @@ impl World {
     }
 }
 
-fn check(ops: &[Op]) {
-    let mut world = World::new();
+fn check(engine: u32, ops: &[Op]) {
+    let mut world = World::with_engine(engine);
     ops.iter().for_each(|op| world.run(op));
     world.end();
 }
 
 proptest! {
-    #![proptest_config(config(200))]
+    #![proptest_config(config(400))]
 
     #[test]
-    fn the_trash_agrees_with_the_model(ops in ops(), is_scaled_down: bool) {
+    fn the_trash_agrees_with_the_model(engine in TRASH_SINCE..=*ENGINE_VERSIONS.end(), ops in ops(), is_scaled_down: bool) {
         #[cfg(feature = "test-faults")]
         cmq_engine::faults::scale_down(is_scaled_down);
-        check(&ops);
+        check(engine, &ops);
         #[cfg(feature = "test-faults")]
         cmq_engine::faults::scale_down(false);
     }
@@ -334,13 +418,19 @@ proptest! {
 #[cfg(feature = "test-faults")]
 #[test]
 fn the_model_finds_each_planted_bug() {
-    use cmq_engine::faults::LossFault::{self, TrashDelivers, TrashFiledLate, TrashStays, UndoDropsOrigin};
-    let send = Op::Send { queue: 1, group: 1, count: 3, is_delayed: false };
-    let ops = [send, Op::Purge(1), Op::Wait(1), Op::Undo(0)];
-    check(&ops);
-    for fault in [TrashFiledLate, UndoDropsOrigin, TrashDelivers, TrashStays] {
+    use cmq_engine::faults::LossFault::{
+        self, TrashDelivers, TrashFiledLate, TrashIgnoresDeletes, TrashStays, UndoDropsOrigin,
+        UndoForgetsLeases,
+    };
+    let send = |group| Op::Send { queue: 1, group, count: 3, is_delayed: false };
+    let (receive, delete) = (Op::Receive { queue: 1, deletes: false }, Op::Finish { nth: 0, hides_ms: None });
+    let ops = [send(1), receive, send(2), Op::Purge(1), Op::Wait(1), delete.clone(), Op::Undo(0), delete];
+    check(*ENGINE_VERSIONS.end(), &ops);
+    for fault in
+        [TrashFiledLate, UndoDropsOrigin, TrashDelivers, TrashStays, UndoForgetsLeases, TrashIgnoresDeletes]
+    {
         LossFault::activate(Some(fault));
-        let is_found = std::panic::catch_unwind(|| check(&ops)).is_err();
+        let is_found = std::panic::catch_unwind(|| check(*ENGINE_VERSIONS.end(), &ops)).is_err();
         LossFault::activate(None);
         assert!(is_found, "{fault:?}");
     }
@@ -382,4 +472,38 @@ fn a_deletion_is_reported_until_its_messages_are_back() {
         assert_eq!(world.receive(NAMES[0], true), 5);
         assert_eq!(reported(&world), []);
     }
+}
+
+#[test]
+fn a_group_that_is_in_two_entries_returns_in_its_order() {
+    let mut world = World::new();
+    for _ in 0..2 {
+        (0..3).for_each(|_| world.send(NAMES[1], 1, 600, false));
+        world.run(&Op::Purge(1));
+    }
+    world.run(&Op::Undo(1));
+    world.run(&Op::Undo(0));
+    assert_eq!(world.receive(NAMES[1], true), 200);
+    world.end();
+}
+
+#[test]
+fn a_handle_works_while_its_message_is_on_its_way_back() {
+    let mut world = World::new();
+    world.send(NAMES[0], 0, 2, false);
+    world.receive(NAMES[0], false);
+    let epoch = world.live(NAMES[0]).unwrap();
+    let [first, second] = [0, 1].map(|at| world.model[&epoch][at].handle.unwrap());
+    world.run(&Op::Purge(0));
+    world.run(&Op::Undo(0));
+    world.hear_catalogue();
+    let stale = StaleHandle::Refuse;
+    let deleted = world.apply(Command::Delete { deliveries: vec![first], stale });
+    let released = world.apply(Command::ChangeVisibility { deliveries: vec![(second, 0)], stale });
+    assert_eq!(deleted, Outcome::Deleted(vec![Deleted::Done]));
+    assert_eq!(released, Outcome::VisibilityChanged(vec![VisibilityChange::Done]));
+    let messages = world.model.get_mut(&epoch).unwrap();
+    messages.remove(0);
+    messages[0].leased_until_ms = 0;
+    assert_eq!(world.receive(NAMES[0], true), 1);
 }

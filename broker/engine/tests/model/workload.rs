@@ -144,6 +144,8 @@ pub(crate) enum Op {
     RaiseToPacking,
     /// Goes on with engine version 4, which has ledgers and retention floors.
     RaiseToLedgers,
+    /// Goes on with engine version 5, whose floors end.
+    RaiseToBoundedFloors,
     /// Deletes a message without a lease, as the broker does at the end of a move.
     DeleteUnleased {
         slot: usize,
@@ -171,7 +173,7 @@ pub(crate) fn ops() -> impl Strategy<Value = Vec<Op>> {
     (
         prop::option::weighted(
             0.7,
-            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 2 => Just(Op::RaiseToLedgers)],
+            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 1 => Just(Op::RaiseToLedgers), 2 => Just(Op::RaiseToBoundedFloors)],
         ),
         first.collect::<Vec<_>>(),
         prop_oneof![small, large],
@@ -241,7 +243,7 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
         1 => dead_letters().prop_map(|slot| Op::StopRedrive { slot }),
         2 => (dead_letters(), nth()).prop_map(|(slot, nth)| Op::RedriveOne { slot, nth }),
         1 => (0..SLOTS).prop_map(|without| Op::Complete { without }),
-        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers)],
+        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers), Just(Op::RaiseToBoundedFloors)],
         2 => prop_oneof![
             4 => (0..SLOTS, 0..2_000_usize).prop_map(|(slot, nth)| Op::DeleteUnleased { slot, nth }),
             2 => (0..SLOTS).prop_map(|slot| Op::DropHistory { slot }),

@@ -1,8 +1,10 @@
 //! The two ways out of the trash: a deleted queue exists again, or the messages of an entry return to a queue that exists.
 
 use super::{TrashCause, TrashEntry};
-use crate::attributes::{AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, QueueId, QueueKind};
-use crate::catalogue::{Applied, Catalogue, CatalogueRefusal, QueueEntry, Role};
+use crate::attributes::{
+    AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, QueueAttributes, QueueId, QueueKind,
+};
+use crate::catalogue::{Applied, Catalogue, CatalogueRefusal, Owner, QueueEntry, Role};
 use crate::limits::{HOME_SLOTS, QUEUES_MAX};
 
 impl Catalogue {
@@ -60,7 +62,32 @@ impl Catalogue {
         self.announce(entry)
     }
 
-    /// Ends the returns to a queue that is about to be purged, closed, deleted or given to another tenant. What is left stays in the trash,
+    /// A queue that is about to be created. Messages return on their own shard, so a FIFO queue gets the [homes](QueueEntry::home) of the
+    /// oldest one of its name that its tenant has in the trash. That skips some ids.
+    pub(in crate::catalogue) fn new_queue(
+        &self,
+        name: &str,
+        attributes: &QueueAttributes,
+        owner: Option<&Owner>,
+    ) -> QueueEntry {
+        let new =
+            QueueEntry::new(QueueId(self.next_id), name, attributes.clone(), self.shards(), self.stamp_ms);
+        if attributes.kind == QueueKind::Standard || !self.engine.has_whole_returns() {
+            return new;
+        }
+        let tenant = owner.map(|owner| &*owner.object.namespace);
+        let mut earlier = self.trash().map(|entry| &entry.queue);
+        let Some(old) = earlier.find(|old| *old.name == *name && old.tenant() == tenant) else { return new };
+        let shards = u32::from(old.shards);
+        let Some(id) = (self.next_id..u32::MAX).find(|id| id % shards == old.id.0 % shards) else {
+            return new;
+        };
+        let is_pinned = old.labels.is_pinned() && old.attributes.kind == attributes.kind;
+        let labels = if is_pinned { new.labels.pinned() } else { new.labels };
+        QueueEntry { id: QueueId(id), shards: old.shards, labels, ..new }
+    }
+
+    /// Ends the returns to a queue that is about to be purged, deleted or given to another tenant. What is left stays in the trash,
     /// and its time there starts anew.
     pub(in crate::catalogue) fn stop_returns_to(&mut self, target: QueueId) {
         self.stop_returns(|entry| entry.returns_to == Some(target));

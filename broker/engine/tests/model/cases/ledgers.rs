@@ -10,7 +10,7 @@ const DAY_MS: u64 = 86_400_000;
 impl World {
     fn with_ledgers() -> Self {
         let mut world = Self::new();
-        world.run(&Op::RaiseToLedgers);
+        world.run(&Op::RaiseToBoundedFloors);
         world
     }
 
@@ -26,6 +26,10 @@ impl World {
     fn wait(&mut self, ms: u64) {
         self.now_ms += ms;
         self.quiesce();
+    }
+
+    fn retention_days(&self, slot: usize) -> u32 {
+        self.replica.shard.retention_seconds(self.queue(slot)).expect("a queue that is there") / 86_400
     }
 
     /// A source that keeps 14 days, and gives up after one receive. Returns its dead-letter queue, which keeps a minute.
@@ -206,4 +210,73 @@ fn a_restore_gives_each_message_one_retention_also_as_a_later_dead_letter() {
     assert_eq!(world.counts(dead).active, 2);
     world.wait(1);
     assert_eq!(world.counts(dead).active, 0);
+}
+
+#[test]
+fn a_lowered_retention_clears_the_floor() {
+    let mut world = World::with_ledgers();
+    let dead = world.put_long_lived_source();
+    world.put(dead, |attributes| attributes.retention_seconds = 4 * 86_400);
+    world.send_plain(SOURCE, 1);
+    world.drain(SOURCE, 16);
+    world.wait(DAY_MS);
+    world.put(dead, |attributes| attributes.retention_seconds = 5 * 86_400);
+    assert_eq!(world.retention_days(dead), 14);
+    world.put(dead, |attributes| attributes.retention_seconds = 3_600);
+    world.wait(0);
+    assert_eq!(world.removed(dead, RemovalCause::Expired).0, 1);
+}
+
+#[test]
+fn a_floor_ends_in_a_queue_that_is_never_empty_and_shorter_retentions_do_not_renew_it() {
+    let mut world = World::with_ledgers();
+    let dead = world.put_long_lived_source();
+    for day in 0..31 {
+        world.send_plain(SOURCE, 1);
+        world.drain(SOURCE, 16);
+        world.put(SOURCE, |attributes| {
+            (attributes.retention_seconds, attributes.visibility_timeout_seconds) = (2 * 86_400, 0);
+            attributes.dead_letter =
+                Some(DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxReceiveCount(1) });
+        });
+        assert!(day >= 28 || world.retention_days(dead) == 14, "day {day}");
+        world.wait(DAY_MS);
+        world.checkpoint_and_crash();
+    }
+    assert_eq!(world.retention_days(dead), 2);
+    assert!(world.counts(dead).active <= 2);
+}
+
+#[test]
+fn redrives_that_move_nothing_keep_a_message_for_two_retentions_at_most() {
+    let mut world = World::with_ledgers();
+    world.put(PLAIN, |attributes| attributes.retention_seconds = 4 * 86_400);
+    // A message that is no dead letter has nowhere to go.
+    world.send_plain(PLAIN, 1);
+    for _ in 0..8 {
+        assert_eq!(world.counts(PLAIN).active, 1);
+        world.run(&Op::Redrive { slot: PLAIN, to: None, rate: None });
+        world.wait(0);
+        world.wait(DAY_MS);
+    }
+    assert_eq!(world.removed(PLAIN, RemovalCause::Expired).0, 1);
+}
+
+#[test]
+fn bounding_a_floor_of_engine_version_4_lets_nothing_expire_earlier() {
+    let mut world = World::new();
+    world.run(&Op::RaiseToLedgers);
+    let dead = world.put_long_lived_source();
+    world.send_plain(SOURCE, 1);
+    world.drain(SOURCE, 16);
+    for _ in 0..4 {
+        world.wait(10 * DAY_MS);
+        world.put(SOURCE, |_| ());
+        world.run(&Op::Redrive { slot: dead, to: Some(SOURCE), rate: Some(1) });
+        world.run(&Op::StopRedrive { slot: dead });
+    }
+    let expiry = world.replica.shard.expiry(world.queue(dead)).expect("a message");
+    world.run(&Op::RaiseToBoundedFloors);
+    world.checkpoint_and_crash();
+    assert_eq!(world.replica.shard.expiry(world.queue(dead)), Some(expiry));
 }

@@ -37,6 +37,9 @@ impl Model {
         }
         let reach_ms = queue.reach_ms();
         let has_other_backoff = queue.attributes.retry_backoff != attributes.retry_backoff;
+        if self.is_version_5 && attributes.retention_seconds < queue.attributes.retention_seconds {
+            queue.floor = super::Floor::default();
+        }
         queue.attributes = attributes.clone();
         for at in (0..queue.messages.len()).filter(|_| has_other_backoff) {
             let Message { state, receive_count, waits_ms, .. } = queue.messages[at];

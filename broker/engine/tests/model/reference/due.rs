@@ -109,7 +109,12 @@ impl Model {
     pub(super) fn adopt(&mut self, moved: Vec<(QueueId, Message)>) {
         for (id, message) in moved {
             if let Some(dead_letter) = message.dead_letter {
-                self.pass_retention_on(dead_letter.source, id, dead_letter.moved_ms - message.sent_ms);
+                self.pass_retention_on(
+                    dead_letter.source,
+                    id,
+                    dead_letter.moved_ms - message.sent_ms,
+                    dead_letter.moved_ms,
+                );
             }
             let queue = self.queues.get_mut(&id).expect("a message moved to a queue that is not there");
             queue.messages.push(message);

@@ -102,7 +102,7 @@ impl Model {
         {
             let is_new = queue.redrive.is_none_or(|earlier| earlier.number < order.number);
             if is_new && !order.is_stopped && !queue.is_fifo() && self.is_version_4 {
-                queue.floor.restored_ms = now;
+                queue.begin_redrive(self.is_version_5, now);
             }
             queue.redrive = Some(*order);
             queue.was_crowded |= !order.is_stopped;
