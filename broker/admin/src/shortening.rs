@@ -16,6 +16,8 @@ pub struct Shortening {
     pub to: u32,
     /// The most messages that it drops.
     pub messages: u64,
+    /// The seconds that are in force, if dead letters or an undo have made them more than `from`. The change ends that too.
+    in_force: Option<u32>,
 }
 
 impl Shortening {
@@ -23,17 +25,30 @@ impl Shortening {
     pub fn of_retention(from: u32, to: u32, counts: &MessageCounts) -> Option<Self> {
         // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
         let messages = counts.ready.saturating_add(counts.in_flight).saturating_add(counts.delayed);
-        (to < from).then_some(Self { field: "retentionSeconds", from, to, messages })
+        (to < from).then_some(Self { field: "retentionSeconds", from, to, messages, in_force: None })
     }
 
     /// A change of `rewindSeconds`, if it lowers the value.
     pub fn of_rewind(from: u32, to: u32, counts: &MessageCounts) -> Option<Self> {
-        (to < from).then_some(Self { field: "rewindSeconds", from, to, messages: counts.rewindable })
+        (to < from).then_some(Self {
+            field: "rewindSeconds",
+            from,
+            to,
+            messages: counts.rewindable,
+            in_force: None,
+        })
+    }
+
+    /// The same change of a queue that keeps its messages for so many seconds now.
+    #[must_use]
+    pub fn with_time_in_force(self, seconds: u32) -> Self {
+        Self { in_force: (seconds > self.from).then_some(seconds), ..self }
     }
 }
 
 impl fmt::Display for Shortening {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "lowers {} from {} to {}", self.field, self.from, self.to)
+        let in_force = self.in_force.map(|seconds| format!(" ({seconds} in force)")).unwrap_or_default();
+        write!(f, "lowers {} from {}{in_force} to {}", self.field, self.from, self.to)
     }
 }

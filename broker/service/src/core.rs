@@ -22,7 +22,7 @@ use crate::operator::WALKS_MAX;
 use crate::rates::Limiter;
 use crate::types::ServiceError;
 use crate::uuid::Uuids;
-use crate::{Rules, grants, problems, quotas, schedules, topics, trace, trash};
+use crate::{Rules, grants, problems, quotas, room, schedules, topics, trace, trash};
 
 #[derive(Debug)]
 pub(crate) struct Core {
@@ -51,6 +51,7 @@ pub(crate) struct Core {
     pub(crate) advancing: RwLock<()>,
     pub(crate) schedules: schedules::Shared,
     pub(crate) problems: problems::Shared,
+    pub(crate) room: room::Gauge,
     pub(crate) trash: trash::Shared,
     pub(crate) recorder: Arc<trace::Recorder>,
 }
@@ -78,6 +79,7 @@ impl Core {
             advancing: RwLock::default(),
             schedules: schedules::Shared::default(),
             problems: problems::Shared::default(),
+            room: room::Gauge::default(),
             trash: trash::Shared::default(),
         }
     }

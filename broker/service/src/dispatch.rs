@@ -31,7 +31,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(4);
 const MEASURE_EVERY: Duration = Duration::from_secs(1);
 /// Pause between two reports to the catalogue.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
-/// Pause between two searches for pending subscriptions that have expired.
+/// Pause between two searches for pending subscriptions that have expired, and for queues whose dead copies have gone.
 const SWEEP_EVERY: Duration = Duration::from_secs(60);
 /// How long dispatchers have to finish or hand back their messages when the broker stops.
 const STOP_WITHIN: Duration = Duration::from_secs(2);
@@ -138,6 +138,7 @@ async fn measure(core: &Core) {
     let mut holds = BTreeMap::new();
     loop {
         // After a failure the last measurement stays in force.
+        _ = core.measure_room().await;
         _ = core.measure_backlogs().await;
         holds = core.log_new_holds(&holds);
         sleep(MEASURE_EVERY).await;
@@ -170,6 +171,7 @@ pub(crate) async fn catch_up(core: &Arc<Core>) {
         _ = core.measure_backlogs().await;
         clean_up_once(&core.copy_sender()).await;
         _ = core.expire_pending_subscriptions().await;
+        _ = core.end_dead_copies().await;
         _ = trash::sweep(core).await;
     }
 }
@@ -186,6 +188,7 @@ async fn sweep(core: &Core) {
         sleep(SWEEP_EVERY).await;
         // What fails is left for the next sweep.
         _ = core.expire_pending_subscriptions().await;
+        _ = core.end_dead_copies().await;
     }
 }
 

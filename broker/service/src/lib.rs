@@ -39,6 +39,7 @@ mod rates;
 #[cfg(test)]
 mod receive_tests;
 pub mod reference;
+mod room;
 pub mod schedules;
 mod scope;
 pub mod send;

@@ -55,7 +55,8 @@ impl Service {
         query: &ProblemQuery,
     ) -> Result<ProblemList, ServiceError> {
         let cluster = self.cluster(broker_name).await?;
-        let of_cluster = of_cluster(&cluster);
+        let mut of_cluster = of_cluster(&cluster);
+        rules::name_trash(&mut of_cluster, &cluster, &self.core.room.latest());
         let mut problems = Vec::from_iter(&of_cluster);
         // A replica that stands still would show backlogs that the others have long consumed.
         if staleness(&cluster).is_some() {

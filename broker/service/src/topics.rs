@@ -37,6 +37,7 @@ mod consumer;
 mod copy;
 mod credentials;
 mod deactivate;
+mod dead_copies;
 pub(crate) mod declare;
 mod deliver;
 mod entry;
@@ -69,7 +70,6 @@ mod removal;
 mod report;
 mod rights;
 mod settings;
-mod space;
 mod status;
 mod subscribe;
 mod tester;
@@ -150,7 +150,8 @@ pub(super) struct Shared {
     peer_tallies: matches::PeerTallies,
     /// Set by tests, which need lower ones.
     bounds: OnceLock<bounds::Bounds>,
-    recent_space: space::RecentSpace,
+    /// Whether abandoned subscriptions took no more copies at the latest measurement.
+    is_pool_full: AtomicBool,
 }
 
 impl Service {

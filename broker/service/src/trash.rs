@@ -3,6 +3,7 @@
 //! A broker gives the catalogue its undo time before it passes on a purge or a deletion, so the setting holds from its first call on. Each
 //! entry keeps the time that it was made with. The catalogue's leader proposes which entries go (`trash/sweep.rs`).
 
+mod eviction;
 mod sweep;
 #[cfg(test)]
 mod tests;
@@ -24,9 +25,9 @@ use crate::directory::Directory;
 use crate::topics::subscriber_namespace;
 use crate::trail::Object;
 use crate::types::ServiceError;
-use crate::{Core, Service, run_to_end};
+use crate::{Core, Service, room, run_to_end};
 
-pub use sweep::TRASH_ENTRIES_KEPT;
+pub use eviction::TRASH_ENTRIES_KEPT;
 pub(crate) use sweep::{run, sweep};
 pub use undo::UndoError;
 
@@ -40,6 +41,8 @@ pub(crate) struct Shared {
     /// Whether the catalogue had that time at the latest look.
     is_in_force: AtomicBool,
     drained: sweep::Drained,
+    /// Held during the undo of a team, so that the check of its quota sees the undos before it.
+    undoing: tokio::sync::Mutex<()>,
 }
 
 /// An entry, with what this broker's replicas hold of it.
@@ -48,6 +51,8 @@ pub(crate) struct Held {
     pub(crate) entry: Arc<TrashEntry>,
     pub(crate) messages: u64,
     bytes: u64,
+    /// What it takes on the volumes of each shard's holders, from shard 1 on.
+    disk_bytes: Vec<u64>,
     memory_bytes: usize,
     /// Whether every shard has heard of it. Until then it may hold more.
     is_complete: bool,
@@ -57,9 +62,10 @@ impl Held {
     pub(crate) fn read(driver: &Driver<Token>, entry: Arc<TrashEntry>) -> Self {
         let shards = driver.catalogue().map_or(0, |catalogue| usize::from(catalogue.shards()));
         let is_complete = driver.shard_machines().filter(|it| it.revision() >= entry.id).count() == shards;
-        let (epoch, mut held) =
-            (entry.epoch(), Self { entry, messages: 0, bytes: 0, memory_bytes: 0, is_complete });
-        for part in driver.shard_machines().filter_map(|shard| shard.trashed(epoch)) {
+        let (epoch, disk_bytes) = (entry.epoch(), Vec::new());
+        let mut held = Self { entry, messages: 0, bytes: 0, disk_bytes, memory_bytes: 0, is_complete };
+        for part in driver.shard_machines().map(|shard| shard.trashed(epoch).unwrap_or_default()) {
+            held.disk_bytes.push(room::disk_bytes(part.messages, part.bytes));
             held.messages += part.messages;
             held.bytes += part.bytes;
             held.memory_bytes += part.memory_bytes;
@@ -104,6 +110,11 @@ impl Service {
         if engine >= TRASH_SINCE { self.core.undo_seconds().into() } else { 0 }
     }
 
+    /// What the trash would keep of a purge or deletion now, in bytes. None: all of it, because no member is short of disk space.
+    pub fn trash_bytes_max(&self) -> Option<u64> {
+        self.core.room.latest().trash_bytes_max()
+    }
+
     /// What the caller can bring back.
     ///
     /// # Errors
@@ -137,15 +148,20 @@ impl Service {
         Ok(trash)
     }
 
-    /// Drops an entry of the trash for good. None: all that the caller sees.
+    /// Drops an entry of the trash for good. None: all that the caller sees. Messages that are returning belong to their queue, and stay.
     ///
     /// # Errors
-    /// The caller sees no such entry, or the broker cannot take the call now.
+    /// The caller sees no such entry, its messages are returning, or the broker cannot take the call now.
     pub async fn erase_trash(&self, id: Option<u64>) -> Result<Erased, UndoError> {
-        let held = match id {
+        let mut held = match id {
             Some(id) => vec![self.own_entry(id).await?],
             None => self.own_trash().await?,
         };
+        held.retain(|held| held.entry.returns_to.is_none());
+        if id.is_some() && held.is_empty() {
+            let remedy = "an undo is returning these messages; purge their queue, or delete their subscription, and then erase them";
+            return Err(UndoError::Obstacle(remedy.into()));
+        }
         let core = self.core.clone();
         let erase = async move {
             let mut erased = Erased::default();

@@ -20,6 +20,9 @@ pub(super) struct Status {
     /// For how long a purge or deletion can be undone. 0: not at all.
     #[serde(rename = "undoSeconds")]
     undo_seconds: u64,
+    /// While a member is short of disk space: the bytes of messages beyond which a purge or deletion cannot be undone.
+    #[serde(rename = "undoBytesMax")]
+    undo_bytes_max: Option<u64>,
 }
 
 pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
@@ -36,7 +39,12 @@ pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
         now_ms: service.clock().0,
     };
     let undo_seconds = service.undo_seconds(base.info.engine.version);
-    Ok(Status { base, namespace: call.namespace().map(Into::into), undo_seconds })
+    Ok(Status {
+        base,
+        namespace: call.namespace().map(Into::into),
+        undo_seconds,
+        undo_bytes_max: service.trash_bytes_max(),
+    })
 }
 
 pub(super) async fn cluster(call: Call) -> Result<Cluster, ApiError> {

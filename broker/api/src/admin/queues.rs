@@ -77,6 +77,8 @@ pub(super) struct Details {
     arn: String,
     /// Whether a client has asked for server-side encryption, which the broker does not do.
     asks_for_encryption: bool,
+    /// For how long it keeps its messages now. Dead letters and an undo can make that longer than its `retentionSeconds`.
+    retention_in_force_seconds: u32,
     /// The messages that went although no consumer had deleted them, for each cause that has occurred.
     removals: Vec<RemovalCount>,
 }
@@ -119,5 +121,7 @@ async fn describe(call: &Call) -> Result<Details, ApiError> {
         waiting_here: stats.waiting,
         at_ms: wall_clock::now_ms(),
     };
-    Ok(Details { base, url, arn, asks_for_encryption, removals: service.removal_counts(entry.id).await? })
+    let retention_in_force_seconds = service.retentions_of(std::slice::from_ref(&entry)).await?[0];
+    let removals = service.removal_counts(entry.id).await?;
+    Ok(Details { base, url, arn, asks_for_encryption, retention_in_force_seconds, removals })
 }

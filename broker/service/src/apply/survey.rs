@@ -19,6 +19,8 @@ pub struct Present {
     pub(super) queues: Vec<Arc<QueueEntry>>,
     /// Only of the queues that may lose messages, because counting takes the driver's time.
     pub(super) counts: HashMap<QueueId, Counts>,
+    /// The retention in force for the same queues, in seconds.
+    pub(super) retentions: HashMap<QueueId, u32>,
     pub(super) topics: Vec<Arc<Topic>>,
     pub(super) subscriptions: Vec<Arc<Subscription>>,
     /// What waits or is parked, for each subscription.
@@ -50,6 +52,8 @@ impl Service {
         };
         let at_risk = Vec::from_iter(queues.iter().filter(is_at_risk).cloned());
         let counts = at_risk.iter().map(|queue| queue.id).zip(self.counts_of(&at_risk).await?).collect();
+        let retentions =
+            at_risk.iter().map(|queue| queue.id).zip(self.retentions_of(&at_risk).await?).collect();
         let statuses = self.subscription_statuses(&subscriptions).await?;
         let copies =
             subscriptions.iter().zip(statuses).map(|(it, has)| (it.id, has.row.backlog + has.parked));
@@ -64,6 +68,16 @@ impl Service {
         });
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
         let (has_topics, account) = (self.core.has_topics().await?, self.account());
-        Ok(Present { queues, counts, topics, subscriptions, copies, refused_endpoints, has_topics, account })
+        Ok(Present {
+            queues,
+            counts,
+            retentions,
+            topics,
+            subscriptions,
+            copies,
+            refused_endpoints,
+            has_topics,
+            account,
+        })
     }
 }

@@ -18,6 +18,17 @@ impl Service {
         self.core.read_queues(&ids, LOOK_QUEUES, |driver, id| driver.counts(id)).await
     }
 
+    /// The retention in force for each queue in seconds, which dead letters and an undo can make longer than its own.
+    pub async fn retentions_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<u32>, ServiceError> {
+        let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
+        let longest = self.core.read_queues(&ids, LOOK_QUEUES, |driver, id| {
+            driver.shard_machines().filter_map(|shard| shard.retention_seconds(id)).fold(0, u32::max)
+        });
+        let in_force =
+            |(queue, seconds): (&Arc<QueueEntry>, u32)| seconds.max(queue.attributes.retention_seconds);
+        Ok(queues.iter().zip(longest.await?).map(in_force).collect())
+    }
+
     /// Makes declared queues refuse sends. Unlike a withdrawal, this keeps their deletion policy in the catalogue.
     pub async fn close_declared(&self, queues: &[Arc<QueueEntry>]) -> Result<(), ServiceError> {
         let close = |queue: &Arc<QueueEntry>| {

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use cmq_admin::Cluster;
 use cmq_admin::problems::{ListedProblem, ProblemKind, Subject};
 use cmq_admin::schedules::QueueSchedules;
 use cmq_admin::topics::SubscriptionStatus;
@@ -11,6 +12,7 @@ use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_metrics::quotas::{QuotaStats, Resource};
 
 use super::readings::{Deleted, Groups, Reading};
+use crate::room::Room;
 use crate::types::stored;
 
 const MINUTE_MS: u64 = 60_000;
@@ -307,6 +309,19 @@ impl Findings {
 
     fn since(&self, stamp_ms: u64) -> u64 {
         self.now_ms.saturating_sub(stamp_ms)
+    }
+}
+
+/// Tells what the trash holds of each full disk.
+pub(super) fn name_trash(problems: &mut [ListedProblem], cluster: &Cluster, room: &Room) {
+    for problem in problems.iter_mut().filter(|problem| problem.kind == ProblemKind::MemberDiskFull) {
+        let member =
+            cluster.members.iter().find(|member| Some(&member.name) == problem.subject.member.as_ref());
+        let volume = member.and_then(|member| room.members().iter().find(|it| it.node() == member.node));
+        if let Some(mebibytes @ 1..) = volume.map(|volume| volume.trash_bytes() >> 20) {
+            problem.summary += &format!(" The trash holds {mebibytes} MiB of it.");
+            problem.remedy += " The trash gives way by itself, and `cmq trash empty` erases all of it now.";
+        }
     }
 }
 

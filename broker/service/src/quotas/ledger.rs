@@ -122,13 +122,19 @@ impl Ledger {
         Err(QuotaExceeded::Queues(namespace.into(), limit))
     }
 
+    /// Goes by the latest measurement.
     pub(super) fn check_backlog(&mut self, namespace: &str) -> Result<(), QuotaExceeded> {
-        let Some(limit) = self.policy.limits(namespace).backlog_bytes else { return Ok(()) };
-        let account = self.account(namespace);
-        if account.footprint.bytes < limit {
+        self.check_backlog_of(
+            namespace,
+            self.accounts.get(namespace).map_or(0, |account| account.footprint.bytes),
+        )
+    }
+
+    pub(super) fn check_backlog_of(&mut self, namespace: &str, bytes: u64) -> Result<(), QuotaExceeded> {
+        let Some(limit) = self.policy.limits(namespace).backlog_bytes.filter(|limit| bytes >= *limit) else {
             return Ok(());
-        }
-        account.refused_for_backlog += 1;
+        };
+        self.account(namespace).refused_for_backlog += 1;
         Err(QuotaExceeded::Backlog(namespace.into(), limit))
     }
 

@@ -59,6 +59,21 @@ impl Core {
         COUNTS_PER_QUERY.div_ceil(self.directory.shards().max(1).into())
     }
 
+    /// Checks that a namespace is below its backlog quota, by a new measurement and so many bytes that are on their way to it.
+    pub(crate) async fn check_present_backlog(
+        &self,
+        namespace: &str,
+        more_bytes: u64,
+    ) -> Result<(), ServiceError> {
+        let policy = self.quota_policy();
+        if policy.limits(namespace).backlog_bytes.is_none() {
+            return Ok(());
+        }
+        let footprints = self.measure(&policy, |other| other == namespace).await?;
+        let bytes = footprints.get(namespace).map_or(0, |footprint| footprint.bytes) + more_bytes;
+        Ok(self.quotas.ledger().map_or(Ok(()), |mut ledger| ledger.check_backlog_of(namespace, bytes))?)
+    }
+
     pub(super) fn quota_policy(&self) -> Arc<Policy> {
         self.quotas.ledger().map(|ledger| ledger.policy()).unwrap_or_default()
     }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cmq_admin::topics::WhenBacklogFull;
@@ -12,8 +13,8 @@ use cmq_replication::GroupId;
 use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::task::coop::consume_budget;
 
-use super::bounds::{Bounds, Intake, Usage};
-use super::{Shared, Subscription, Target, Topic};
+use super::bounds::{Bounds, Intake, Space, Usage};
+use super::{Subscription, Target, Topic};
 use crate::Core;
 use crate::types::ServiceError;
 use crate::types::stored;
@@ -127,9 +128,9 @@ impl Core {
     pub(crate) async fn measure_backlogs(&self) -> Result<(), ServiceError> {
         let subscriptions = self.index().subscriptions();
         if subscriptions.is_empty() {
+            self.topics.is_pool_full.store(false, Ordering::Relaxed);
             return Ok(());
         }
-        let reported_space = self.reported_space().await?;
         let leads = self.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
         let mut all = Vec::with_capacity(subscriptions.len());
@@ -140,9 +141,10 @@ impl Core {
             // The counters of all brokers add up, so only one of them counts what every ledger shows.
             subscription.activity.follow_expired(expired, self.clock().0, leads);
         }
-        let Shared { bounds, recent_space, .. } = &self.topics;
-        let space = recent_space.smooth(reported_space, all.iter().map(Usage::pooled_bytes).sum());
-        let allowances = bounds.get().unwrap_or(&Bounds::HIGHEST).allowances(space, &all);
+        let (bounds, room) = (self.topics.bounds.get().unwrap_or(&Bounds::HIGHEST), self.room.latest());
+        let space = Space { volume_bytes: room.volume_bytes(), free_bytes: room.free_bytes() };
+        self.topics.is_pool_full.store(bounds.is_pool_full(space, &all), Ordering::Relaxed);
+        let allowances = bounds.allowances(space, &all);
         for ((subscription, usage), allowance) in subscriptions.iter().zip(&all).zip(allowances) {
             consume_budget().await;
             let (topic, name, intake) =
@@ -158,6 +160,15 @@ impl Core {
             subscription.activity.measured(*usage, allowance, self.clock().0);
         }
         Ok(())
+    }
+
+    /// What a publish does for a subscription. One whose queue has just gone would otherwise add to a full pool until it is measured.
+    pub(super) fn intake(&self, subscription: &Subscription) -> Intake {
+        let is_pool_full = self.topics.is_pool_full.load(Ordering::Relaxed);
+        if is_pool_full && self.usage(subscription, &Backlogs::default()).is_abandoned() {
+            return Intake::Suspended;
+        }
+        subscription.activity.intake()
     }
 
     pub(super) fn usage(&self, subscription: &Subscription, backlogs: &Backlogs) -> Usage {

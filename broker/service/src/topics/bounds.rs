@@ -9,7 +9,6 @@ use std::time::Duration;
 use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::shard::Counts;
 
-use super::space::Space;
 use super::{BACKLOG_MESSAGES_MAX, DELIVER_WITHIN, FailureCause, OUTBOX_IN_FLIGHT_MAX};
 
 /// Copies of all outboxes that wait for a retry, each of which takes memory. An outbox may have as many as it leaves free.
@@ -20,8 +19,18 @@ pub const RETRYING_MAX: u64 = 200_000;
 const POOLS_IN_VOLUME: u64 = 4;
 /// A subscription gets this part of the pool even if older ones have taken the rest.
 const LEAST_PART: u64 = 256;
+/// Abandoned subscriptions get no least part once they hold so many percent of the pool.
+const POOL_FULL_PERCENT: u32 = 125;
 /// For how long the hosted service retries an endpoint that has no delivery policy.
 const SNS_RETRIES: Duration = Duration::from_secs(60);
+
+/// What the [room](crate::room) of the cluster is to its pool.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Space {
+    pub(super) volume_bytes: u64,
+    /// None: sends are refused.
+    pub(super) free_bytes: Option<u64>,
+}
 
 /// What holds for all subscriptions of a broker.
 #[derive(Clone, Copy, Debug)]
@@ -34,28 +43,45 @@ pub(super) struct Bounds {
 impl Bounds {
     pub(super) const HIGHEST: Self = Self { messages: BACKLOG_MESSAGES_MAX, pool_bytes: u64::MAX };
 
+    fn pool_bytes(self, space: Space) -> u64 {
+        self.pool_bytes.min(space.volume_bytes / POOLS_IN_VOLUME)
+    }
+
+    /// A backlog can be large before it is abandoned, and must not take the pool from the others then.
+    fn counted_bytes(self, space: Space, one: &Usage) -> u64 {
+        one.pooled_bytes().min(self.pool_bytes(space) / 2)
+    }
+
+    fn abandoned_bytes(self, space: Space, all: &[Usage]) -> u64 {
+        all.iter().filter(|one| one.is_abandoned()).map(|one| self.counted_bytes(space, one)).sum()
+    }
+
+    /// Whether no abandoned subscription takes another copy, however little it holds.
+    pub(super) fn is_pool_full(self, space: Space, all: &[Usage]) -> bool {
+        percent(self.abandoned_bytes(space, all), self.pool_bytes(space)) >= POOL_FULL_PERCENT
+    }
+
     /// Divides what is shared among all subscriptions.
     pub(super) fn allowances(self, space: Space, all: &[Usage]) -> impl Iterator<Item = Allowance> {
-        let pool_bytes = self.pool_bytes.min(space.volume_bytes / POOLS_IN_VOLUME);
-        // A backlog can be large before it is abandoned, and must not take the pool from the others then.
-        let counted = move |one: &Usage| one.pooled_bytes().min(pool_bytes / 2);
+        let (pool_bytes, counted) =
+            (self.pool_bytes(space), move |one: &Usage| self.counted_bytes(space, one));
         let users = all.iter().filter(|one| one.pooled_bytes() > 0).count() as u64;
         let (least, all_counted) = (pool_bytes / LEAST_PART.max(users), all.iter().map(counted).sum::<u64>());
         // A full disk refuses every publish, which its publisher can repeat. A suspension would acknowledge the message and miss it.
-        let pressure_percent = match space.free_bytes {
-            0 => 0,
-            free_bytes => percent(all.iter().map(Usage::pooled_bytes).sum(), free_bytes),
-        };
+        let pressure_percent = space
+            .free_bytes
+            .map_or(0, |free_bytes| percent(all.iter().map(Usage::pooled_bytes).sum(), free_bytes));
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
-        let abandoned: u64 = all.iter().filter(|one| one.is_abandoned()).map(counted).sum();
-        // Nothing bounds the parked copies of live subscriptions while the disks have room, so until then they shrink no abandoned one's share.
-        let taken = move |one: &Usage| {
-            if one.is_abandoned() && pressure_percent < 100 { abandoned } else { all_counted }
+        let (abandoned, is_pool_full) = (self.abandoned_bytes(space, all), self.is_pool_full(space, all));
+        let share = move |one: &Usage| {
+            // Nothing bounds the parked copies of live subscriptions while the disks have room, so until then they shrink no abandoned one's share.
+            let taken = if one.is_abandoned() && pressure_percent < 100 { abandoned } else { all_counted };
+            (pool_bytes.saturating_sub(taken - counted(one)) / 2).max(least)
         };
         all.iter().map(move |one| Allowance {
             messages: self.messages,
-            share_bytes: (!one.is_strict())
-                .then(|| (pool_bytes.saturating_sub(taken(one) - counted(one)) / 2).max(least)),
+            share_bytes: (!one.is_strict()).then(|| share(one)),
+            is_pool_full,
             pressure_percent,
             may_lease: one.backlog.in_flight
                 < RETRYING_MAX.saturating_sub(retrying).max(OUTBOX_IN_FLIGHT_MAX.into()),
@@ -69,6 +95,7 @@ pub(super) struct Allowance {
     pub(super) messages: u64,
     /// Its share of the pool. None: it is not in the pool, and its quota bounds it.
     pub(super) share_bytes: Option<u64>,
+    is_pool_full: bool,
     /// What the whole pool holds, in percent of the free space.
     pressure_percent: u32,
     /// Whether more of its copies may begin their attempts.
@@ -78,7 +105,13 @@ pub(super) struct Allowance {
 impl Default for Allowance {
     /// What holds until the first measurement.
     fn default() -> Self {
-        Self { messages: BACKLOG_MESSAGES_MAX, share_bytes: None, pressure_percent: 0, may_lease: true }
+        Self {
+            messages: BACKLOG_MESSAGES_MAX,
+            share_bytes: None,
+            is_pool_full: false,
+            pressure_percent: 0,
+            may_lease: true,
+        }
     }
 }
 
@@ -159,7 +192,11 @@ impl Usage {
     /// How near the pool is to suspending it. A live subscription keeps its intake beyond its share while the disks have room.
     fn pool_percent(&self, allowance: &Allowance) -> u32 {
         let of_share = allowance.share_bytes.map_or(0, |share| percent(self.pooled_bytes(), share));
-        if self.is_abandoned() { of_share } else { of_share.min(allowance.pressure_percent) }
+        match self.is_abandoned() {
+            true if allowance.is_pool_full => of_share.max(100),
+            true => of_share,
+            false => of_share.min(allowance.pressure_percent),
+        }
     }
 
     /// For how long a push is retried. Where refused copies pile up they are parked early, so that the others still get through.
@@ -224,6 +261,7 @@ mod tests {
     }
 
     fn each_with_free<T>(free_bytes: u64, all: &[Usage], ask: fn(&Usage, &Allowance) -> T) -> Vec<T> {
+        let free_bytes = Some(free_bytes).filter(|bytes| *bytes > 0);
         let allowances = BOUNDS.allowances(Space { volume_bytes: u64::MAX, free_bytes }, all);
         all.iter().zip(allowances).map(|(one, allowance)| ask(one, &allowance)).collect()
     }
@@ -239,6 +277,23 @@ mod tests {
             each(&[Usage { policy: Some(WhenBacklogFull::Refuse), ..left_behind(60_000) }], Usage::intake),
             [Open]
         );
+    }
+
+    #[test]
+    fn any_number_of_newcomers_stays_near_the_pool() {
+        let mut all = Vec::new();
+        for _ in 0..2_000 {
+            all.push(left_behind(0));
+            while each(&all, Usage::intake).pop() == Some(Intake::Open) {
+                all.last_mut().unwrap().backlog.bytes += 50;
+            }
+            if all.last().is_some_and(|newest| newest.backlog.bytes == 0) {
+                break;
+            }
+        }
+        assert_eq!(all.iter().map(Usage::pooled_bytes).sum::<u64>(), 32_000);
+        all.push(parked(1));
+        assert_eq!(each_with_free(1, &all, Usage::intake).pop(), Some(Intake::Open), "a live subscription");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_engine::catalogue::{CatalogueOperation, QueueEntry};
+use cmq_engine::catalogue::QueueEntry;
 
 use super::copy::MessageCopy;
 use super::faults::Fault;
@@ -18,15 +18,6 @@ impl Core {
             format!("a message is too large for queue {name}, or has too many attributes or an empty body");
         subscription.activity.failed(FailureCause::QueueFull, &error, self.clock().0);
         error
-    }
-
-    /// Lets a dead-letter queue keep copies for as long as their backlog would have.
-    async fn keep_dead_copies(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
-        if queue.keeps_dead_copies() || !self.has_ledgers().await? {
-            return Ok(());
-        }
-        let kept = self.apply_operation(CatalogueOperation::KeepDeadCopies(queue.id)).await?;
-        kept.map(drop).map_err(|_| ServiceError::QueueMissing(queue.name.to_string()))
     }
 
     /// Creates the queue when it is first needed.

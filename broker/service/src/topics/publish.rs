@@ -142,7 +142,7 @@ impl Publisher {
     fn admit(&self, routed: &mut [Routed]) -> Option<Vec<(usize, &Subscription)>> {
         let mut missed = Vec::new();
         for subscription in &self.subscriptions {
-            let intake = subscription.activity.intake();
+            let intake = self.sender.core.intake(subscription);
             if intake == Intake::Open {
                 continue;
             }

@@ -6,10 +6,12 @@ use cmq_engine::catalogue::{DeletionPolicy, Labels, Owner, Realm};
 use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_replication::driver::Config;
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::iter;
 use tempfile::TempDir;
 
-use super::sweep::{DRAINED_ENTRY_STAYS, Room, evictions};
+use super::eviction::{Limit, evictions};
+use super::sweep::DRAINED_ENTRY_STAYS;
 use super::*;
 use crate::declare::{Leaving, Takeover, WantedQueue};
 use crate::testing::TestNode;
@@ -245,29 +247,61 @@ async fn the_copies_of_a_subscription_go_to_its_successor_in_order() {
 }
 
 #[tokio::test]
-async fn the_largest_entry_makes_room_and_the_tenant_with_most_entries_gives_up_its_oldest() {
+async fn the_tenant_that_holds_most_gives_up_its_oldest_entries_that_help() {
     let (service, _node) = start_newest().await;
     declare(&service, "shop", "orders").await;
     declare(&service, "bank", "ledger").await;
-    for (name, texts) in
-        [("ledger", &["a"][..]), ("orders", &["a"]), ("orders", &["a", "b"]), ("orders", &["a"])]
-    {
-        send(&service, name, texts).await;
+    for name in ["ledger", "orders", "orders", "orders", "orders"] {
+        send(&service, name, &["a"]).await;
         service.purge_queue(name).await.unwrap();
     }
     let mut all = service.core.read_trash(|_| true).await.unwrap();
     all.sort_by_key(|held| held.entry.id);
-    all[3].memory_bytes = 10;
-    let evicted = |room| {
+    for (held, bytes) in all.iter_mut().zip([[90, 0], [1, 0], [60, 0], [60, 5], [60, 0]]) {
+        held.disk_bytes = bytes.into();
+    }
+    all[4].memory_bytes = 10;
+    let evicted = |limit| {
         let place = |held: &Held| all.iter().position(|it| it.entry.id == held.entry.id).unwrap();
-        Vec::from_iter(evictions(&all, room).into_iter().map(|(held, short_of)| (place(held), short_of)))
+        Vec::from_iter(evictions(&all, &[limit]).into_iter().map(|(held, _)| place(held)))
     };
-    let ample = Room { entries: 4, disk_bytes: 1_000, memory_bytes: 10 };
-    assert_eq!(evicted(ample), []);
-    assert_eq!(evicted(Room { disk_bytes: 300, ..ample }), [(2, "disk")]);
-    assert_eq!(evicted(Room { disk_bytes: 0, ..ample }).len(), 4);
-    assert_eq!(evicted(Room { memory_bytes: 0, ..ample }), [(3, "memory")]);
-    assert_eq!(evicted(Room { entries: 2, ..ample }), [(1, "entries"), (2, "entries")]);
+    let disk = |shard, bytes| evicted(Limit::Disk { shards: vec![shard], bytes });
+    assert_eq!([disk(0, 271), disk(0, 270), disk(0, 260)], [vec![], vec![1], vec![2]]);
+    assert_eq!([disk(0, 151), disk(0, 61), disk(1, 0)], [vec![2, 3], vec![0, 2, 3], vec![3]]);
+    assert_eq!([evicted(Limit::Memory { bytes: 9 }), evicted(Limit::Entries(3))], [vec![4], vec![1, 2]]);
+}
+
+#[tokio::test]
+async fn undos_at_once_do_not_pass_a_quota() {
+    let (service, _node) = start_newest().await;
+    set_quotas(&service, "[{namespace: shop, backlog: 1Ki}]");
+    declare(&service, "shop", "orders").await;
+    for _ in 0..10 {
+        service.send("orders", vec![Outgoing::text(vec![b'x'; 900])]).await.unwrap();
+        service.purge_queue("orders").await.unwrap();
+    }
+    let (shop, entries) = (team(&service, "shop"), listed(&service).await);
+    let undone = join_all(entries.iter().map(|entry| shop.undo(entry.id, None))).await;
+    assert_eq!(undone.iter().flatten().count(), 2);
+}
+
+#[tokio::test]
+async fn messages_that_are_returning_belong_to_their_queue() {
+    for engine in TRASH_SINCE..=*ENGINE_VERSIONS.end() {
+        let (service, _node) = start(HOUR, engine).await;
+        queue(&service, "q", 100).await;
+        service.send("q", vec![Outgoing { delay: Some(HOUR), ..Outgoing::text("a") }]).await.unwrap();
+        service.purge_queue("q").await.unwrap();
+        let id = listed(&service).await[0].id;
+        service.undo(id, None).await.unwrap();
+        assert_eq!(service.describe_queue("q").await.unwrap().counts.delayed, 1);
+        assert_eq!(service.erase_trash(None).await.unwrap().messages, 0);
+        assert!(matches!(service.erase_trash(Some(id)).await, Err(UndoError::Obstacle(_))));
+        service.advance_clock(HOUR / 2).await.unwrap();
+        assert_eq!(listed(&service).await.len(), usize::from(engine == TRASH_SINCE));
+        service.advance_clock(HOUR / 2).await.unwrap();
+        assert_eq!(bodies(&service, "q", 1).await, ["a"]);
+    }
 }
 
 #[tokio::test]

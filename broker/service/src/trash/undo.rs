@@ -2,12 +2,13 @@
 
 use cmq_admin::trash::{TrashKind, Undone};
 use cmq_engine::attributes::QueueKind;
-use cmq_engine::catalogue::{CatalogueRefusal, TrashCommand};
+use cmq_engine::catalogue::{CatalogueRefusal, Role, TrashCommand};
+use tokio::sync::MutexGuard;
 
 use super::Held;
 use crate::queues::catalogue_error;
 use crate::types::ServiceError;
-use crate::{Service, run_to_end};
+use crate::{Core, Service, run_to_end};
 
 /// Why nothing was undone or erased.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -47,9 +48,13 @@ impl Service {
         let mut undone = Undone::default();
         (undone.name, undone.messages) = (name, held.messages);
         undone.restored = matches!(command, TrashCommand::Restore { .. });
-        self.check_quotas_of_undo(&held, undone.restored)?;
+        let team = held.tenant().filter(|_| self.directory.scope().is_some()).map(str::to_owned);
         let core = self.core.clone();
         run_to_end(async move {
+            let _alone = match team {
+                Some(team) => Some(core.admit_undo(&team, &held, undone.restored).await?),
+                None => None,
+            };
             let Undone { name, messages, restored, .. } = &undone;
             match core.apply_operation(command.into()).await? {
                 Ok(_) => tracing::info!(name, messages, restored, "purge or deletion undone"),
@@ -99,14 +104,30 @@ impl Service {
             ))),
         }
     }
+}
 
-    /// The trash counts toward no quota, so a team could otherwise store any amount by turns of purges and undos.
-    fn check_quotas_of_undo(&self, held: &Held, adds_queue: bool) -> Result<(), ServiceError> {
-        let Some(tenant) = held.tenant().filter(|_| self.directory.scope().is_some()) else { return Ok(()) };
+impl Core {
+    /// Checks a team's quotas by what it stores at this moment, and keeps other undos waiting until the guard is dropped. The trash counts
+    /// toward no quota, so a team could otherwise store any amount by turns of purges and undos.
+    async fn admit_undo(
+        &self,
+        team: &str,
+        held: &Held,
+        adds_queue: bool,
+    ) -> Result<MutexGuard<'_, ()>, ServiceError> {
+        let alone = self.trash.undoing.lock().await;
         if adds_queue {
-            self.core.quotas.admit_queue(tenant, self.core.directory.queues_charged_to(tenant))?;
+            self.quotas.admit_queue(team, self.directory.queues_charged_to(team))?;
         }
-        Ok(self.core.quotas.check_backlog(tenant)?)
+        if held.entry.returns_to.is_none() {
+            self.catch_up().await?;
+            // Shards count what returns to a queue, but do not know where the copies of a subscription go.
+            let copies =
+                self.read_trash(|it| it.returns_to.is_some() && it.queue.role != Role::Queue).await?;
+            let returning = copies.iter().filter(|it| it.tenant() == Some(team)).map(|it| it.bytes).sum();
+            self.check_present_backlog(team, returning).await?;
+        }
+        Ok(alone)
     }
 }
 
@@ -117,7 +138,8 @@ fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &Held) -> Option<Strin
             format!("{name} is being deleted and takes no messages; declare it again first")
         }
         CatalogueRefusal::RedriveKind => format!(
-            "the new queue {name} is of another kind, or has its message groups on other shards; delete it, and then undo the id {}{}",
+            "the new queue {name} keeps its message groups on other shards; delete it, create it again with the deduplication scope of \
+             the old one, and undo the id {}{}",
             held.entry.id,
             other_name(held)
         ),

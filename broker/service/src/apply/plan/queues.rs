@@ -75,12 +75,14 @@ impl Planner<'_> {
 
     /// Keeps the old times where shorter ones are not accepted.
     fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueAttributes) {
+        let in_force = self.present.retentions.get(&old.id).copied().unwrap_or_default();
         let (counts, old) = (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes);
         let counts = view::counts(&counts, 0);
         let mut is_held = |change: Option<Shortening>| {
             change.is_some_and(|change| !self.may_drop(step, change.to_string(), change.messages))
         };
-        if is_held(Shortening::of_retention(old.retention_seconds, new.retention_seconds, &counts)) {
+        let retention = Shortening::of_retention(old.retention_seconds, new.retention_seconds, &counts);
+        if is_held(retention.map(|change| change.with_time_in_force(in_force))) {
             new.retention_seconds = old.retention_seconds;
         }
         if is_held(Shortening::of_rewind(old.rewind_seconds, new.rewind_seconds, &counts)) {

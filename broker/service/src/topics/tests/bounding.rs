@@ -117,6 +117,43 @@ async fn a_dead_letter_of_a_subscription_lives_as_long_as_its_backlog_would_have
     assert_eq!(removed(&service, RemovalCause::Expired).await, 2);
 }
 
+#[tokio::test]
+async fn a_queue_gets_its_own_retention_back_when_its_dead_copies_have_gone() {
+    let (service, _node) = start_with_clock("t").await;
+    queue(&service, "dead", ROOMY).await;
+    subscribe(&service, "t", "missing", |settings| settings.dead_letter_queue = Some("dead".into())).await;
+    publish_numbers(&service, "t", 1).await;
+    service.advance_clock(DELIVER_WITHIN).await.unwrap();
+    service.send("dead", vec![crate::types::Outgoing::text("ordinary"); 3]).await.unwrap();
+    service.core.measure_backlogs().await.unwrap();
+    service.core.copy_sender().dead_letter_overflows().await;
+    let days_after_a_day = async || {
+        service.advance_clock(DELIVER_WITHIN).await.unwrap();
+        service.core.end_dead_copies().await.unwrap();
+        service.core.catch_up().await.unwrap();
+        service.retentions_of(&[service.find("dead").await.unwrap()]).await.unwrap()[0] / 86_400
+    };
+    assert_eq!(days_after_a_day().await, 28);
+    service.redrive_dead_copies("dead", None, crate::operator::MessageQuery::all(10)).await.unwrap();
+    assert_eq!(service.describe_queue("dead").await.unwrap().counts.active, 3);
+    assert_eq!(days_after_a_day().await, 4);
+}
+
+#[tokio::test]
+async fn a_full_pool_takes_nothing_for_a_subscription_that_was_just_left_behind() {
+    let (service, node) = start(1, "t").await;
+    set_bounds(&service, ROOMY, 2);
+    for name in ["first", "second", "third"] {
+        subscribe(&service, "t", name, |settings| settings.dialect = Dialect::Sns).await;
+    }
+    publish_numbers(&service, "t", 1).await;
+    subscribe(&service, "t", "newcomer", |settings| settings.dialect = Dialect::Sns).await;
+    publish_numbers(&service, "t", 1).await;
+    let shown = whole_status(&service, "t", "newcomer").await;
+    assert_eq!((shown.row.backlog, shown.missed, shown.suspended_since_ms.is_some()), (0, 1, true));
+    node.end().await;
+}
+
 /// Parks three copies, with a backlog of two and no pool at all.
 async fn park_beyond_the_bounds(service: &Service) -> watch::Sender<bool> {
     set_bounds(service, 2, 0);

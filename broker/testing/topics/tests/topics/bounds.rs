@@ -47,7 +47,7 @@ const QUOTAS: &str = "[{namespace: bank, backlog: 16Ki}]";
 /// Even if each lasts a day, no copy reaches an age limit.
 const FAULTS: usize = 5;
 /// Longer than the service overlooks a loss of space.
-const LASTING: Duration = Duration::from_secs(70);
+pub(crate) const LASTING: Duration = Duration::from_secs(70);
 const DEAD_LETTERS: &str = "dead";
 const LONG_SEEDS: Range<u64> = QUICK_SEEDS.end..16;
 
@@ -212,7 +212,7 @@ impl Run {
         set(false);
     }
 
-    /// Brokers fail, all volumes shrink for a moment, and one of three for long. None of that suspends a live subscription.
+    /// Brokers fail, and all volumes shrink for a moment. None of that suspends a live subscription.
     async fn overlook_troubles(&self) -> Verdict {
         let (mut rng, nodes) = (self.cluster.rng(), 1..=self.cluster.plan.nodes);
         for _ in 0..FAULTS {
@@ -223,15 +223,14 @@ impl Run {
             self.cluster.start();
         }
         self.cluster.network.lock().unwrap().calm();
-        if self.cluster.plan.nodes >= 3 {
-            self.shrink_volumes([rng.u64(nodes)].into_iter(), LASTING).await;
-        }
         self.misses_nothing(Role::Parking)
     }
 
-    /// All volumes shrink for long, and a subscription is deleted at its bound.
+    /// One volume or all of them shrink for long, and a subscription is deleted at its bound.
     async fn reach_bounds(&self) -> Verdict {
-        self.shrink_volumes(1..=self.cluster.plan.nodes, LASTING + 10 * SECOND).await;
+        let nodes = self.cluster.plan.nodes;
+        self.shrink_volumes(if self.cluster.rng().bool() { 1 } else { nodes }..=nodes, LASTING + 10 * SECOND)
+            .await;
         for role in [Role::Parking, Role::Deleted, Role::Expiring] {
             require(self.subscriber(role).missed.get() > 0, BOUNDS_STOP_INTAKE, || {
                 format!("{role:?} missed nothing")

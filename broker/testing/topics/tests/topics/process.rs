@@ -23,6 +23,8 @@ use crate::plan::Plan;
 const VOLUME_BYTES: u64 = 100 << 30;
 /// What another program leaves of a capped volume, above the reserve. Half of it is free.
 const SHRUNK_BYTES: u64 = 8 << 10;
+/// A volume above its reserve, of which the messages of one purge take more than half.
+const HALF_FULL_BYTES: u64 = 2 << 10;
 
 /// What outlives the processes of a node.
 #[derive(Default)]
@@ -32,6 +34,8 @@ pub(crate) struct Machine {
     /// Whether only the reserve of the disk is left.
     pub(crate) is_full: AtomicBool,
     is_shrunk: AtomicBool,
+    /// Whether the volume has only [`HALF_FULL_BYTES`].
+    pub(crate) is_half_full: AtomicBool,
     /// A batch has gone to the disk.
     pub(crate) writes: Notify,
     has_low_bounds: bool,
@@ -70,9 +74,12 @@ impl Machine {
     /// Free bytes, and bytes in all.
     fn space(&self) -> (u64, u64) {
         if self.is_full.load(Ordering::Relaxed) {
-            (RESERVE_BYTES - 1, VOLUME_BYTES)
+            let is_small = self.is_half_full.load(Ordering::Relaxed);
+            (RESERVE_BYTES - 1, if is_small { RESERVE_BYTES + HALF_FULL_BYTES } else { VOLUME_BYTES })
         } else if self.is_shrunk.load(Ordering::Relaxed) {
             (RESERVE_BYTES + SHRUNK_BYTES / 2, RESERVE_BYTES + SHRUNK_BYTES)
+        } else if self.is_half_full.load(Ordering::Relaxed) {
+            (RESERVE_BYTES + HALF_FULL_BYTES / 2, RESERVE_BYTES + HALF_FULL_BYTES)
         } else {
             (VOLUME_BYTES / 2, VOLUME_BYTES)
         }

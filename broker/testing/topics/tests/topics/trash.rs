@@ -1,6 +1,7 @@
-//! Purges and deletions are undone or erased while brokers fail. Each round has a queue of its own.
+//! Purges and deletions are undone or erased while brokers fail. Each round has a queue of its own, with delayed and leased messages.
+//! Every volume has less free space than the trash of one round takes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,11 +18,12 @@ use cmq_service::operator::MessageQuery;
 use cmq_service::topics::{
     Dialect, Format, LEASE, Publication, SubscriptionKey, SubscriptionSettings, Target, TopicError, testing,
 };
-use cmq_service::types::{MessageId, Outgoing};
+use cmq_service::types::{MessageId, Outgoing, ReceivedMessage, ServiceError};
 use cmq_sim::finding::{Finding, Verdict};
 use tokio::time::sleep;
 
 use crate::audit::Audit;
+use crate::bounds::LASTING;
 use crate::cluster::{Cluster, SECOND};
 use crate::plan::{Engine, Plan};
 use crate::queue::{AMPLE, Queue};
@@ -31,12 +33,17 @@ use crate::{QUICK_SEEDS, number_in, storm};
 const UNDO_RETURNS_ALL: &str = "an undo returns each kept message once, in the order of its group";
 const UNDO_KEEPS_MESSAGES: &str = "a message that returns has its id and its age";
 const NONE_WITHOUT_UNDO: &str = "without an undo, no message comes";
-const TRASH_GIVES_WAY: &str = "the trash gives way on a full disk, and that is counted";
+const TRASH_GIVES_WAY: &str = "the trash gives way on a disk that stays full, and that is counted";
+const KEPT_WHILE_ROOM: &str = "no entry goes while there is room";
+const DELETES_HOLD: &str = "a message that was deleted within its lease never comes back";
+const RETURNS_AT_ONCE: &str = "no message waits in the trash for its delay or its lease";
 const ERASED_IS_FREED: &str = "what leaves the trash is freed on every replica";
 /// Longer than the faults of one round.
 pub(crate) const UNDO_TIME: Duration = Duration::from_hours(10 * 24);
 const MESSAGES: u64 = 24;
 const GROUPS: u64 = 4;
+/// The delay of some messages, and the visibility timeout of others. It outlasts a round unless time jumps.
+const HIDDEN: Duration = Duration::from_secs(240);
 const TOPIC: &str = "events.fifo";
 const KEY: SubscriptionKey<'_> = SubscriptionKey::Name("sub");
 const LONG_SEEDS: Range<u64> = QUICK_SEEDS.end..40;
@@ -47,9 +54,20 @@ enum Round {
     Deletion,
     /// A standard queue is deleted and created again.
     Successor,
+    /// A FIFO queue is purged, deleted and created again.
+    FifoSuccessor,
     Unsubscription,
     Erasure,
+    OneFullDisk,
     FullDisks,
+}
+
+/// What the consumers of a round have deleted while its messages were in the trash or after their return.
+#[derive(Default)]
+struct Deletes {
+    within_lease: BTreeSet<u64>,
+    /// These may have come too late.
+    others: BTreeSet<u64>,
 }
 
 struct Run {
@@ -59,7 +77,10 @@ struct Run {
 
 impl Run {
     async fn script(&self) -> Verdict {
-        use Round::{Deletion, Erasure, FullDisks, Purge, Successor, Unsubscription};
+        use Round::{
+            Deletion, Erasure, FifoSuccessor, FullDisks, OneFullDisk, Purge, Successor, Unsubscription,
+        };
+        self.cluster.machines.values().for_each(|it| it.is_half_full.store(true, Ordering::Relaxed));
         self.cluster.start();
         self.cluster.retry(async |service| service.cluster_id().await).await;
         sleep(10 * SECOND).await;
@@ -67,7 +88,9 @@ impl Run {
         [RemovalCause::Purged, RemovalCause::QueueDeleted]
             .into_iter()
             .for_each(|cause| self.audit.allow(cause));
-        for round in [Purge, Deletion, Successor, Unsubscription, Erasure, FullDisks] {
+        for round in
+            [Purge, Deletion, Successor, FifoSuccessor, Unsubscription, Erasure, OneFullDisk, FullDisks]
+        {
             self.round(round).await?;
         }
         self.cluster.network.lock().unwrap().calm();
@@ -91,57 +114,92 @@ impl Run {
         let (queue, evicted_before) =
             (Queue::new(&self.cluster, name.clone()), self.trash().await.evicted_messages);
         queue.create(AMPLE).await;
-        let sent =
-            if round == Round::Unsubscription { self.publish(&name).await } else { self.send(&name).await };
+        let (sent, leased) = match round {
+            Round::Unsubscription => (self.publish(&name).await, Vec::new()),
+            _ => (self.send(&name).await, self.lease(&name).await),
+        };
+        let (mut deletes, (early, late)) = (Deletes::default(), leased.split_at(leased.len() / 2));
         self.with_fault(self.remove(round, &queue, &name)).await;
+        if round == Round::Purge {
+            self.delete(&name, early, &mut deletes).await;
+            sleep(LASTING).await;
+        }
         if round != Round::Deletion {
             sleep(30 * SECOND).await;
             let messages = queue.messages().await;
             require(messages == 0, NONE_WITHOUT_UNDO, || format!("{name} has {messages}"))?;
         }
+        let evicted = self.trash().await.evicted_messages - evicted_before;
+        require(evicted == 0, KEPT_WHILE_ROOM, || format!("{evicted} of {name} gave way"))?;
+        // A standard queue stores a send twice if it was repeated.
+        let stored = MESSAGES.max(sent.len() as u64);
         match round {
             Round::Erasure => {
                 self.with_fault(self.cluster.retry(async |service| service.erase_trash(None).await)).await;
             }
-            Round::FullDisks => self.fill_disks().await?,
-            _ => self.with_fault(self.undo_all()).await,
+            Round::OneFullDisk => self.fill_disks(self.cluster.plan.nodes, evicted_before + stored).await?,
+            Round::FullDisks => self.fill_disks(1, evicted_before + stored).await?,
+            _ => self.with_fault(self.undo_all()).await?,
         }
-        let evicted = self.trash().await.evicted_messages - evicted_before;
-        if round == Round::Deletion && evicted > 0 {
-            queue.create(AMPLE).await;
+        if matches!(round, Round::Purge | Round::Deletion) {
+            self.delete(&name, late, &mut deletes).await;
         }
         sleep(LEASE + 10 * SECOND).await;
         let (held, numbers) = (queue.messages().await, self.consume(&name, &queue, &sent).await?);
-        // A standard queue stores a send twice if it was repeated.
-        let stored = MESSAGES.max(sent.len() as u64);
-        let due = if round == Round::Erasure { 0 } else { stored.saturating_sub(evicted) };
+        let is_back = |number: &&u64| numbers.contains(number);
+        require(!deletes.within_lease.iter().any(|it| is_back(&it)), DELETES_HOLD, || {
+            format!("{name} delivered {numbers:?}")
+        })?;
+        let deleted =
+            (deletes.within_lease.len() + deletes.others.iter().filter(|it| !is_back(it)).count()) as u64;
+        let is_gone = matches!(round, Round::Erasure | Round::OneFullDisk | Round::FullDisks);
+        let due = if is_gone { 0 } else { stored - deleted };
         // The service sends copies anew, so a long outage between the send and the delete repeats them.
         let is_once = held == due || round == Round::Unsubscription;
         let is_ordered = round == Round::Successor
             || (0..GROUPS).all(|group| numbers.iter().filter(|number| *number % GROUPS == group).is_sorted());
         require(numbers.len() as u64 == due.min(MESSAGES) && is_once && is_ordered, UNDO_RETURNS_ALL, || {
-            format!("{name} held {held} after {evicted} gave way, and delivered {numbers:?}")
+            format!("{name} held {held} after {deleted} deletes, and delivered {numbers:?}")
         })
     }
 
-    /// Returns when each message was sent. Some are in flight then.
+    /// Returns when each message was sent.
     async fn send(&self, name: &str) -> BTreeMap<MessageId, u64> {
         for number in 0..MESSAGES {
             let (group, deduplication_id) =
                 (Some((number % GROUPS).to_string().into()), Some(number.to_string().into()));
             let head = MessageHead { group, deduplication_id, ..MessageHead::default() };
-            let message = Outgoing { head: Some(head.into()), ..Outgoing::text(number.to_string()) };
+            let delay = (number % 7 == 6).then_some(HIDDEN);
+            let message = Outgoing { head: Some(head.into()), delay, ..Outgoing::text(number.to_string()) };
             self.cluster.retry(async |service| service.send(name, vec![message.clone()]).await).await;
         }
         let page =
             self.cluster.retry(async |service| service.messages(name, MessageQuery::all(100)).await).await;
-        _ = self
-            .cluster
-            .service()
-            .await
-            .receive(name, 3, Some(SECOND), Some(60 * SECOND), &mut share())
-            .await;
         page.messages.iter().map(|message| (message.id, message.view.slot.sent_ms)).collect()
+    }
+
+    async fn lease(&self, name: &str) -> Vec<ReceivedMessage> {
+        self.cluster
+            .retry(async |service| service.receive(name, 6, Some(SECOND), Some(HIDDEN), &mut share()).await)
+            .await
+    }
+
+    /// As in SQS, the delete of a message that is gone counts as a success.
+    async fn delete(&self, name: &str, leased: &[ReceivedMessage], deletes: &mut Deletes) {
+        for message in leased {
+            let delete = self.cluster.retry(async |service| {
+                match service.delete(name, &[&message.receipt_handle], StaleHandle::Refuse).await?.remove(0) {
+                    Ok(()) | Err(ServiceError::MessageGone | ServiceError::HandleStale) => {
+                        Ok(service.clock().0)
+                    }
+                    Err(error) => Err(error),
+                }
+            });
+            // The clocks of brokers differ a little.
+            let is_in_time = delete.await + 5_000 < message.visible_again_ms;
+            if is_in_time { &mut deletes.within_lease } else { &mut deletes.others }
+                .insert(number_of(message));
+        }
     }
 
     /// Fills the backlog of a paused subscription. Its copies get their ids only in the queue.
@@ -178,9 +236,12 @@ impl Run {
 
     async fn remove(&self, round: Round, queue: &Queue, name: &str) {
         match round {
-            Round::Purge | Round::Erasure | Round::FullDisks => queue.purge().await,
+            Round::Purge | Round::Erasure | Round::OneFullDisk | Round::FullDisks => queue.purge().await,
             Round::Deletion => queue.delete().await,
-            Round::Successor => {
+            Round::Successor | Round::FifoSuccessor => {
+                if round == Round::FifoSuccessor {
+                    queue.purge().await;
+                }
                 queue.delete().await;
                 queue.create(AMPLE).await;
             }
@@ -196,27 +257,38 @@ impl Run {
         }
     }
 
-    async fn undo_all(&self) {
-        for _ in 0..200 {
-            let Some(entry) = self.trash().await.entries.pop() else { return };
+    async fn undo_all(&self) -> Verdict {
+        for _ in 0..60 {
+            let Some(entry) = self.trash().await.entries.pop() else { return Ok(()) };
             if !entry.returning {
                 _ = self.cluster.service().await.undo(entry.id, None).await;
             }
             sleep(SECOND).await;
         }
+        Err(Finding::new(RETURNS_AT_ONCE, format!("{:?}", self.trash().await)))
     }
 
-    async fn fill_disks(&self) -> Verdict {
-        let set = |is_full| {
-            self.cluster.machines.values().for_each(|it| it.is_full.store(is_full, Ordering::Relaxed))
+    /// Fills the disks from the node `first` on, for a moment and then for long.
+    async fn fill_disks(&self, first: u64, evicted_in_the_end: u64) -> Verdict {
+        let fill = async |duration| {
+            let set = |is_full| {
+                self.cluster
+                    .machines
+                    .range(first..)
+                    .for_each(|(_, it)| it.is_full.store(is_full, Ordering::Relaxed));
+            };
+            set(true);
+            sleep(duration).await;
+            let trash = self.trash().await;
+            set(false);
+            sleep(5 * SECOND).await;
+            trash
         };
-        set(true);
-        sleep(10 * SECOND).await;
-        let trash = self.trash().await;
-        set(false);
-        require(trash.entries.is_empty() && trash.evicted_messages >= MESSAGES, TRASH_GIVES_WAY, || {
-            format!("{trash:?}")
-        })
+        let trash = fill(LASTING / 2).await;
+        require(!trash.entries.is_empty(), KEPT_WHILE_ROOM, || format!("{trash:?}"))?;
+        let trash = fill(LASTING).await;
+        let has_given_way = trash.entries.is_empty() && trash.evicted_messages == evicted_in_the_end;
+        require(has_given_way, TRASH_GIVES_WAY, || format!("{trash:?}"))
     }
 
     /// The numbers in the order of their first delivery.
@@ -236,7 +308,7 @@ impl Run {
             for message in &batch {
                 let is_same = sent.is_empty() || sent.get(&message.id) == Some(&message.sent_ms);
                 require(is_same, UNDO_KEEPS_MESSAGES, || format!("{message:?} is none of {sent:?}"))?;
-                let number = str::from_utf8(&message.body).unwrap().parse().unwrap();
+                let number = number_of(message);
                 if !numbers.contains(&number) {
                     numbers.push(number);
                 }
@@ -248,7 +320,7 @@ impl Run {
     }
 
     /// Lets a broker fail at one of its next writes, while `work` goes on.
-    async fn with_fault<T>(&self, work: impl Future<Output = T>) {
+    async fn with_fault<T>(&self, work: impl Future<Output = T>) -> T {
         let fault = async {
             let mut rng = self.cluster.rng();
             let victim = rng.u64(1..=self.cluster.plan.nodes);
@@ -258,12 +330,16 @@ impl Run {
             storm::fail(&self.cluster, victim, &mut rng).await;
             self.cluster.start();
         };
-        tokio::join!(work, fault);
+        tokio::join!(work, fault).0
     }
 
     async fn trash(&self) -> Trash {
         self.cluster.retry(async |service| service.trash().await).await
     }
+}
+
+fn number_of(message: &ReceivedMessage) -> u64 {
+    str::from_utf8(&message.body).unwrap().parse().unwrap()
 }
 
 fn require(holds: bool, rule: &'static str, detail: impl FnOnce() -> String) -> Verdict {
@@ -301,7 +377,11 @@ fn each_planted_bug_of_the_trash_breaks_its_rule() {
         (LossFault::UndoDropsOrigin, UNDO_KEEPS_MESSAGES),
         (LossFault::TrashDelivers, NONE_WITHOUT_UNDO),
         (LossFault::TrashStays, ERASED_IS_FREED),
+        (LossFault::TrashIgnoresDeletes, DELETES_HOLD),
+        (LossFault::UndoForgetsLeases, DELETES_HOLD),
     ] {
-        assert_eq!(run(0, Some(fault)).map(|finding| finding.rule), Some(rule), "{fault:?}");
+        // A fault that lets time jump ends all leases, so not every seed deletes in time.
+        let finding = (0..LONG_SEEDS.end).find_map(|seed| run(seed, Some(fault)));
+        assert_eq!(finding.map(|finding| finding.rule), Some(rule), "{fault:?}");
     }
 }

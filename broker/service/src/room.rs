@@ -1,0 +1,252 @@
+//! How much room is left for messages. The trash and the pool of subscriptions both go by this one judgement.
+//!
+//! Each member that stores messages counts. Its *capacity* is its free space plus what its messages take, and the highest capacity of the
+//! last minute holds. So what messages take or free counts at once, although a volume frees space only later. Any other loss of space
+//! counts only after it has lasted, because an eviction or a missed message cannot be taken back.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use cmq_engine::catalogue::Catalogue;
+use cmq_engine::shard::Shard;
+use cmq_replication::NodeId;
+use cmq_replication::driver::Driver;
+use cmq_replication::leadership::pulse::{DiskState, PRESENT_MS};
+use cmq_replication::runtime::Token;
+use cmq_storage::options::{RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES};
+use tokio::time::Instant;
+
+use crate::Core;
+use crate::types::ServiceError;
+
+/// For how long a loss of space must last. A volume must also have freed what was evicted within this time, or more is evicted.
+const SHORTAGE_LASTS: Duration = Duration::from_mins(1);
+/// The trash gives way when less than this part of a volume is left for messages. Sends go on in that headroom while space comes back.
+const HEADROOMS_IN_VOLUME: u64 = 8;
+/// The headroom of a large volume.
+const HEADROOM_BYTES_MAX: u64 = 2 << 30;
+/// The trash may always keep this part of the headroom, because evicting so little would help no sender.
+const KEPT_IN_HEADROOM: u64 = 64;
+/// What a message takes on disk beside its body, about. It also stands in for bodies whose bytes are not counted, as after a repair.
+const MESSAGE_OVERHEAD_BYTES: u64 = 64;
+/// Queues times shards in one query. The driver serves requests between two queries.
+const QUEUES_PER_QUERY: usize = 16_384;
+
+/// About what messages take on a volume.
+pub(crate) fn disk_bytes(messages: u64, body_bytes: u64) -> u64 {
+    body_bytes + messages * MESSAGE_OVERHEAD_BYTES
+}
+
+/// The latest judgement.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Room {
+    members: Vec<Member>,
+    /// The part of the state memory that live messages leave.
+    memory_bytes: u64,
+}
+
+/// The volume of a member that stores messages.
+#[derive(Clone, Debug)]
+pub(crate) struct Member {
+    latest: Reading,
+    /// Above the reserve.
+    volume_bytes: u64,
+    /// What it could take without its trash before it refuses sends; negative below the reserve. None: it has not reported for long enough.
+    spare_bytes: Option<i64>,
+}
+
+impl Room {
+    pub(crate) fn members(&self) -> &[Member] {
+        &self.members
+    }
+
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        self.memory_bytes
+    }
+
+    /// The smallest volume, above its reserve. What is unknown counts as unlimited.
+    pub(crate) fn volume_bytes(&self) -> u64 {
+        self.members.iter().map(|member| member.volume_bytes).min().unwrap_or(u64::MAX)
+    }
+
+    /// What the fullest member could still take, since its trash would give way. None: the cluster refuses sends now, which three members
+    /// or more do when two of them are full.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        let full = self.members.iter().filter(|member| member.latest.is_full && member.latest.is_present);
+        let spare = self.members.iter().filter_map(|member| member.spare_bytes).min();
+        (full.count() <= usize::from(self.members.len() >= 3))
+            .then(|| spare.map_or(u64::MAX, |bytes| bytes.try_into().unwrap_or(0)))
+    }
+
+    /// What the trash keeps of a purge or deletion at most. None: it keeps all, because no member is short of space.
+    pub(crate) fn trash_bytes_max(&self) -> Option<u64> {
+        let short = self.members.iter().filter(|member| member.trash_room().is_some_and(|bytes| bytes < 0));
+        short.map(Member::always_kept_bytes).min()
+    }
+}
+
+impl Member {
+    pub(crate) fn node(&self) -> NodeId {
+        self.latest.node
+    }
+
+    /// The shards whose messages it stores, counted from 0.
+    pub(crate) fn shards(&self) -> &[usize] {
+        &self.latest.shards
+    }
+
+    pub(crate) fn trash_bytes(&self) -> u64 {
+        self.latest.trash_bytes
+    }
+
+    /// How much trash it may keep.
+    pub(crate) fn trash_limit_bytes(&self) -> u64 {
+        let Some(room) = self.trash_room() else { return u64::MAX };
+        self.trash_bytes().saturating_add_signed(room).max(self.always_kept_bytes())
+    }
+
+    /// What is free beyond the headroom.
+    fn trash_room(&self) -> Option<i64> {
+        Some(self.spare_bytes?.saturating_sub_unsigned(self.trash_bytes() + self.headroom_bytes()))
+    }
+
+    fn headroom_bytes(&self) -> u64 {
+        (self.volume_bytes / HEADROOMS_IN_VOLUME).min(HEADROOM_BYTES_MAX)
+    }
+
+    fn always_kept_bytes(&self) -> u64 {
+        self.headroom_bytes() / KEPT_IN_HEADROOM
+    }
+}
+
+/// What a member has last reported of its volume, and what its shards hold now.
+#[derive(Clone, Debug, Default)]
+struct Reading {
+    node: NodeId,
+    shards: Vec<usize>,
+    is_present: bool,
+    is_full: bool,
+    free_bytes: u64,
+    total_bytes: u64,
+    live_bytes: u64,
+    trash_bytes: u64,
+}
+
+/// The readings of one member in the last [`SHORTAGE_LASTS`].
+#[derive(Debug, Default)]
+struct History {
+    /// The time of each, with the capacity and the size of the volume.
+    samples: VecDeque<(Instant, u64, u64)>,
+    /// Since when it has reported without a gap.
+    present_since: Option<Instant>,
+}
+
+impl History {
+    fn judge(&mut self, latest: Reading, now: Instant) -> Member {
+        let capacity = latest.free_bytes.saturating_add(latest.live_bytes + latest.trash_bytes);
+        self.samples.retain(|(at, ..)| now - *at < SHORTAGE_LASTS);
+        // After a pause of the process, nothing is known to have lasted.
+        let since = self.present_since.filter(|_| !self.samples.is_empty());
+        self.present_since = latest.is_present.then(|| since.unwrap_or(now));
+        self.samples.push_back((now, capacity, latest.total_bytes));
+        let (capacity, total_bytes) = self
+            .samples
+            .iter()
+            .fold((0, 0), |most, (_, capacity, total)| (most.0.max(*capacity), most.1.max(*total)));
+        let reserve = RESERVE_BYTES + if latest.is_full { RESERVE_HYSTERESIS_BYTES } else { 0 };
+        let has_lasted = self.present_since.is_some_and(|since| now - since >= SHORTAGE_LASTS);
+        let spare_bytes =
+            i64::try_from(capacity).unwrap_or(i64::MAX).saturating_sub_unsigned(reserve + latest.live_bytes);
+        Member {
+            latest,
+            volume_bytes: total_bytes.saturating_sub(RESERVE_BYTES),
+            spare_bytes: has_lasted.then_some(spare_bytes),
+        }
+    }
+}
+
+/// The measurements of one broker.
+#[derive(Debug, Default)]
+pub(crate) struct Gauge(Mutex<(Room, BTreeMap<NodeId, History>)>);
+
+impl Gauge {
+    pub(crate) fn latest(&self) -> Room {
+        self.lock().0.clone()
+    }
+
+    fn record(&self, readings: Vec<Reading>, memory_bytes: u64, now: Instant) -> Room {
+        let (room, histories) = &mut *self.lock();
+        histories.retain(|node, _| readings.iter().any(|reading| reading.node == *node));
+        let judge = |reading: Reading| histories.entry(reading.node).or_default().judge(reading, now);
+        *room = Room { members: readings.into_iter().map(judge).collect(), memory_bytes };
+        room.clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Room, BTreeMap<NodeId, History>)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Core {
+    /// Judges by this broker's replicas, and by what the members have reported.
+    pub(crate) async fn measure_room(&self) -> Result<Room, ServiceError> {
+        let own = self.node.id();
+        let first_look = self.node.query(move |driver| {
+            let used: usize = driver.shard_machines().map(|shard| shard.sizes().memory_bytes).sum();
+            let memory_bytes = driver.figures().state_budget_bytes.saturating_sub(used) as u64;
+            let entries =
+                driver.catalogue().map_or(0, |it| it.queues().size_hint().0 + it.trash().size_hint().0);
+            (read_members(driver, own), memory_bytes, driver.shard_machines().count(), entries)
+        });
+        let (mut readings, memory_bytes, shards, entries) = first_look.await?;
+        let (mut stored, page_size) = (Vec::new(), QUEUES_PER_QUERY.div_ceil(entries.max(1)));
+        for first in (0..shards).step_by(page_size) {
+            let page = self.node.query(move |driver| {
+                let page = driver.shard_machines().skip(first).take(page_size);
+                Vec::from_iter(page.map(|shard| read_shard(shard, driver.catalogue())))
+            });
+            stored.extend(page.await?);
+        }
+        for reading in &mut readings {
+            for (live_bytes, trash_bytes) in reading.shards.iter().filter_map(|shard| stored.get(*shard)) {
+                reading.live_bytes += live_bytes;
+                reading.trash_bytes += trash_bytes;
+            }
+        }
+        Ok(self.room.record(readings, memory_bytes, Instant::now()))
+    }
+}
+
+/// A shard that has no holders yet is this broker's.
+fn read_members(driver: &Driver<Token>, own: NodeId) -> Vec<Reading> {
+    let mut held: BTreeMap<NodeId, Vec<usize>> = BTreeMap::new();
+    for (at, shard) in (1..).take(driver.shard_machines().count()).enumerate() {
+        let holders = driver.catalogue().into_iter().flat_map(|catalogue| catalogue.holders(shard));
+        let mut nodes = BTreeSet::from_iter(holders.map(|seat| seat.node()));
+        nodes.extend(nodes.is_empty().then_some(own));
+        nodes.into_iter().for_each(|node| held.entry(node).or_default().push(at));
+    }
+    let read = |(node, shards)| {
+        let (pulse, silent_ms) = driver.node_status(node)?;
+        let (space, is_full) = (pulse.space?, pulse.disk != DiskState::HasRoom);
+        let (free_bytes, total_bytes, is_present) =
+            (space.free_bytes, space.total_bytes, silent_ms < PRESENT_MS);
+        Some(Reading { node, shards, is_present, is_full, free_bytes, total_bytes, ..Reading::default() })
+    };
+    held.into_iter().filter_map(read).collect()
+}
+
+/// The bytes of its live messages and of its trash. The catalogue says what is in the trash, so an eviction counts before shards hear of it.
+fn read_shard(shard: &Shard, catalogue: Option<&Catalogue>) -> (u64, u64) {
+    let (messages, body_bytes) = shard.live_bodies();
+    let (mut live_bytes, mut trash_bytes) = (disk_bytes(messages, body_bytes), 0);
+    for entry in catalogue.into_iter().flat_map(Catalogue::trash) {
+        let bytes = shard.trashed(entry.epoch()).map_or(0, |part| disk_bytes(part.messages, part.bytes));
+        *(if entry.returns_to.is_some() { &mut live_bytes } else { &mut trash_bytes }) += bytes;
+    }
+    (live_bytes, trash_bytes)
+}

@@ -1,0 +1,84 @@
+//! A queue keeps the dead letters of subscriptions for as long as their backlog would have, and gets its own retention back when they have gone.
+//!
+//! The catalogue's mark for that is a lease: whoever sends dead copies renews it first, so it does not end while some are on their way.
+
+use cmq_engine::catalogue::{CatalogueOperation, DEAD_COPIES_LEASE_MS, QueueEntry};
+use cmq_engine::version::{BOUNDED_FLOORS_SINCE, LEDGER_SINCE};
+use cmq_replication::GroupId;
+
+use crate::Core;
+use crate::operator::{BodyPart, MessageQuery, OperatorError, PAGE_MESSAGES_MAX};
+use crate::types::ServiceError;
+
+/// Pages of a queue that are searched for a dead copy. A longer queue keeps its mark until every dead copy must have expired.
+const PAGES_SEARCHED_MAX: usize = 10;
+
+impl Core {
+    /// Marks a queue before it gets dead copies.
+    pub(super) async fn keep_dead_copies(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
+        let since = match self.age_of_mark_ms(queue) {
+            Some(age_ms) if age_ms < DEAD_COPIES_LEASE_MS / 2 => return Ok(()),
+            // The mark of engine version 4 has no end.
+            _ if queue.keeps_dead_copies() => BOUNDED_FLOORS_SINCE,
+            _ => LEDGER_SINCE,
+        };
+        if !self.node.query(move |driver| driver.has_reached_engine(since)).await? {
+            return Ok(());
+        }
+        let kept = self.apply_operation(CatalogueOperation::KeepDeadCopies(queue.id)).await?;
+        kept.map(drop).map_err(|_| ServiceError::QueueMissing(queue.name.to_string()))
+    }
+
+    /// Ends the marks of the queues that need them no more.
+    pub(crate) async fn end_dead_copies(&self) -> Result<(), ServiceError> {
+        let mut marked = self.directory.all();
+        marked.retain(|queue| queue.keeps_dead_copies());
+        if marked.is_empty() || !self.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await? {
+            return Ok(());
+        }
+        self.catch_up().await?;
+        for queue in &marked {
+            match self.age_of_mark_ms(queue) {
+                None => self.keep_dead_copies(queue).await?,
+                Some(age_ms @ DEAD_COPIES_LEASE_MS..)
+                    if self.needs_mark(queue, age_ms).await.is_ok_and(|it| !it) =>
+                {
+                    // It is refused if the mark was renewed meanwhile.
+                    _ = self.apply_operation(CatalogueOperation::EndDeadCopies(queue.id)).await?;
+                }
+                Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn age_of_mark_ms(&self, queue: &QueueEntry) -> Option<u64> {
+        Some(self.clock().0.saturating_sub(queue.dead_copies_marked_ms()?))
+    }
+
+    async fn needs_mark(&self, queue: &QueueEntry, age_ms: u64) -> Result<bool, OperatorError> {
+        // The end of the mark would clear the floors of a restore, a redrive or an undo.
+        let id = queue.id;
+        let has_floor =
+            self.node.query(move |driver| driver.shard_machines().any(|it| it.retention_floor(id).is_set()));
+        if has_floor.await.map_err(ServiceError::from)? {
+            return Ok(true);
+        }
+        if age_ms - DEAD_COPIES_LEASE_MS >= u64::from(queue.attributes_in_force().retention_seconds) * 1_000 {
+            return Ok(false);
+        }
+        // In most such queues, the first message is a dead copy.
+        let mut query = MessageQuery { body: BodyPart::Prefix(1), ..MessageQuery::all(1) };
+        for _ in 0..=PAGES_SEARCHED_MAX {
+            let (page, cursor) = self.stored_messages(&self.directory, queue, query.clone()).await?;
+            if page.iter().any(|message| message.body().is_none() || message.origin().is_some()) {
+                return Ok(true);
+            }
+            if cursor.is_none() {
+                return Ok(false);
+            }
+            (query.cursor, query.limit) = (cursor, PAGE_MESSAGES_MAX);
+        }
+        Ok(true)
+    }
+}

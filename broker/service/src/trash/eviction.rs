@@ -1,0 +1,102 @@
+//! Which entries give way when the trash is over a limit. No I/O and no clock.
+//!
+//! The namespace that has most of what is short gives up its oldest entry, which has the least time left, until the rest fits. An entry then
+//! stays after all if the others have made enough room.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::Held;
+use crate::room::Room;
+
+/// Purges and deletions that the trash keeps.
+///
+/// Beyond it: the oldest entry of the namespace with the most entries gives way.
+pub const TRASH_ENTRIES_KEPT: usize = 1_000;
+
+/// What the trash may take of one resource.
+#[derive(Clone, Debug)]
+pub(super) enum Limit {
+    /// Of a volume that stores these shards, counted from 0.
+    Disk {
+        shards: Vec<usize>,
+        bytes: u64,
+    },
+    Memory {
+        bytes: u64,
+    },
+    Entries(u64),
+}
+
+impl Limit {
+    pub(super) fn all_of(room: &Room) -> Vec<Self> {
+        let disks = room
+            .members()
+            .iter()
+            .map(|member| Self::Disk { shards: member.shards().to_vec(), bytes: member.trash_limit_bytes() });
+        let others = [Self::Memory { bytes: room.memory_bytes() }, Self::Entries(TRASH_ENTRIES_KEPT as u64)];
+        disks.chain(others).collect()
+    }
+
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Disk { .. } => "disk",
+            Self::Memory { .. } => "memory",
+            Self::Entries(_) => "entries",
+        }
+    }
+
+    fn most(&self) -> u64 {
+        let (Self::Disk { bytes: most, .. } | Self::Memory { bytes: most } | Self::Entries(most)) = self;
+        *most
+    }
+
+    fn taken_by(&self, held: &Held) -> u64 {
+        match self {
+            Self::Disk { shards, .. } => shards.iter().filter_map(|shard| held.disk_bytes.get(*shard)).sum(),
+            Self::Memory { .. } => held.memory_bytes as u64,
+            Self::Entries(_) => 1,
+        }
+    }
+
+    /// The entries that must go so that the others are within it.
+    fn choose<'a>(&self, kept: &[&'a Held]) -> Vec<&'a Held> {
+        let mut sum: u64 = kept.iter().map(|held| self.taken_by(held)).sum();
+        if sum <= self.most() {
+            return Vec::new();
+        }
+        let mut by_tenant: BTreeMap<_, (u64, Vec<&Held>)> = BTreeMap::new();
+        for held in kept {
+            let (taken, entries) = by_tenant.entry(held.tenant()).or_default();
+            *taken += self.taken_by(held);
+            entries.push(held);
+        }
+        by_tenant.values_mut().for_each(|(_, entries)| entries.sort_by_key(|held| Reverse(held.entry.id)));
+        let mut chosen = Vec::new();
+        while sum > self.most()
+            && let Some((taken, entries)) = by_tenant.values_mut().max_by_key(|(taken, _)| *taken)
+            && let Some(oldest) = entries.pop()
+        {
+            *taken -= self.taken_by(oldest);
+            sum -= self.taken_by(oldest);
+            chosen.push(oldest);
+        }
+        chosen.reverse();
+        chosen.retain(|held| {
+            let fits = sum + self.taken_by(held) <= self.most();
+            sum += if fits { self.taken_by(held) } else { 0 };
+            !fits
+        });
+        chosen
+    }
+}
+
+/// The entries that must go so that the others fit, each with what is short.
+pub(super) fn evictions<'a>(all: &'a [Held], limits: &[Limit]) -> Vec<(&'a Held, &'static str)> {
+    let (mut kept, mut evicted) = (Vec::from_iter(all), BTreeMap::new());
+    for limit in limits {
+        evicted.extend(limit.choose(&kept).into_iter().map(|held| (held.entry.id, (held, limit.name()))));
+        kept.retain(|held| !evicted.contains_key(&held.entry.id));
+    }
+    evicted.into_values().collect()
+}
