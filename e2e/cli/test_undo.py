@@ -1,10 +1,11 @@
 """The trash: what SDKs and operators remove, `cmq undo` brings back."""
 
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
-from support import BROKER, NEGATIVE, aws_client, free_address, until
+from support import BROKER, NEGATIVE, aws_client, free_address, manifest, until
 
 
 def fill(broker, name, *bodies):
@@ -115,17 +116,104 @@ def test_erased_messages_are_in_no_later_backup(broker):
     assert saved.count(b"body of") == saved.count(b"body of kept") == 1
 
 
-def test_erasing_a_queue_spares_its_predecessor_and_follows_a_new_name(broker):
+def test_erasing_a_queue_takes_its_predecessor_too(broker):
+    sqs, url = fill(broker, "work", "deleted")
+    sqs.delete_queue(QueueUrl=url)
+    fill(broker, "work", "of the successor")
+    broker.cmq("queue", "delete", "work", "--erase", "--yes")
+    assert trash(broker) == []
+
+
+def test_erasing_a_queue_follows_a_new_name(broker):
     sqs, url = fill(broker, "work", "purged")
     sqs.purge_queue(QueueUrl=url)
     fill(broker, "work", "deleted", "too")
     sqs.delete_queue(QueueUrl=url)
-    fill(broker, "work", "of the successor")
-    broker.cmq("purge", "work", "--erase", "--yes")
     assert "The trash also has 1 message" in broker.cmq("undo", "work", "--yes", "--new-name", "old").stderr
     assert trash(broker) == [("old", "purged_queue", 1)]
     broker.cmq("purge", "old", "--erase", "--yes")
     assert trash(broker) == []
+
+
+def test_erasing_a_queue_spares_and_names_that_of_another_namespace(broker):
+    broker.declare("work", deletionPolicy="Delete")
+    broker.cmq("send", "work", "declared")
+    broker.cmq("apply", "-f", "-", "--prune", "--yes", stdin=manifest("Queue", "other"))
+    fill(broker, "work", "undeclared")
+    assert "keeps 1 message that work had in another namespace" in broker.cmq("purge", "work", "--erase", "--yes").stderr
+    assert trash(broker) == [("work", "deleted_queue", 1)]
+
+
+@pytest.mark.parametrize(
+    "erase",
+    [
+        ["topic", "delete", "news", "--erase"],
+        ["subscription", "delete", "news/mail", "--erase"],
+        ["trash", "empty", "news"],
+    ],
+)
+def test_the_copies_of_a_topic_are_erased(broker, erase):
+    def subscribe():
+        broker.admin("PUT", "/topics/news/subscriptions/mail", {"target": {"queue": "work"}})
+        broker.admin("POST", "/topics/news/subscriptions/mail/pause")
+        broker.cmq("publish", "news", "one")
+
+    fill(broker, "work")
+    broker.admin("PUT", "/topics/news", {})
+    subscribe()
+    broker.cmq("subscription", "delete", "news/mail", "--yes")
+    assert trash(broker) == [("news/mail", "backlog", 1)]
+    subscribe()
+    broker.cmq(*erase, "--yes")
+    assert trash(broker) == []
+
+
+def test_a_fifo_queue_that_is_created_again_gets_all_its_entries_back_in_order(start):
+    broker = start("--shards=3").ready()
+    sqs = aws_client("sqs", broker.client_url)
+    attributes = {"FifoQueue": "true", "ContentBasedDeduplication": "true"}
+    for bodies, remove in [("12", sqs.purge_queue), ("34", sqs.delete_queue)]:
+        url = sqs.create_queue(QueueName="work.fifo", Attributes=attributes)["QueueUrl"]
+        broker.cmq("send", "work.fifo", "--lines", "--group=g", stdin="\n".join(bodies))
+        remove(QueueUrl=url)
+    sqs.create_queue(QueueName="work.fifo", Attributes=attributes)
+    question = broker.error("undo", "work.fifo")
+    assert "also has 2 messages of its purge" in question
+    broker.cmq("undo", "work.fifo", "--yes", "--id", re.search(r"--id ([\d,]+)", question)[1])
+    received = sqs.receive_message(QueueUrl=url, MaxNumberOfMessages=10)["Messages"]
+    assert [message["Body"] for message in received] == list("1234")
+
+
+def test_a_consumer_deletes_its_message_after_an_undo_and_frees_its_group(broker):
+    sqs = aws_client("sqs", broker.client_url)
+    attributes = {"FifoQueue": "true", "ContentBasedDeduplication": "true", "VisibilityTimeout": "3600"}
+    url = sqs.create_queue(QueueName="work.fifo", Attributes=attributes)["QueueUrl"]
+    broker.cmq("send", "work.fifo", "--lines", "--group=g", stdin="a\nb\nc")
+    (held,) = sqs.receive_message(QueueUrl=url)["Messages"]
+    sqs.purge_queue(QueueUrl=url)
+    assert "Returned 3 messages" in broker.cmq("undo", "work.fifo", "--yes").stdout
+    assert "Messages" not in sqs.receive_message(QueueUrl=url)
+    sqs.change_message_visibility(QueueUrl=url, ReceiptHandle=held["ReceiptHandle"], VisibilityTimeout=600)
+    sqs.delete_message(QueueUrl=url, ReceiptHandle=held["ReceiptHandle"])
+    received = sqs.receive_message(QueueUrl=url, MaxNumberOfMessages=10)["Messages"]
+    assert [message["Body"] for message in received] == ["b", "c"]
+
+
+def test_the_retention_in_force_is_shown_until_a_lower_one_ends_it(start):
+    broker = start("--clock=manual").ready()
+    broker.declare("work", retentionSeconds=86400)
+    broker.cmq("send", "work", "one")
+    broker.cmq("purge", "work", "--yes")
+    broker.declare("work", retentionSeconds=3600)
+    broker.cmq("undo", "work", "--yes")
+    broker.admin("POST", "/clock?advance=2h")
+    assert "retentionInForceSeconds: 86400" in broker.cmq("queues", "work").stdout
+    lowered = manifest("Queue", "work", retentionSeconds=60)
+    plan = broker.cmq("apply", "-f", "-", stdin=lowered, code=None)
+    assert "from 3600 (86400 in force) to 60" in plan.stdout + plan.stderr
+    broker.cmq("apply", "-f", "-", "--yes", stdin=lowered)
+    until(lambda: broker.bodies("work") == [])
+    assert "retentionInForceSeconds: 60" in broker.cmq("queues", "work").stdout
 
 
 def test_without_a_time_the_trash_keeps_what_it_has_and_takes_nothing_more(broker):

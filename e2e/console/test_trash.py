@@ -61,3 +61,23 @@ def test_without_a_trash_no_dialog_promises_an_undo(start, console):
     console.click("Purge")
     expect(console.dialog).to_contain_text("It cannot be undone")
     expect(console.dialog).not_to_contain_text("trash")
+
+
+def test_an_undo_names_the_earlier_purges_of_its_queue(start, console):
+    broker = start()
+    broker.apply(resource("Queue", "orders"))
+    purge(broker, "orders", "one")
+    purge(broker, "orders", "two", "three")
+    console.open(broker, "trash")
+    console.rows.first.get_by_role("button", name="Undo").click()
+    expect(console.dialog).to_contain_text("The trash also has 1 message from")
+
+
+def test_a_queue_shows_a_retention_that_an_undo_has_brought(start, console):
+    broker = start()
+    broker.call("PUT", "queues/orders")
+    purge(broker, "orders", "one")
+    broker.call("PATCH", "queues/orders", retentionSeconds=3600)
+    broker.call("POST", f"trash/{broker.call('GET', 'trash')['entries'][0]['id']}/undo")
+    console.open(broker, "queues/orders")
+    console.shows("The retention in force is 4")

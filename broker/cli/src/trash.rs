@@ -5,11 +5,13 @@ use cmq_admin::QueueDetails;
 use cmq_admin::names::qualify;
 use cmq_admin::trash::{Erased, Trash, TrashEntry};
 use http::Method;
+use indicatif::HumanBytes;
 use serde::Deserialize;
 
 use crate::client::{ApiError, Client, Path, UnknownCall};
 use crate::kubernetes::Namespace;
-use crate::terminal::format::age;
+use crate::terminal::format::{age, count};
+use crate::terminal::note;
 
 /// The trash, with the entries that belong to the user's namespace. A broker from before the trash has an empty one.
 pub(crate) async fn read(client: &Client) -> Result<Trash> {
@@ -40,21 +42,32 @@ pub(crate) fn named<'a>(entries: &'a [TrashEntry], name: &str) -> Result<Vec<&'a
     if found.is_empty() {
         found.extend(entries.iter().filter(is_short_for));
     }
-    let is_of_topic = |entry: &&TrashEntry| {
-        let own = entry.namespace.as_deref().unwrap_or_default();
-        entry.name.split_once('/').is_some_and(|(topic, _)| qualify(own, topic) == qualify(own, name))
-    };
-    if let Some(entry) = entries.iter().find(is_of_topic).filter(|_| found.is_empty()) {
-        bail!(
-            "the trash has the topic {name} by its subscriptions; name one, such as {}",
-            entry.shown_name()
-        );
-    }
     if let Some(other) = found.iter().find(|entry| entry.shown_name() != found[0].shown_name()) {
         let (one, other) = (found[0].shown_name(), other.shown_name());
         bail!("{name} may mean {one} or {other}; give the whole name");
     }
     Ok(found)
+}
+
+/// The entries of all subscriptions of a topic.
+pub(crate) fn of_topic<'a>(entries: &'a [TrashEntry], name: &str) -> Result<Vec<&'a TrashEntry>> {
+    let is_short_for = |entry: &&TrashEntry| {
+        let own = entry.namespace.as_deref().unwrap_or_default();
+        topic_of(entry).is_some_and(|topic| qualify(own, topic) == qualify(own, name))
+    };
+    let mut found = Vec::from_iter(entries.iter().filter(|entry| topic_of(entry) == Some(name)));
+    if found.is_empty() {
+        found.extend(entries.iter().filter(is_short_for));
+    }
+    if let Some(other) = found.iter().find(|entry| topic_of(entry) != topic_of(found[0])) {
+        let [one, other] = [found[0], other].map(|entry| topic_of(entry).unwrap_or_default());
+        bail!("{name} may mean {one} or {other}; give the whole name");
+    }
+    Ok(found)
+}
+
+pub(crate) fn topic_of(entry: &TrashEntry) -> Option<&str> {
+    Some(entry.name.split_once('/')?.0)
 }
 
 /// Erases entries for good, and returns how many messages they held.
@@ -69,15 +82,39 @@ pub(crate) async fn erase(client: &Client, entries: &[&TrashEntry]) -> Result<u6
     Ok(messages)
 }
 
-/// Erases all that the trash has of a queue, and nothing of an earlier queue of its name.
+/// Erases all that the trash has of a queue, and of earlier queues of its name and namespace.
 pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Result<()> {
-    let queue = &details.name;
+    let namespace = details.declared_by.as_ref().map(|owner| &*owner.namespace);
+    let is_named = |entry: &TrashEntry| entry.name == details.name || entry.queue_id == details.id;
+    let is_own = |entry: &TrashEntry| entry.queue_id == details.id || entry.namespace.as_deref() == namespace;
+    erase_named(client, &details.name, is_named, is_own).await
+}
+
+/// Erases the entries of a name in each namespace where one of them `is_own`, and tells of those that stay.
+pub(crate) async fn erase_named(
+    client: &Client,
+    name: &str,
+    is_named: impl Fn(&TrashEntry) -> bool,
+    is_own: impl Fn(&TrashEntry) -> bool,
+) -> Result<()> {
     let erase_all = async {
-        let entries = read(client).await?.entries;
-        erase(client, &Vec::from_iter(entries.iter().filter(|entry| entry.queue_id == details.id))).await
+        let mut entries = read(client).await?.entries;
+        entries.retain(is_named);
+        let namespaces =
+            Vec::from_iter(entries.iter().filter(|entry| is_own(entry)).map(|entry| &entry.namespace));
+        let (own, others): (Vec<_>, Vec<_>) =
+            entries.iter().partition(|entry| namespaces.contains(&&entry.namespace));
+        erase(client, &own).await?;
+        if !others.is_empty() {
+            let messages = count(others.iter().map(|entry| entry.messages).sum(), "message");
+            note(format!(
+                "The trash keeps {messages} that {name} had in another namespace; `cmq trash empty {name}` erases them."
+            ));
+        }
+        anyhow::Ok(())
     };
-    let remedy = || format!("the messages may still be in the trash; run `cmq trash empty {queue}`");
-    erase_all.await.map(drop).with_context(remedy)
+    let remedy = || format!("the messages may still be in the trash; run `cmq trash empty {name}`");
+    erase_all.await.with_context(remedy)
 }
 
 /// The sentence that ends the question before a purge or deletion of so many messages. The trash keeps nothing that is empty.
@@ -87,11 +124,21 @@ pub(crate) async fn prospect(client: &Client, messages: u64, erases: bool) -> Re
     #[serde(default, rename_all = "camelCase")]
     struct Status {
         undo_seconds: u64,
+        undo_bytes_max: Option<u64>,
     }
-    Ok(match client.get::<Status>(&Path::new(["broker"])).await?.undo_seconds {
-        1.. if erases => "It also erases what the trash has of this queue, and cannot be undone.".into(),
-        seconds @ 1.. if messages > 0 => {
-            format!("`cmq undo` can bring the messages back for up to {}.", age(seconds * 1_000))
+    let Status { undo_seconds, undo_bytes_max } = client.get(&Path::new(["broker"])).await?;
+    Ok(match (undo_seconds, undo_bytes_max) {
+        (1.., _) if erases => {
+            "It also erases what the trash has under this name, and cannot be undone.".into()
+        }
+        (1.., Some(bytes)) if messages > 0 => {
+            format!(
+                "Disk space is short, so it cannot be undone if the messages take over {}.",
+                HumanBytes(bytes)
+            )
+        }
+        (1.., None) if messages > 0 => {
+            format!("`cmq undo` can bring the messages back for up to {}.", age(undo_seconds * 1_000))
         }
         _ => "It cannot be undone.".into(),
     })
@@ -118,7 +165,8 @@ mod tests {
         assert_eq!(ids(&entries, "bank__orders"), Some(vec![2]));
         assert_eq!(ids(&entries, "events/mail"), Some(vec![5]));
         assert_eq!(ids(&entries, "mail"), Some(vec![]));
-        assert_eq!(ids(&entries, "events"), None);
+        assert_eq!(ids(&entries, "events"), Some(vec![]));
+        assert_eq!(of_topic(&entries, "events").unwrap(), [&entries[4]]);
         assert_eq!(ids(&entries, "orders"), None);
     }
 }

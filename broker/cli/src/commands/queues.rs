@@ -46,12 +46,16 @@ struct QueueEntry {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Details {
     #[serde(flatten)]
     pub(super) queue: QueueDetails,
     /// None: the broker is older than 0.4.
     #[serde(flatten)]
     pub(super) address: Option<Address>,
+    /// None: the broker is older than 0.5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) retention_in_force_seconds: Option<u32>,
     /// None: the broker is older than 0.4, and counts none.
     #[serde(skip_serializing_if = "Option::is_none")]
     removals: Option<Vec<RemovalCount>>,

@@ -43,7 +43,7 @@ impl Delete {
 pub(crate) struct Purge {
     /// Name of the queue, or TOPIC/SUBSCRIPTION for its parked messages
     queue: String,
-    /// Keep nothing in the trash, also not from earlier purges of the queue
+    /// Keep nothing in the trash under this name, also not from earlier purges and deletions
     #[arg(long)]
     erase: bool,
     #[command(flatten)]

@@ -22,7 +22,7 @@ pub(crate) struct Trash {
 enum Action {
     /// Erase the trash for good
     Empty {
-        /// Erase only what it has of this queue, or of this TOPIC/SUBSCRIPTION
+        /// Erase only what it has of this queue, topic or TOPIC/SUBSCRIPTION
         name: Option<String>,
     },
 }
@@ -67,11 +67,17 @@ async fn list(client: &Client, terminal: &Terminal) -> Result<Outcome> {
 }
 
 async fn empty(client: &Client, name: Option<&str>, terminal: &Terminal) -> Result<Outcome> {
-    let all = trash::read(client).await?.entries;
-    let entries = name.map_or_else(|| Ok(all.iter().collect()), |name| trash::named(&all, name))?;
+    let mut all = trash::read(client).await?.entries;
+    all.retain(|entry| !entry.returning);
+    let mut entries = name.map_or_else(|| Ok(all.iter().collect()), |name| trash::named(&all, name))?;
+    let mut shown = name.and(entries.first()).map(|entry| entry.shown_name());
+    if let Some(name) = name.filter(|_| entries.is_empty()) {
+        entries = trash::of_topic(&all, name)?;
+        shown = entries.first().and_then(|entry| trash::topic_of(entry));
+    }
     if !entries.is_empty() {
         let messages = count(entries.iter().map(|entry| entry.messages).sum(), "message");
-        let of = name.map(|_| format!(" of {}", entries[0].shown_name())).unwrap_or_default();
+        let of = shown.map(|name| format!(" of {name}")).unwrap_or_default();
         let broker = client.broker().await?.name;
         terminal.confirm(format!(
             "This erases {messages}{of} from the trash of {broker}. It cannot be undone."

@@ -1,8 +1,9 @@
 //! `cmq undo`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use cmq_admin::trash::{TrashEntry, TrashKind, UndoRequest, Undone};
 use serde_json::json;
@@ -16,16 +17,18 @@ use crate::terminal::{Terminal, note, progress};
 use crate::trash;
 
 const POLL_PAUSE: Duration = Duration::from_millis(200);
-/// For so long the command waits without progress. Delays and visibility timeouts can last for hours.
+/// For so long the command waits without progress. A full backlog can hold up the copies of a subscription.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// Other entries of the same name that the question describes.
+const OTHERS_NAMED_MAX: usize = 5;
 
 #[derive(Args)]
 pub(crate) struct Undo {
     /// Name of the queue, or TOPIC/SUBSCRIPTION
     name: String,
-    /// Undo the entry with this id of `cmq trash`, instead of the latest
-    #[arg(long)]
-    id: Option<u64>,
+    /// Undo the entries with these ids of `cmq trash`, oldest first, instead of the latest
+    #[arg(long, value_delimiter = ',')]
+    id: Vec<u64>,
     /// Restore a deleted queue under this name
     #[arg(long, value_name = "QUEUE")]
     new_name: Option<String>,
@@ -37,20 +40,30 @@ impl Undo {
         let all = trash::read(&client).await?.entries;
         let entries = self.choose(&all)?;
         let (first, messages) = (entries[0], entries.iter().map(|entry| entry.messages).sum());
+        let is_other = |it: &&TrashEntry| {
+            (&it.name, &it.namespace) == (&first.name, &first.namespace)
+                && !it.returning
+                && !entries.contains(it)
+        };
+        let others = Vec::from_iter(all.iter().rev().filter(is_other));
+        let mut removals = Vec::from_iter(entries.iter().map(|entry| format!("its {}", removal(entry))));
+        removals.dedup();
         terminal.confirm(format!(
-            "This brings back {} that {} on {} lost by its {} at {}.",
+            "This brings back {} that {} on {} lost by {}.{}",
             count(messages, "message"),
             first.shown_name(),
             place_in(&client.broker().await?.name, first.namespace.as_deref()),
-            if first.kind == TrashKind::PurgedQueue { "purge" } else { "deletion" },
-            time(first.removed_ms),
+            removals.join(" and "),
+            offer(&entries, &others),
         ))?;
         let (mut request, mut undone) = (UndoRequest::default(), Undone::default());
         request.new_name = self.new_name;
+        let mut restored = false;
         for entry in &entries {
             undone = client.post(&Path::new(["trash", &entry.id.to_string(), "undo"]), &request).await?;
+            restored |= undone.restored;
         }
-        let Undone { name, restored, .. } = undone;
+        let name = undone.name;
         let (left, is_returning) = wait(&client, &entries).await?;
         let returned = messages.saturating_sub(left);
         let line = match restored {
@@ -65,38 +78,71 @@ impl Undo {
             );
         } else if is_returning {
             let left = count(left, "message");
-            note(format!(
-                "The trash still has {left}, which are delayed, in flight or held up. They follow by themselves."
-            ));
+            note(format!("The trash still has {left}, which are held up. They follow by themselves."));
         } else if left > 0 {
             note(format!(
                 "{name} was purged or removed meanwhile, so the trash still has {}.",
                 count(left, "message")
             ));
         }
-        let is_other = |it: &&TrashEntry| it.name == first.name && !it.returning && !entries.contains(it);
-        for other in all.iter().filter(is_other) {
+        for other in others {
             let (messages, id) = (count(other.messages, "message"), other.id);
             note(format!("The trash also has {messages} from {}: add --id {id}.", time(other.removed_ms)));
         }
         Ok(Outcome::success_if(left == 0))
     }
 
-    /// The entries of one purge or deletion. A subscription has one for its backlog, and one for its parked copies.
+    /// The entries with the ids, or else those of the latest purge or deletion; oldest first. A subscription has one for its backlog, and
+    /// one for its parked copies.
     fn choose<'a>(&self, all: &'a [TrashEntry]) -> Result<Vec<&'a TrashEntry>> {
-        let mut entries = trash::named(all, &self.name)?;
-        let chosen = entries.iter().copied().find(|entry| self.id.is_none_or(|id| entry.id == id));
-        let chosen = chosen.with_context(|| {
-            let with_id = self.id.map(|id| format!(" with the id {id}")).unwrap_or_default();
-            format!("the trash has no messages of {}{with_id}; `cmq trash` lists what it has", self.name)
-        })?;
-        let is_of_subscription =
-            self.id.is_none() && matches!(chosen.kind, TrashKind::Backlog | TrashKind::Parked);
-        entries.retain(|entry| {
-            entry.id == chosen.id || is_of_subscription && entry.removed_ms == chosen.removed_ms
+        let (name, mut entries) = (&self.name, trash::named(all, &self.name)?);
+        let Some(latest) = entries.first().copied() else {
+            if let Some(entry) = trash::of_topic(all, name)?.first() {
+                bail!(
+                    "the trash has the topic {name} by its subscriptions; name one, such as {}",
+                    entry.shown_name()
+                );
+            }
+            bail!("the trash has no messages of {name}; `cmq trash` lists what it has");
+        };
+        if let Some(id) = self.id.iter().find(|id| entries.iter().all(|entry| entry.id != **id)) {
+            bail!("the trash has no messages of {name} with the id {id}; `cmq trash` lists what it has");
+        }
+        ensure!(
+            self.id.len() < 2 || self.new_name.is_none(),
+            "--new-name restores one deleted queue; give one id"
+        );
+        let is_of_subscription = matches!(latest.kind, TrashKind::Backlog | TrashKind::Parked);
+        entries.retain(|entry| match self.id.is_empty() {
+            true => entry.id == latest.id || is_of_subscription && entry.removed_ms == latest.removed_ms,
+            false => self.id.contains(&entry.id),
         });
+        // Parked copies left the backlog of their subscription before those that are still in it.
+        entries.sort_by_key(|entry| (entry.removed_ms, entry.kind != TrashKind::Parked, entry.id));
         Ok(entries)
     }
+}
+
+fn removal(entry: &TrashEntry) -> String {
+    let cause = if entry.kind == TrashKind::PurgedQueue { "purge" } else { "deletion" };
+    format!("{cause} at {}", time(entry.removed_ms))
+}
+
+/// The end of the question. It names the entries that would stay, and offers their order while it can still be kept.
+fn offer(chosen: &[&TrashEntry], others: &[&TrashEntry]) -> String {
+    let describe = |it: &&TrashEntry| {
+        format!(" The trash also has {} of its {}.", count(it.messages, "message"), removal(it))
+    };
+    let mut text = String::from_iter(others.iter().take(OTHERS_NAMED_MAX).map(describe));
+    if let unnamed @ 1.. = others.len().saturating_sub(OTHERS_NAMED_MAX) {
+        text += &format!(" `cmq trash` lists {unnamed} more.");
+    }
+    if others.iter().any(|other| chosen.iter().any(|entry| other.id < entry.id)) {
+        let ids = BTreeSet::from_iter(chosen.iter().chain(others).map(|entry| entry.id));
+        let ids = Vec::from_iter(ids.iter().map(u64::to_string)).join(",");
+        text += &format!(" To keep the order of each message group, undo them together with --id {ids}.");
+    }
+    text
 }
 
 /// Waits while messages return. Returns how many are left, and whether they are still on their way.

@@ -1,6 +1,6 @@
 /** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, ProblemList, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
 import { get, getCached, mayManage, path } from "../core/api.js";
-import { number, plural } from "../core/format.js";
+import { duration, number, plural } from "../core/format.js";
 import { hrefWith, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog, Traffic } from "../core/traffic.js";
@@ -214,6 +214,12 @@ function warnings({ queue, problems: { problems } }) {
   );
   return [
     own.map(problemNotice),
+    when(queue.retentionInForceSeconds > queue.attributes.retentionSeconds, () =>
+      notice(
+        "info",
+        `The retention in force is ${duration(queue.retentionInForceSeconds * 1000)}, because dead letters or an undo have brought messages with a longer one than this queue's ${duration(queue.attributes.retentionSeconds * 1000)}.`,
+      ),
+    ),
     when(queue.asksForEncryption, () =>
       notice("warning", "This queue asks for encryption, which the broker does not do. Encrypt volumes and backups."),
     ),

@@ -63,7 +63,7 @@ function list(broker, entries) {
     {
       title: "Actions",
       style: "tight unlabelled",
-      cell: (entry) => (broker.allowsChanges ? actions(broker, entry) : NONE),
+      cell: (entry) => (broker.allowsChanges && !entry.returning ? actions(broker, entry, entries) : NONE),
     },
   ]);
 }
@@ -71,10 +71,13 @@ function list(broker, entries) {
 /**
  * @param {Broker} broker
  * @param {TrashEntry} entry
+ * @param {TrashEntry[]} all
  */
-function actions(broker, entry) {
+function actions(broker, entry, all) {
+  const { id, name, namespace } = entry;
+  const older = all.filter((it) => it.name === name && it.namespace === namespace && it.id < id && !it.returning);
   return html`<div class="row-actions">
-    ${when(!entry.returning, () => button("Undo", () => openUndo(broker, entry), "link"))}
+    ${button("Undo", () => openUndo(broker, entry, older), "link")}
     ${button("Erase", () => openErase(broker, entry), "link danger")}
   </div>`;
 }
@@ -82,9 +85,12 @@ function actions(broker, entry) {
 /**
  * @param {Broker} broker
  * @param {TrashEntry} entry
+ * @param {TrashEntry[]} older The earlier entries of the same queue, newest first.
  */
-function openUndo(broker, { id, kind, name, alias, messages }) {
+function openUndo(broker, { id, kind, name, alias, messages }, older) {
   const isQueueGone = kind === "deleted_queue";
+  const earlier = older.map((it) => `${plural(it.messages, "message")} from ${shortTime(it.removedMs, broker.nowMs)}`);
+  const advice = `The trash also has ${earlier.join(", and ")}. To keep the order of each message group, undo the oldest first.`;
   openAction({
     title: `Undo the ${kind === "purged_queue" ? "purge" : "deletion"} of ${alias ?? name} on ${broker.name}`,
     verb: "Undo",
@@ -93,6 +99,7 @@ function openUndo(broker, { id, kind, name, alias, messages }) {
           This brings back <strong>${plural(messages, "message")}</strong>, and consumers get them again.
           ${isQueueGone ? "If a new queue has the name, they" : "They"} go behind what has arrived since.
         </p>
+        ${when(older.length > 0, () => notice("warning", advice))}
         ${when(isQueueGone && !broker.namespace, () => field("New name", "newName", { placeholder: name }))}`,
     async run({ newName = "" }) {
       /** @type {Undone} */

@@ -40,7 +40,7 @@ export function openCreate(suggestedName = "") {
  * @param {Broker} broker
  * @param {Queue} queue
  */
-export function openChange(broker, { name, attributes, deadLetter, counts }) {
+export function openChange(broker, { name, attributes, deadLetter, counts, retentionInForceSeconds }) {
   let retention = attributes.retentionSeconds;
   const expires = () =>
     retention < attributes.retentionSeconds && retention > 0 && retention * 1000 <= (counts.oldestAgeMs ?? 0);
@@ -57,7 +57,7 @@ export function openChange(broker, { name, attributes, deadLetter, counts }) {
         ${when(expires(), () => [
           notice(
             "warning",
-            `This drops the messages that are older, for good. The oldest has waited ${duration(counts.oldestAgeMs)}.`,
+            `This drops the messages that are older, for good. The oldest has waited ${duration(counts.oldestAgeMs)}, and ${duration(retentionInForceSeconds * 1000)} are in force.`,
           ),
           confirmationField(name),
         ])}`,

@@ -1,5 +1,5 @@
 /** @import { Broker } from "../types.js" */
-import { duration } from "../core/format.js";
+import { bytes, duration } from "../core/format.js";
 import { html } from "../core/screen.js";
 
 /**
@@ -7,8 +7,9 @@ import { html } from "../core/screen.js";
  * @param {Broker} broker
  * @param {boolean} mayHaveMessages
  */
-export function prospect({ undoSeconds }, mayHaveMessages) {
-  return undoSeconds && mayHaveMessages
-    ? html`<p>You can bring the messages back from the trash for up to ${duration(undoSeconds * 1000)}.</p>`
-    : html`<p>It cannot be undone.</p>`;
+export function prospect({ undoSeconds, undoBytesMax }, mayHaveMessages) {
+  if (!undoSeconds || !mayHaveMessages) return html`<p>It cannot be undone.</p>`;
+  return typeof undoBytesMax === "number"
+    ? html`<p>Disk space is short, so it cannot be undone if the messages take over ${bytes(undoBytesMax)}.</p>`
+    : html`<p>You can bring the messages back from the trash for up to ${duration(undoSeconds * 1000)}.</p>`;
 }

@@ -43,7 +43,7 @@ pub(crate) enum Queue {
     Delete {
         /// Name of the queue
         queue: String,
-        /// Keep nothing in the trash, also not from earlier purges of the queue
+        /// Keep nothing in the trash under this name, also not from earlier purges and deletions
         #[arg(long)]
         erase: bool,
     },
@@ -82,7 +82,7 @@ impl Queue {
             }
             Self::Change { mut queue, settings, no_dead_letter_queue } => {
                 let (client, present) = connect(target, &mut queue).await?;
-                let mut spec = settings.into_spec(&client, Some(&present)).await?;
+                let mut spec = settings.into_spec(&client, Some(&present.queue)).await?;
                 if no_dead_letter_queue {
                     spec["deadLetter"] = Value::Null;
                 }
@@ -90,7 +90,7 @@ impl Queue {
             }
             Self::Delete { mut queue, erase } => {
                 let (client, present) = connect(target, &mut queue).await?;
-                delete(&client, &queue, &present, erase, terminal).await?;
+                delete(&client, &queue, &present.queue, erase, terminal).await?;
             }
         }
         Ok(Outcome::Success)
@@ -124,17 +124,17 @@ impl Settings {
     }
 }
 
-async fn connect(target: &Target, queue: &mut String) -> Result<(Client, QueueDetails)> {
+async fn connect(target: &Target, queue: &mut String) -> Result<(Client, Details)> {
     let client = target.connect_to_queue(queue).await?;
-    let present: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
-    refuse_declared(queue, present.declared_by.as_ref())?;
+    let present: Details = client.get(&Path::new(["queues", queue])).await?;
+    refuse_declared(queue, present.queue.declared_by.as_ref())?;
     Ok((client, present))
 }
 
 async fn change(
     client: &Client,
     queue: &str,
-    present: &QueueDetails,
+    Details { queue: present, retention_in_force_seconds: in_force, .. }: &Details,
     spec: &Value,
     terminal: &Terminal,
 ) -> Result<()> {
@@ -147,8 +147,9 @@ async fn change(
     let expiring = spec["retentionSeconds"].as_u64().filter(expires);
     if let Some(seconds) = expiring {
         let (broker, oldest) = (client.broker().await?.name, age(oldest_ms));
+        let kept = in_force.map(|seconds| format!(", and {seconds}s are in force")).unwrap_or_default();
         terminal.confirm(format!(
-            "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old. It cannot be undone."
+            "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old{kept}. It cannot be undone."
         ))?;
     }
     let path = Path::new(["queues", queue]).with("force", expiring.is_some());

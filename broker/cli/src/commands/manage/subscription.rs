@@ -24,7 +24,13 @@ pub(crate) enum Subscription {
     /// End the pause of a subscription
     Resume(Named),
     /// Delete a subscription with its undelivered messages
-    Delete(Named),
+    Delete {
+        #[command(flatten)]
+        named: Named,
+        /// Keep nothing in the trash under this name, also not from earlier deletions
+        #[arg(long)]
+        erase: bool,
+    },
 }
 
 #[derive(Args)]
@@ -75,7 +81,7 @@ impl Subscription {
             Self::Create(create) => create.run(target, terminal).await?,
             Self::Pause(named) => named.switch(target, "pause", "Paused", terminal).await?,
             Self::Resume(named) => named.switch(target, "resume", "Resumed", terminal).await?,
-            Self::Delete(named) => named.delete(target, terminal).await?,
+            Self::Delete { named, erase } => named.delete(target, erase, terminal).await?,
         }
         Ok(Outcome::Success)
     }
@@ -132,20 +138,30 @@ impl Named {
         terminal.show(&status, [format!("{done} {existing}.")])
     }
 
-    async fn delete(self, target: &Target, terminal: &Terminal) -> Result<()> {
+    async fn delete(self, target: &Target, erases: bool, terminal: &Terminal) -> Result<()> {
         let (client, existing) = self.connect(target).await?;
-        let SubscriptionStatus { row, parked, .. } = existing.status();
+        let SubscriptionStatus { row, parked, tenant, .. } = existing.status();
         terminal.confirm(format!(
             "This deletes the subscription {existing} on {}, with {} waiting and {}. {}",
             client.broker().await?.name,
             row.backlog,
             count(*parked, "parked message"),
-            trash::prospect(&client, row.backlog + parked, false).await?
+            trash::prospect(&client, row.backlog + parked, erases).await?
         ))?;
         // Without `force`, the broker keeps messages that came while the question said that there are none.
         let path = Path::new(["topics", existing.topic(), "subscriptions", &row.name]);
         let deleted: Deleted =
             client.call(Method::DELETE, &path.with("force", row.backlog + parked > 0)).await?;
+        if erases {
+            let name = format!("{}/{}", row.topic, row.name);
+            trash::erase_named(
+                &client,
+                &name,
+                |entry| entry.name == name,
+                |entry| entry.namespace == *tenant,
+            )
+            .await?;
+        }
         terminal.show(&deleted, [format!("Deleted {existing}.")])
     }
 }

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use clap::Subcommand;
 use cmq_admin::topics::{FilterType, TopicRow};
+use cmq_admin::trash::TrashEntry;
 use cmq_admin::triage::{Deleted, NewTopic};
 use http::Method;
 
@@ -28,6 +29,9 @@ pub(crate) enum Topic {
     Delete {
         /// Name of the topic
         topic: String,
+        /// Keep nothing in the trash under this name, also not from earlier deletions
+        #[arg(long)]
+        erase: bool,
     },
 }
 
@@ -35,7 +39,7 @@ impl Topic {
     pub(in crate::commands) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         match self {
             Self::Create { topic, routing_keys } => create(target, &topic, routing_keys, terminal).await?,
-            Self::Delete { topic } => delete(target, topic, terminal).await?,
+            Self::Delete { topic, erase } => delete(target, topic, erase, terminal).await?,
         }
         Ok(Outcome::Success)
     }
@@ -48,7 +52,7 @@ async fn create(target: &Target, name: &str, has_routing_keys: bool, terminal: &
     terminal.show(&topic, [format!("Created {}.", topic.name), format!("ARN: {}", topic.arn)])
 }
 
-async fn delete(target: &Target, mut name: String, terminal: &Terminal) -> Result<()> {
+async fn delete(target: &Target, mut name: String, erases: bool, terminal: &Terminal) -> Result<()> {
     let client = target.connect_to_topic(&mut name).await?;
     let path = Path::new(["topics", &name]);
     refuse_declared(&name, client.get::<TopicRow>(&path).await?.declared_by.as_ref())?;
@@ -59,8 +63,14 @@ async fn delete(target: &Target, mut name: String, terminal: &Terminal) -> Resul
         client.broker().await?.name,
         count(all.len() as u64, "subscription"),
         count(messages, "undelivered message"),
-        trash::prospect(&client, messages, false).await?,
+        trash::prospect(&client, messages, erases).await?,
     ))?;
     let deleted: Deleted = client.call(Method::DELETE, &path.with("force", !all.is_empty())).await?;
+    if erases {
+        let is_own = |entry: &TrashEntry| {
+            entry.namespace.is_none() || all.iter().any(|one| one.tenant == entry.namespace)
+        };
+        trash::erase_named(&client, &name, |entry| trash::topic_of(entry) == Some(&name), is_own).await?;
+    }
     terminal.show(&deleted, [format!("Deleted {name}.")])
 }
