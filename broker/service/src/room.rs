@@ -17,7 +17,7 @@ use cmq_replication::NodeId;
 use cmq_replication::driver::Driver;
 use cmq_replication::leadership::pulse::{DiskState, PRESENT_MS};
 use cmq_replication::runtime::Token;
-use cmq_storage::options::{RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES};
+use cmq_storage::options::{RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN};
 use tokio::time::Instant;
 
 use crate::Core;
@@ -35,6 +35,9 @@ const KEPT_IN_HEADROOM: u64 = 64;
 const MESSAGE_OVERHEAD_BYTES: u64 = 64;
 /// Queues times shards in one query. The driver serves requests between two queries.
 const QUEUES_PER_QUERY: usize = 16_384;
+
+// A full member takes sends again once it has its headroom.
+const _: () = assert!((VOLUME_BYTES_MIN - RESERVE_BYTES) / HEADROOMS_IN_VOLUME > RESERVE_HYSTERESIS_BYTES);
 
 /// About what messages take on a volume.
 pub(crate) fn disk_bytes(messages: u64, body_bytes: u64) -> u64 {
@@ -157,10 +160,10 @@ impl History {
             .samples
             .iter()
             .fold((0, 0), |most, (_, capacity, total)| (most.0.max(*capacity), most.1.max(*total)));
-        let reserve = RESERVE_BYTES + if latest.is_full { RESERVE_HYSTERESIS_BYTES } else { 0 };
         let has_lasted = self.present_since.is_some_and(|since| now - since >= SHORTAGE_LASTS);
-        let spare_bytes =
-            i64::try_from(capacity).unwrap_or(i64::MAX).saturating_sub_unsigned(reserve + latest.live_bytes);
+        let spare_bytes = i64::try_from(capacity)
+            .unwrap_or(i64::MAX)
+            .saturating_sub_unsigned(RESERVE_BYTES + latest.live_bytes);
         Member {
             latest,
             volume_bytes: total_bytes.saturating_sub(RESERVE_BYTES),

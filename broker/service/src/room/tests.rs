@@ -73,9 +73,9 @@ fn one_full_member_of_three_evicts_and_two_refuse_sends() {
     let cluster =
         |free: [i64; 3]| Vec::from_iter((1..).zip(free).map(|(node, free)| member(node, free, 0, 300)));
     let mut bench = Bench::after(&cluster([500, 500, -40]));
-    assert_eq!(bench.hold(1, &cluster([500, 500, -40])), [0, 0, 200]);
-    assert_eq!(bench.gauge.latest().free_bytes(), Some(228 * MIB));
-    assert_eq!(bench.hold(60, &cluster([500, -300, -40])), [0, 298, 200]);
+    assert_eq!(bench.hold(1, &cluster([500, 500, -40])), [0, 0, 168]);
+    assert_eq!(bench.gauge.latest().free_bytes(), Some(260 * MIB));
+    assert_eq!(bench.hold(60, &cluster([500, -300, -40])), [0, 298, 168]);
     assert_eq!(bench.gauge.latest().free_bytes(), None);
 }
 
@@ -85,7 +85,7 @@ fn a_member_counts_only_after_it_has_reported_for_a_minute() {
     let mut bench = Bench::after(&[Reading { is_present: false, ..full.clone() }]);
     assert_eq!(bench.gauge.latest().volume_bytes(), 1_024 * MIB);
     assert_eq!(bench.hold(60, std::slice::from_ref(&full)), [0]);
-    assert_eq!(bench.hold(1, std::slice::from_ref(&full)), [200]);
+    assert_eq!(bench.hold(1, std::slice::from_ref(&full)), [168]);
     bench.now += SHORTAGE_LASTS;
     assert_eq!(bench.hold(1, &[full]), [0], "after a pause");
 }
