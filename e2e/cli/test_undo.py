@@ -140,7 +140,9 @@ def test_erasing_a_queue_spares_and_names_that_of_another_namespace(broker):
     broker.cmq("send", "work", "declared")
     broker.cmq("apply", "-f", "-", "--prune", "--yes", stdin=manifest("Queue", "other"))
     fill(broker, "work", "undeclared")
-    assert "keeps 1 message that work had in another namespace" in broker.cmq("purge", "work", "--erase", "--yes").stderr
+    assert (
+        "keeps 1 message that work had in namespace default" in broker.cmq("purge", "work", "--erase", "--yes").stderr
+    )
     assert trash(broker) == [("work", "deleted_queue", 1)]
 
 
@@ -214,6 +216,14 @@ def test_the_retention_in_force_is_shown_until_a_lower_one_ends_it(start):
     broker.cmq("apply", "-f", "-", "--yes", stdin=lowered)
     until(lambda: broker.bodies("work") == [])
     assert "retentionInForceSeconds: 60" in broker.cmq("queues", "work").stdout
+
+
+def test_a_lowered_retention_asks_where_an_old_dead_letter_may_be_out_of_sight(broker):
+    fill(broker, "dead", "one", "two")
+    broker.cmq("queue", "create", "work", "--dead-letter-queue=dead")
+    assert "at least" in broker.error("queue", "change", "dead", "--retention=3600")
+    broker.admin("PATCH", "/queues/dead", {"retentionSeconds": 3600}, status=409)
+    broker.cmq("queue", "change", "dead", "--retention=3600", "--yes")
 
 
 def test_without_a_time_the_trash_keeps_what_it_has_and_takes_nothing_more(broker):

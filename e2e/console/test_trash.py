@@ -80,4 +80,4 @@ def test_a_queue_shows_a_retention_that_an_undo_has_brought(start, console):
     broker.call("PATCH", "queues/orders", retentionSeconds=3600)
     broker.call("POST", f"trash/{broker.call('GET', 'trash')['entries'][0]['id']}/undo")
     console.open(broker, "queues/orders")
-    console.shows("The retention in force is 4")
+    console.shows("The retention in force is up to 4")

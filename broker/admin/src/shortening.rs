@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::MessageCounts;
+use crate::{MessageCounts, QueueDetails};
 
 /// A change that makes a queue keep messages for a shorter time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,5 +50,16 @@ impl fmt::Display for Shortening {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let in_force = self.in_force.map(|seconds| format!(" ({seconds} in force)")).unwrap_or_default();
         write!(f, "lowers {} from {}{in_force} to {}", self.field, self.from, self.to)
+    }
+}
+
+impl QueueDetails {
+    /// Whether it may hold messages that are older than its oldest one in sight, because dead letters and returned messages come in any
+    /// order of age.
+    pub fn may_hide_older_messages(&self, retention_in_force_seconds: u32) -> bool {
+        let MessageCounts { ready, in_flight, delayed, .. } = self.counts;
+        ready + in_flight + delayed > 1
+            && (!self.dead_letter_sources.is_empty()
+                || retention_in_force_seconds > self.attributes.settings.retention_seconds)
     }
 }

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, bail};
 use cmq_admin::QueueDetails;
 use cmq_admin::names::qualify;
+use cmq_admin::topics::SubscriptionStatus;
 use cmq_admin::trash::{Erased, Trash, TrashEntry};
 use http::Method;
 use indicatif::HumanBytes;
@@ -90,6 +91,12 @@ pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Resu
     erase_named(client, &details.name, is_named, is_own).await
 }
 
+/// The same for a subscription.
+pub(crate) async fn erase_subscription(client: &Client, status: &SubscriptionStatus) -> Result<()> {
+    let name = format!("{}/{}", status.row.topic, status.row.name);
+    erase_named(client, &name, |entry| entry.name == name, |entry| entry.namespace == status.tenant).await
+}
+
 /// Erases the entries of a name in each namespace where one of them `is_own`, and tells of those that stay.
 pub(crate) async fn erase_named(
     client: &Client,
@@ -105,10 +112,12 @@ pub(crate) async fn erase_named(
         let (own, others): (Vec<_>, Vec<_>) =
             entries.iter().partition(|entry| namespaces.contains(&&entry.namespace));
         erase(client, &own).await?;
-        if !others.is_empty() {
+        if let Some(other) = others.first() {
             let messages = count(others.iter().map(|entry| entry.messages).sum(), "message");
+            let place =
+                other.namespace.as_ref().map_or("no namespace".into(), |it| format!("namespace {it}"));
             note(format!(
-                "The trash keeps {messages} that {name} had in another namespace; `cmq trash empty {name}` erases them."
+                "The trash keeps {messages} that {name} had in {place}; `cmq trash empty {name}` erases them."
             ));
         }
         anyhow::Ok(())
@@ -138,7 +147,10 @@ pub(crate) async fn prospect(client: &Client, messages: u64, erases: bool) -> Re
             )
         }
         (1.., None) if messages > 0 => {
-            format!("`cmq undo` can bring the messages back for up to {}.", age(undo_seconds * 1_000))
+            format!(
+                "`cmq undo` can bring the messages back for up to {}, while their retention lasts.",
+                age(undo_seconds * 1_000)
+            )
         }
         _ => "It cannot be undone.".into(),
     })

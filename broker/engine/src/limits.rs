@@ -44,7 +44,7 @@ pub const RECORDS_CROWDED: usize = HIDDEN_MAX / 2;
 pub const OUT_MAX: usize = RECORDS_CROWDED / 2;
 /// Messages of a queue on one shard whose receipt handles still work after an undo. They are stored in one row.
 ///
-/// Beyond it: a message is delivered again when its visibility timeout ends.
+/// Beyond it: a message that was in flight is ready at once.
 pub const CARRIED_LEASES_MAX: usize = 120_000;
 /// Messages of a queue on one shard that have state in memory and are not delayed, at which no more are parked. They may stay parked
 /// as long as a backlog lasts, and must not make the shard crowded.

@@ -181,6 +181,8 @@ pub(crate) struct Queue {
     pub(crate) schedules: Schedules,
     ledger: Ledger,
     floor: RetentionFloor,
+    /// Its own retention in seconds, while `attributes` have the longer one of dead copies. Only engine version 5 notes it.
+    own_retention: Option<u32>,
     /// Receives that can be repeated, about the oldest first.
     attempts: VecDeque<Attempt>,
     rewindable: u64,
@@ -230,6 +232,7 @@ impl Queue {
             schedules: Schedules::default(),
             ledger: Ledger::default(),
             floor: RetentionFloor::default(),
+            own_retention: None,
             attempts: VecDeque::new(),
             rewindable: 0,
             stored: 0,

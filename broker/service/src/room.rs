@@ -87,7 +87,7 @@ impl Room {
 
     /// What the trash keeps of a purge or deletion at most. None: it keeps all, because no member is short of space.
     pub(crate) fn trash_bytes_max(&self) -> Option<u64> {
-        let short = self.members.iter().filter(|member| member.trash_room().is_some_and(|bytes| bytes < 0));
+        let short = self.members.iter().filter(|member| member.may_be_short());
         short.map(Member::always_kept_bytes).min()
     }
 }
@@ -110,6 +110,11 @@ impl Member {
     pub(crate) fn trash_limit_bytes(&self) -> u64 {
         let Some(room) = self.trash_room() else { return u64::MAX };
         self.trash_bytes().saturating_add_signed(room).max(self.always_kept_bytes())
+    }
+
+    /// Whether it is short of space, or will be if its latest reading lasts.
+    fn may_be_short(&self) -> bool {
+        self.latest.is_present && self.latest.free_bytes < RESERVE_BYTES + self.headroom_bytes()
     }
 
     /// What is free beyond the headroom.

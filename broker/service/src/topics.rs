@@ -150,7 +150,7 @@ pub(super) struct Shared {
     peer_tallies: matches::PeerTallies,
     /// Set by tests, which need lower ones.
     bounds: OnceLock<bounds::Bounds>,
-    /// Whether abandoned subscriptions took no more copies at the latest measurement.
+    /// Whether abandoned subscriptions had filled the pool at the latest measurement.
     is_pool_full: AtomicBool,
 }
 

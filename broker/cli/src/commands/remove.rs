@@ -76,6 +76,9 @@ impl Purge {
         // The answer does not cover what was parked while the question was open.
         let before_ms = Some(broker.now_ms + 1);
         let purged = self.selection.apply(client, subscription.path("parked/purge"), before_ms).await?.done;
+        if self.erase {
+            trash::erase_subscription(client, status).await?;
+        }
         terminal.show(
             &json!({"topic": status.row.topic, "subscription": status.row.name, "purged": purged}),
             [format!("Purged {} of {subscription}.", count(purged, "parked message"))],

@@ -87,7 +87,12 @@ impl Undo {
         }
         for other in others {
             let (messages, id) = (count(other.messages, "message"), other.id);
-            note(format!("The trash also has {messages} from {}: add --id {id}.", time(other.removed_ms)));
+            // The entries of a restored queue have its new name.
+            let name = if restored && other.queue_id == first.queue_id { &name } else { other.shown_name() };
+            note(format!(
+                "The trash also has {messages} from {}: run `cmq undo {name} --id {id}`.",
+                time(other.removed_ms)
+            ));
         }
         Ok(Outcome::success_if(left == 0))
     }
@@ -140,7 +145,10 @@ fn offer(chosen: &[&TrashEntry], others: &[&TrashEntry]) -> String {
     if others.iter().any(|other| chosen.iter().any(|entry| other.id < entry.id)) {
         let ids = BTreeSet::from_iter(chosen.iter().chain(others).map(|entry| entry.id));
         let ids = Vec::from_iter(ids.iter().map(u64::to_string)).join(",");
-        text += &format!(" To keep the order of each message group, undo them together with --id {ids}.");
+        let is_deleted = chosen.iter().chain(others).any(|entry| entry.kind == TrashKind::DeletedQueue);
+        let first = if is_deleted { "create the queue again if it is missing, and " } else { "" };
+        text +=
+            &format!(" To keep the order of each message group, {first}undo them together with --id {ids}.");
     }
     text
 }

@@ -217,7 +217,7 @@ function warnings({ queue, problems: { problems } }) {
     when(queue.retentionInForceSeconds > queue.attributes.retentionSeconds, () =>
       notice(
         "info",
-        `The retention in force is ${duration(queue.retentionInForceSeconds * 1000)}, because dead letters or an undo have brought messages with a longer one than this queue's ${duration(queue.attributes.retentionSeconds * 1000)}.`,
+        `The retention in force is up to ${duration(queue.retentionInForceSeconds * 1000)}, because dead letters or an undo have brought messages with a longer one than this queue's ${duration(queue.attributes.retentionSeconds * 1000)}.`,
       ),
     ),
     when(queue.asksForEncryption, () =>

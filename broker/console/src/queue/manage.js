@@ -40,10 +40,15 @@ export function openCreate(suggestedName = "") {
  * @param {Broker} broker
  * @param {Queue} queue
  */
-export function openChange(broker, { name, attributes, deadLetter, counts, retentionInForceSeconds }) {
+export function openChange(broker, queue) {
+  const { name, attributes, deadLetter, counts, retentionInForceSeconds, deadLetterSources } = queue;
   let retention = attributes.retentionSeconds;
+  // Dead letters and returned messages come in any order of age, so older ones may be out of sight.
+  const mayHideOlder = backlog(counts) > 1 && (deadLetterSources.length > 0 || retentionInForceSeconds > retention);
   const expires = () =>
-    retention < attributes.retentionSeconds && retention > 0 && retention * 1000 <= (counts.oldestAgeMs ?? 0);
+    retention < attributes.retentionSeconds &&
+    retention > 0 &&
+    (mayHideOlder || retention * 1000 <= (counts.oldestAgeMs ?? 0));
   /** @param {{ target: HTMLInputElement }} event */
   const follow = ({ target }) => {
     if (target.name === "retention") retention = Number(target.value);
@@ -57,7 +62,7 @@ export function openChange(broker, { name, attributes, deadLetter, counts, reten
         ${when(expires(), () => [
           notice(
             "warning",
-            `This drops the messages that are older, for good. The oldest has waited ${duration(counts.oldestAgeMs)}, and ${duration(retentionInForceSeconds * 1000)} are in force.`,
+            `This drops the messages that are older, for good. The oldest has waited ${mayHideOlder ? "at least " : ""}${duration(counts.oldestAgeMs)}, and ${duration(retentionInForceSeconds * 1000)} are in force.`,
           ),
           confirmationField(name),
         ])}`,

@@ -11,5 +11,8 @@ export function prospect({ undoSeconds, undoBytesMax }, mayHaveMessages) {
   if (!undoSeconds || !mayHaveMessages) return html`<p>It cannot be undone.</p>`;
   return typeof undoBytesMax === "number"
     ? html`<p>Disk space is short, so it cannot be undone if the messages take over ${bytes(undoBytesMax)}.</p>`
-    : html`<p>You can bring the messages back from the trash for up to ${duration(undoSeconds * 1000)}.</p>`;
+    : html`<p>
+        You can bring the messages back from the trash for up to ${duration(undoSeconds * 1000)}, while their retention
+        lasts.
+      </p>`;
 }

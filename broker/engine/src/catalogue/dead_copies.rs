@@ -55,12 +55,10 @@ impl Catalogue {
         self.store(QueueEntry { labels, ..QueueEntry::clone(&old) })
     }
 
-    /// Shards take this for a lowered retention, and clear their floors. So the dead-letter queue of a queue keeps its mark, because a dead
-    /// letter may be raising a floor there at this moment.
     pub(super) fn end_dead_copies(&mut self, id: QueueId) -> Applied {
         let old = self.entry(id).cloned().ok_or(CatalogueRefusal::Missing)?;
         let ends_ms = old.dead_copies_marked_ms().map(|at_ms| at_ms.saturating_add(DEAD_COPIES_LEASE_MS));
-        if ends_ms.is_none_or(|ends_ms| self.stamp_ms < ends_ms) || self.sources.contains_key(&id) {
+        if ends_ms.is_none_or(|ends_ms| self.stamp_ms < ends_ms) {
             return Err(CatalogueRefusal::Changed);
         }
         self.store(QueueEntry { labels: old.labels.without_dead_copies(), ..QueueEntry::clone(&old) })

@@ -15,8 +15,7 @@ pub enum CatalogueOperation {
     Trash(TrashCommand),
     /// Makes a queue keep its messages for as long as an outbox does. A declared queue allows that too.
     KeepDeadCopies(QueueId),
-    /// Ends that, unless it was asked for within the last [`DEAD_COPIES_LEASE_MS`](super::DEAD_COPIES_LEASE_MS), or other queues send their
-    /// dead letters there. From engine version 5 on.
+    /// Ends that, unless it was asked for within the last [`DEAD_COPIES_LEASE_MS`](super::DEAD_COPIES_LEASE_MS). From engine version 5 on.
     EndDeadCopies(QueueId),
 }
 

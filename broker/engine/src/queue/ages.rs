@@ -3,7 +3,7 @@
 //! A lane takes the age of its oldest message from its head. That is exact as long as all its messages came by sends.
 
 use super::{Context, Queue};
-use crate::attributes::DeadLetterRule;
+use crate::attributes::{DeadLetterRule, RETENTION_SECONDS};
 use crate::lane::{Lane, Role};
 use crate::ledger::Expiry;
 use crate::message::Slot;
@@ -64,6 +64,18 @@ impl Queue {
                 .filter(|it| !it.has_ended(seconds, context.stamp_ms));
             self.set_floor(floor.unwrap_or_default(), context);
         }
+    }
+
+    /// Clears the floor if the next retention is a lowered one. The end of the retention of dead copies, which is above any that a user
+    /// can set, is not. The tables have to be rebuilt afterwards.
+    pub(super) fn note_retention(&mut self, next: u32) {
+        let is_own = |seconds: u32| seconds <= *RETENTION_SECONDS.end();
+        let own =
+            Some(self.attributes.retention_seconds).filter(|seconds| is_own(*seconds)).or(self.own_retention);
+        if own.is_some_and(|own| next < own) {
+            self.floor = RetentionFloor::default();
+        }
+        self.own_retention = own.filter(|_| !is_own(next));
     }
 
     /// What the engine version makes of a floor in this queue now.

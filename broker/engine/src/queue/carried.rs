@@ -101,18 +101,14 @@ impl Queue {
         }
     }
 
-    /// [`Queue::delete`] for a handle of an earlier epoch.
-    pub(super) fn delete_carried(
-        &mut self,
+    /// [`Queue::deletable`] for a handle of an earlier epoch, with the place of its message.
+    pub(super) fn deletable_carried(
+        &self,
         handle: &DeliveryId,
         stale: StaleHandle,
-        context: &mut Context<'_>,
-    ) -> Deleted {
-        match self.find_carried(handle) {
-            None => Deleted::Gone,
-            Some((_, lease, _)) if !lease.accepts(handle, stale) => Deleted::Stale,
-            Some((place, _, record)) => self.finish_deleted(place, &record, handle, context),
-        }
+    ) -> Result<(Place, Record), Deleted> {
+        let (place, lease, record) = self.find_carried(handle).ok_or(Deleted::Gone)?;
+        if lease.accepts(handle, stale) { Ok((place, record)) } else { Err(Deleted::Stale) }
     }
 
     /// [`Queue::change_visibility`] for a handle of an earlier epoch.

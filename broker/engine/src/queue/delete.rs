@@ -17,7 +17,10 @@ impl Queue {
         context: &mut Context<'_>,
     ) -> Deleted {
         if id.queue.epoch != self.epoch.epoch {
-            return self.delete_carried(id, stale, context);
+            return match self.deletable_carried(id, stale) {
+                Ok((place, record)) => self.finish_deleted(place, &record, id, context),
+                Err(verdict) => verdict,
+            };
         }
         self.with_record(id, context, |queue, context| queue.delete_record(id, stale, context))
     }
@@ -35,7 +38,7 @@ impl Queue {
     }
 
     /// Finishes the message at a place, for the consumer that has `handle`.
-    pub(super) fn finish_deleted(
+    fn finish_deleted(
         &mut self,
         (lane, sequence): (LaneId, u64),
         record: &Record,
@@ -78,7 +81,7 @@ impl Queue {
         stamp_ms: u64,
     ) -> Result<Record, Deleted> {
         if id.queue.epoch != self.epoch.epoch {
-            return Err(Deleted::Gone);
+            return self.deletable_carried(id, stale).map(|(_, record)| record);
         }
         let Some(lane) = self.lanes.get(&id.lane) else {
             return Err(if self.is_lane(id.lane) { Deleted::Gone } else { Deleted::Unknown });

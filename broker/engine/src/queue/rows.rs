@@ -31,6 +31,8 @@ const TRASH_FORMAT: u8 = 7;
 const CARRIED_FORMAT: u8 = 8;
 /// As [`LEDGER_FORMAT`], with a floor that is bounded, which only engine version 5 has.
 const BOUNDED_FLOOR_FORMAT: u8 = 9;
+/// Begins with the own retention of a queue that keeps dead copies, which only engine version 5 notes.
+const OWN_RETENTION_FORMAT: u8 = 10;
 
 /// What an epoch is to its shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +51,9 @@ impl Queue {
         }
         if self.carried.len() > 0 {
             self.carried.encode(out.u8(CARRIED_FORMAT));
+        }
+        if let Some(seconds) = self.own_retention {
+            out.u8(OWN_RETENTION_FORMAT).int(seconds.into());
         }
         if !self.watermarks.is_empty() {
             self.watermarks.encode(out.u8(WATERMARKS_FORMAT));
@@ -86,6 +91,10 @@ impl Queue {
             CARRIED_FORMAT => (CarriedLeases::decode(&mut from)?, from.u8()?),
             format => (CarriedLeases::default(), format),
         };
+        let (own_retention, format) = match format {
+            OWN_RETENTION_FORMAT => (Some(from.int32()?), from.u8()?),
+            format => (None, format),
+        };
         let (watermarks, format) = match format {
             WATERMARKS_FORMAT => (Watermarks::decode(&mut from)?, from.u8()?),
             format => (Watermarks::default(), format),
@@ -113,6 +122,7 @@ impl Queue {
         (queue.redrive, queue.watermarks, queue.schedules) = (redrive, watermarks, schedules);
         (queue.stored_bytes, queue.redrive.unmarked) = (stored_bytes, unmarked);
         (queue.ledger, queue.floor, queue.returns_to, queue.carried) = (ledger, floor, returns_to, carried);
+        queue.own_retention = own_retention;
         if !from.is_empty() {
             queue.attempts = from.list(ATTEMPTS_MAX, Attempt::decode)?.into();
         }

@@ -1,5 +1,6 @@
 //! The beginning of a message's life in a queue: it is sent, or given up by another queue.
 
+use super::carried::Lease;
 use super::{Cause, Context, DELAYED_LANE, Hidden, Move, Queue, priority_lane, relist};
 use crate::attributes::FORMER_MAX_DELAYED;
 use crate::chunk::ChunkKey;
@@ -141,13 +142,13 @@ impl Queue {
             Cause::Undo(hidden) => (message.slot, hidden),
             Cause::RedriveOne | Cause::RedriveAll { .. } => (Slot::new(body, bytes, context.stamp_ms), None),
         };
+        // A lease ends if its consumer could not delete the message any more. No handle of a predecessor reaches this queue.
+        let has_room = self.carried.len() < CARRIED_LEASES_MAX;
+        let may_carry = |lease: Lease| lease.handle.queue.queue == self.epoch.queue && has_room;
+        let hidden = hidden.filter(|hidden| hidden.lease.is_none_or(may_carry));
         let delay_ms = hidden.map_or(0, |hidden| hidden.until_ms - context.stamp_ms);
         let id = self.store(slot, (message.group.as_deref(), message.priority), delay_ms, context);
-        // No handle of a predecessor reaches this queue.
-        if let Some(Hidden { until_ms, lease: Some(lease) }) = hidden
-            && lease.handle.queue.queue == self.epoch.queue
-            && self.carried.len() < CARRIED_LEASES_MAX
-        {
+        if let Some(Hidden { until_ms, lease: Some(lease) }) = hidden {
             self.carry((id, self.lanes[&id].tail - 1), lease, until_ms, context);
         }
         self.settle(id, context);

@@ -8,7 +8,6 @@ use crate::faults::{self, Fault};
 use crate::lane::{Lane, Listing, OptionalStamp, ReadyKey, Role, State};
 use crate::message::{DEFAULT_LANE, LaneId};
 use crate::queue::Context;
-use crate::retention::RetentionFloor;
 use crate::row::RowKey;
 
 impl Queue {
@@ -107,10 +106,8 @@ impl Queue {
         let before = self.ages();
         let has_other_groups = self.attributes.group_max_in_flight != attributes.group_max_in_flight;
         let has_other_backoff = self.attributes.retry_backoff != attributes.retry_backoff;
-        if attributes.retention_seconds < self.attributes.retention_seconds
-            && context.engine.has_bounded_floors()
-        {
-            self.floor = RetentionFloor::default();
+        if context.engine.has_bounded_floors() {
+            self.note_retention(attributes.retention_seconds);
         }
         self.attributes = attributes;
         if has_other_backoff {

@@ -237,10 +237,7 @@ fn the_retention_of_dead_copies_ends_after_its_lease_or_with_a_lowered_retention
         site.0.operate(&keep, stamp_ms).0.unwrap();
     }
     assert_eq!(site.0.operate(&end, 4_999 + DEAD_COPIES_LEASE_MS).0, Err(CatalogueRefusal::Changed));
-    site.ok(Put { dead_letters: Some("dead"), ..create("source") });
-    assert_eq!(site.0.operate(&end, 5_000 + DEAD_COPIES_LEASE_MS).0, Err(CatalogueRefusal::Changed));
-    site.ok(delete("source"));
-    site.0.operate(&end, 0).0.unwrap();
+    site.0.operate(&end, 5_000 + DEAD_COPIES_LEASE_MS).0.unwrap();
     assert!(!site.queue("dead").keeps_dead_copies());
 }
 

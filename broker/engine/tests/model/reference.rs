@@ -184,6 +184,7 @@ struct Queue {
     /// Whether it ever held more than fits in memory, so that stamps of its backlog may not be known.
     was_deep: bool,
     floor: Floor,
+    own_retention_seconds: u32,
     removed: Removed,
 }
 

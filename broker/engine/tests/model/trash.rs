@@ -286,7 +286,7 @@ impl World {
             let leased = messages.iter().enumerate().filter(|(_, it)| it.leased_until_ms > self.now_ms);
             leases.extend(leased.filter_map(|(at, it)| Some((*epoch, at, it.handle?))));
         }
-        leases.retain(|(epoch, _, handle)| epoch.queue == handle.queue.queue && self.is_newest());
+        leases.retain(|_| self.is_newest());
         let Some(&(epoch, at, handle)) = leases.get(nth % leases.len().max(1)) else { return };
         let (is_live, stale) = (self.replica.shard.epoch(epoch.queue) == Some(epoch), StaleHandle::Refuse);
         if let Some(hides_ms) = hides_ms {
@@ -340,7 +340,12 @@ impl World {
         self.model.retain(|epoch, _| live.contains(epoch) || trash.iter().any(|it| it.epoch() == *epoch));
         for entry in &trash {
             if let Some(target) = live.iter().find(|live| Some(live.queue) == entry.returns_to) {
-                let returned = self.take_ready(entry);
+                let mut returned = self.take_ready(entry);
+                // The lease of a predecessor ends.
+                returned
+                    .iter_mut()
+                    .filter(|_| target.queue != entry.queue.id)
+                    .for_each(|it| it.leased_until_ms = 0);
                 self.model.entry(*target).or_default().extend(returned);
             }
         }
@@ -506,4 +511,27 @@ fn a_handle_works_while_its_message_is_on_its_way_back() {
     messages.remove(0);
     messages[0].leased_until_ms = 0;
     assert_eq!(world.receive(NAMES[0], true), 1);
+}
+
+#[test]
+fn a_handle_from_before_an_undo_deletes_and_sends_in_one_step() {
+    let mut world = World::new();
+    world.send(NAMES[0], 0, 1, false);
+    world.receive(NAMES[0], false);
+    let epoch = world.live(NAMES[0]).unwrap();
+    let finished = world.model[&epoch][0].handle.unwrap();
+    [Op::Purge(0), Op::Undo(0), Op::Wait(1)].iter().for_each(|op| world.run(op));
+    let message = NewMessage {
+        bytes: 1,
+        delay_ms: None,
+        group: None,
+        deduplication: None,
+        has_head: false,
+        priority: 0,
+    };
+    let follow =
+        Command::Follow { finished, stale: StaleHandle::Refuse, queue: epoch.queue, message, content: 1 };
+    assert!(matches!(world.apply(follow), Outcome::Sent(_)));
+    let counts = world.replica.shard.counts(epoch.queue).unwrap();
+    assert_eq!((counts.active, counts.delayed), (1, 0));
 }

@@ -84,7 +84,9 @@ fn a_member_counts_only_after_it_has_reported_for_a_minute() {
     let full = member(1, -40, 0, 300);
     let mut bench = Bench::after(&[Reading { is_present: false, ..full.clone() }]);
     assert_eq!(bench.gauge.latest().volume_bytes(), 1_024 * MIB);
+    assert_eq!(bench.gauge.latest().trash_bytes_max(), None);
     assert_eq!(bench.hold(60, std::slice::from_ref(&full)), [0]);
+    assert_eq!(bench.gauge.latest().trash_bytes_max(), Some(2 * MIB), "the question warns at once");
     assert_eq!(bench.hold(1, std::slice::from_ref(&full)), [168]);
     bench.now += SHORTAGE_LASTS;
     assert_eq!(bench.hold(1, &[full]), [0], "after a pause");

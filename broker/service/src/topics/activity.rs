@@ -208,14 +208,24 @@ impl Activity {
         }
     }
 
-    pub(super) fn measured(&self, usage: Usage, allowance: Allowance, now_ms: u64) {
+    pub(super) fn measured(&self, mut usage: Usage, allowance: Allowance, now_ms: u64) {
         let mut state = self.lock();
+        if allowance.is_pool_full && usage.is_abandoned() {
+            usage.offered_bytes = state.usage.offered_bytes;
+        }
         (state.usage, state.allowance) = (usage, allowance);
         let since_ms = state.suspension.local.failure.as_ref().map_or(now_ms, |earlier| earlier.since_ms);
         let suspension = DeliveryFailure { since_ms, cause: 0, error: Box::default() };
         state
             .suspension
             .observe((usage.intake(&allowance) == Intake::Suspended).then_some(suspension), now_ms);
+    }
+
+    /// Adds to [`Usage::offered_bytes`], and returns the sum.
+    pub(super) fn offer(&self, bytes: u64) -> u64 {
+        let usage = &mut self.lock().usage;
+        usage.offered_bytes += bytes;
+        usage.offered_bytes
     }
 
     pub(super) async fn lock_admission(&self) -> tokio::sync::MutexGuard<'_, ()> {

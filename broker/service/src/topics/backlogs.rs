@@ -141,32 +141,39 @@ impl Core {
             // The counters of all brokers add up, so only one of them counts what every ledger shows.
             subscription.activity.follow_expired(expired, self.clock().0, leads);
         }
-        let (bounds, room) = (self.topics.bounds.get().unwrap_or(&Bounds::HIGHEST), self.room.latest());
-        let space = Space { volume_bytes: room.volume_bytes(), free_bytes: room.free_bytes() };
+        let (bounds, space) = self.bounds();
         self.topics.is_pool_full.store(bounds.is_pool_full(space, &all), Ordering::Relaxed);
         let allowances = bounds.allowances(space, &all);
         for ((subscription, usage), allowance) in subscriptions.iter().zip(&all).zip(allowances) {
             consume_budget().await;
-            let (topic, name, intake) =
-                (&subscription.topic_name, &subscription.name, usage.intake(&allowance));
-            match intake {
-                _ if intake == subscription.activity.intake() => {}
+            let (topic, name, before) =
+                (&subscription.topic_name, &subscription.name, subscription.activity.intake());
+            subscription.activity.measured(*usage, allowance, self.clock().0);
+            match subscription.activity.intake() {
+                intake if intake == before => {}
                 Intake::Open => tracing::info!(topic, name, "the backlog has room again"),
                 Intake::Suspended => {
                     tracing::warn!(topic, name, "the backlog is full: the subscription is suspended")
                 }
                 Intake::Refused => tracing::warn!(topic, name, "the backlog is full: publishes are refused"),
             }
-            subscription.activity.measured(*usage, allowance, self.clock().0);
         }
         Ok(())
     }
 
-    /// What a publish does for a subscription. One whose queue has just gone would otherwise add to a full pool until it is measured.
-    pub(super) fn intake(&self, subscription: &Subscription) -> Intake {
+    fn bounds(&self) -> (Bounds, Space) {
+        let room = self.room.latest();
+        let space = Space { volume_bytes: room.volume_bytes(), free_bytes: room.free_bytes() };
+        (*self.topics.bounds.get().unwrap_or(&Bounds::HIGHEST), space)
+    }
+
+    /// What a publish of so many `bytes` does for a subscription. A share of a full pool is too small to wait for the next measurement.
+    pub(super) fn intake(&self, subscription: &Subscription, bytes: impl FnOnce() -> u64) -> Intake {
         let is_pool_full = self.topics.is_pool_full.load(Ordering::Relaxed);
         if is_pool_full && self.usage(subscription, &Backlogs::default()).is_abandoned() {
-            return Intake::Suspended;
+            let ((bounds, space), measured) = (self.bounds(), subscription.activity.intake());
+            let fits = subscription.activity.offer(bytes()) <= bounds.last_share_bytes(space);
+            return if fits { measured } else { Intake::Suspended };
         }
         subscription.activity.intake()
     }
@@ -190,6 +197,7 @@ impl Core {
                 .filter(|_| yields)
                 .map_or(0, |namespace| self.quotas.undeleted_percent(namespace)),
             backlog,
+            offered_bytes: 0,
             parked: backlogs.parked_by(subscription),
             age: backlog.oldest_ms.map(since).unwrap_or_default(),
             failure: self

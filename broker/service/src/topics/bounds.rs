@@ -7,6 +7,7 @@ use crate::types::stored;
 use std::time::Duration;
 
 use cmq_admin::topics::WhenBacklogFull;
+use cmq_engine::limits::SUBSCRIPTIONS_MAX;
 use cmq_engine::shard::Counts;
 
 use super::{BACKLOG_MESSAGES_MAX, DELIVER_WITHIN, FailureCause, OUTBOX_IN_FLIGHT_MAX};
@@ -19,7 +20,7 @@ pub const RETRYING_MAX: u64 = 200_000;
 const POOLS_IN_VOLUME: u64 = 4;
 /// A subscription gets this part of the pool even if older ones have taken the rest.
 const LEAST_PART: u64 = 256;
-/// Abandoned subscriptions get no least part once they hold so many percent of the pool.
+/// Abandoned subscriptions get only their [last share](Bounds::last_share_bytes) once they hold so many percent of the pool.
 const POOL_FULL_PERCENT: u32 = 125;
 /// For how long the hosted service retries an endpoint that has no delivery policy.
 const SNS_RETRIES: Duration = Duration::from_secs(60);
@@ -56,7 +57,12 @@ impl Bounds {
         all.iter().filter(|one| one.is_abandoned()).map(|one| self.counted_bytes(space, one)).sum()
     }
 
-    /// Whether no abandoned subscription takes another copy, however little it holds.
+    /// What each abandoned subscription may hold in a full pool, so that a queue which is missing for a moment misses nothing. All these
+    /// shares together are a quarter of the pool.
+    pub(super) fn last_share_bytes(self, space: Space) -> u64 {
+        self.pool_bytes(space) / 4 / SUBSCRIPTIONS_MAX as u64
+    }
+
     pub(super) fn is_pool_full(self, space: Space, all: &[Usage]) -> bool {
         percent(self.abandoned_bytes(space, all), self.pool_bytes(space)) >= POOL_FULL_PERCENT
     }
@@ -74,6 +80,9 @@ impl Bounds {
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
         let (abandoned, is_pool_full) = (self.abandoned_bytes(space, all), self.is_pool_full(space, all));
         let share = move |one: &Usage| {
+            if one.is_abandoned() && is_pool_full {
+                return self.last_share_bytes(space);
+            }
             // Nothing bounds the parked copies of live subscriptions while the disks have room, so until then they shrink no abandoned one's share.
             let taken = if one.is_abandoned() && pressure_percent < 100 { abandoned } else { all_counted };
             (pool_bytes.saturating_sub(taken - counted(one)) / 2).max(least)
@@ -95,7 +104,7 @@ pub(super) struct Allowance {
     pub(super) messages: u64,
     /// Its share of the pool. None: it is not in the pool, and its quota bounds it.
     pub(super) share_bytes: Option<u64>,
-    is_pool_full: bool,
+    pub(super) is_pool_full: bool,
     /// What the whole pool holds, in percent of the free space.
     pressure_percent: u32,
     /// Whether more of its copies may begin their attempts.
@@ -135,6 +144,8 @@ pub(super) struct Usage {
     pub(super) quota_percent: u32,
     pub(super) backlog: Counts,
     pub(super) parked: Counts,
+    /// What this broker's publishers have had for it since it was abandoned in a full pool, whether it took that or not.
+    pub(super) offered_bytes: u64,
     /// Of the oldest copy in the backlog.
     pub(super) age: Duration,
     /// Why the target does not take copies, and for how long.
@@ -191,12 +202,9 @@ impl Usage {
 
     /// How near the pool is to suspending it. A live subscription keeps its intake beyond its share while the disks have room.
     fn pool_percent(&self, allowance: &Allowance) -> u32 {
-        let of_share = allowance.share_bytes.map_or(0, |share| percent(self.pooled_bytes(), share));
-        match self.is_abandoned() {
-            true if allowance.is_pool_full => of_share.max(100),
-            true => of_share,
-            false => of_share.min(allowance.pressure_percent),
-        }
+        let bytes = self.pooled_bytes().max(self.offered_bytes);
+        let of_share = allowance.share_bytes.map_or(0, |share| percent(bytes, share));
+        if self.is_abandoned() { of_share } else { of_share.min(allowance.pressure_percent) }
     }
 
     /// For how long a push is retried. Where refused copies pile up they are parked early, so that the others still get through.
@@ -282,16 +290,14 @@ mod tests {
     #[test]
     fn any_number_of_newcomers_stays_near_the_pool() {
         let mut all = Vec::new();
-        for _ in 0..2_000 {
+        for _ in 0..400 {
             all.push(left_behind(0));
             while each(&all, Usage::intake).pop() == Some(Intake::Open) {
-                all.last_mut().unwrap().backlog.bytes += 50;
-            }
-            if all.last().is_some_and(|newest| newest.backlog.bytes == 0) {
-                break;
+                let is_full = all.iter().map(Usage::pooled_bytes).sum::<u64>() >= 32_000;
+                all.last_mut().unwrap().backlog.bytes += if is_full { 1 } else { 50 };
             }
         }
-        assert_eq!(all.iter().map(Usage::pooled_bytes).sum::<u64>(), 32_000);
+        assert!((32_000..32_400).contains(&all.iter().map(Usage::pooled_bytes).sum::<u64>()));
         all.push(parked(1));
         assert_eq!(each_with_free(1, &all, Usage::intake).pop(), Some(Intake::Open), "a live subscription");
     }

@@ -57,13 +57,6 @@ impl Core {
     }
 
     async fn needs_mark(&self, queue: &QueueEntry, age_ms: u64) -> Result<bool, OperatorError> {
-        // The end of the mark would clear the floors of a restore, a redrive or an undo.
-        let id = queue.id;
-        let has_floor =
-            self.node.query(move |driver| driver.shard_machines().any(|it| it.retention_floor(id).is_set()));
-        if has_floor.await.map_err(ServiceError::from)? {
-            return Ok(true);
-        }
         if age_ms - DEAD_COPIES_LEASE_MS >= u64::from(queue.attributes_in_force().retention_seconds) * 1_000 {
             return Ok(false);
         }

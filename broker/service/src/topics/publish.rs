@@ -142,7 +142,9 @@ impl Publisher {
     fn admit(&self, routed: &mut [Routed]) -> Option<Vec<(usize, &Subscription)>> {
         let mut missed = Vec::new();
         for subscription in &self.subscriptions {
-            let intake = self.sender.core.intake(subscription);
+            let own = routed.iter().filter(|routed| routed.is_for(subscription));
+            let bytes = || own.map(|routed| routed.original.message.size() as u64).sum();
+            let intake = self.sender.core.intake(subscription, bytes);
             if intake == Intake::Open {
                 continue;
             }

@@ -52,13 +52,17 @@ pub(in crate::admin) async fn change(call: Call) -> Result<Details, ApiError> {
             form,
         ));
     }
-    let queue = describe(&call).await?.base;
+    let Details { base: queue, retention_in_force_seconds, .. } = describe(&call).await?;
     let (oldest_age_ms, is_declared) = (queue.counts.oldest_age_ms, queue.declared_by.is_some());
     let old_retention = queue.attributes.settings.retention_seconds;
+    let may_hide_older = queue.may_hide_older_messages(retention_in_force_seconds);
     let patch = tokio::task::spawn_blocking(move || read_changes(&queue, &changes)).await??;
-    let expires = |seconds| seconds < old_retention && oldest_age_ms >= Some(u64::from(seconds) * 1_000);
+    let expires = |seconds| {
+        seconds < old_retention && (may_hide_older || oldest_age_ms >= Some(u64::from(seconds) * 1_000))
+    };
     if patch.retention_seconds.is_some_and(expires) && !is_declared && !call.query.flag("force") {
-        return Err(needs_force("the queue has messages that are older than this retention"));
+        let has = if may_hide_older { "may have" } else { "has" };
+        return Err(needs_force(&format!("the queue {has} messages that are older than this retention")));
     }
     call.service()?.change_queue(call.path("queue"), patch, Vec::new()).await?;
     describe(&call).await

@@ -140,13 +140,15 @@ async fn change(
 ) -> Result<()> {
     ensure!(*spec != json!({}), "name a setting to change, such as --visibility-timeout; --help lists them");
     let oldest_ms = present.counts.oldest_age_ms.unwrap_or(0);
+    let may_hide_older = in_force.is_some_and(|seconds| present.may_hide_older_messages(seconds));
     let expires = |seconds: &u64| {
-        *seconds < u64::from(present.attributes.settings.retention_seconds)
-            && (1..=oldest_ms / 1_000).contains(seconds)
+        (1..u64::from(present.attributes.settings.retention_seconds)).contains(seconds)
+            && (may_hide_older || *seconds <= oldest_ms / 1_000)
     };
     let expiring = spec["retentionSeconds"].as_u64().filter(expires);
     if let Some(seconds) = expiring {
         let (broker, oldest) = (client.broker().await?.name, age(oldest_ms));
+        let oldest = if may_hide_older { format!("at least {oldest}") } else { oldest };
         let kept = in_force.map(|seconds| format!(", and {seconds}s are in force")).unwrap_or_default();
         terminal.confirm(format!(
             "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old{kept}. It cannot be undone."

@@ -140,7 +140,7 @@ impl Named {
 
     async fn delete(self, target: &Target, erases: bool, terminal: &Terminal) -> Result<()> {
         let (client, existing) = self.connect(target).await?;
-        let SubscriptionStatus { row, parked, tenant, .. } = existing.status();
+        let SubscriptionStatus { row, parked, .. } = existing.status();
         terminal.confirm(format!(
             "This deletes the subscription {existing} on {}, with {} waiting and {}. {}",
             client.broker().await?.name,
@@ -153,14 +153,7 @@ impl Named {
         let deleted: Deleted =
             client.call(Method::DELETE, &path.with("force", row.backlog + parked > 0)).await?;
         if erases {
-            let name = format!("{}/{}", row.topic, row.name);
-            trash::erase_named(
-                &client,
-                &name,
-                |entry| entry.name == name,
-                |entry| entry.namespace == *tenant,
-            )
-            .await?;
+            trash::erase_subscription(&client, existing.status()).await?;
         }
         terminal.show(&deleted, [format!("Deleted {existing}.")])
     }

@@ -228,6 +228,22 @@ fn a_lowered_retention_clears_the_floor() {
 }
 
 #[test]
+fn the_end_of_the_retention_of_dead_copies_keeps_the_floor_unless_it_is_a_lowered_retention() {
+    for (own_days, in_force_days) in [(4, 14), (3, 3)] {
+        let mut world = World::with_ledgers();
+        let dead = world.put_long_lived_source();
+        for days in [4, 28] {
+            world.put(dead, |attributes| attributes.retention_seconds = days * 86_400);
+        }
+        world.send_plain(SOURCE, 1);
+        world.drain(SOURCE, 16);
+        world.checkpoint_and_crash();
+        world.put(dead, |attributes| attributes.retention_seconds = own_days * 86_400);
+        assert_eq!(world.retention_days(dead), in_force_days);
+    }
+}
+
+#[test]
 fn a_floor_ends_in_a_queue_that_is_never_empty_and_shorter_retentions_do_not_renew_it() {
     let mut world = World::with_ledgers();
     let dead = world.put_long_lived_source();

@@ -37,7 +37,11 @@ impl Model {
         }
         let reach_ms = queue.reach_ms();
         let has_other_backoff = queue.attributes.retry_backoff != attributes.retry_backoff;
-        if self.is_version_5 && attributes.retention_seconds < queue.attributes.retention_seconds {
+        // A retention above 15 days is that of dead copies.
+        if queue.attributes.retention_seconds <= 15 * 86_400 {
+            queue.own_retention_seconds = queue.attributes.retention_seconds;
+        }
+        if self.is_version_5 && attributes.retention_seconds < queue.own_retention_seconds {
             queue.floor = super::Floor::default();
         }
         queue.attributes = attributes.clone();

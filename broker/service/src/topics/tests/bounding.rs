@@ -140,17 +140,18 @@ async fn a_queue_gets_its_own_retention_back_when_its_dead_copies_have_gone() {
 }
 
 #[tokio::test]
-async fn a_full_pool_takes_nothing_for_a_subscription_that_was_just_left_behind() {
+async fn a_full_pool_takes_only_a_little_for_a_subscription_that_was_just_left_behind() {
     let (service, node) = start(1, "t").await;
-    set_bounds(&service, ROOMY, 2);
+    set_bounds(&service, ROOMY, 200_000);
     for name in ["first", "second", "third"] {
         subscribe(&service, "t", name, |settings| settings.dialect = Dialect::Sns).await;
     }
-    publish_numbers(&service, "t", 1).await;
+    publish(&service, "t", message(&"x".repeat(100_000))).await.unwrap();
+    service.core.measure_backlogs().await.unwrap();
     subscribe(&service, "t", "newcomer", |settings| settings.dialect = Dialect::Sns).await;
-    publish_numbers(&service, "t", 1).await;
+    publish_numbers(&service, "t", 8).await;
     let shown = whole_status(&service, "t", "newcomer").await;
-    assert_eq!((shown.row.backlog, shown.missed, shown.suspended_since_ms.is_some()), (0, 1, true));
+    assert_eq!((shown.row.backlog, shown.missed, shown.suspended_since_ms.is_some()), (5, 3, true));
     node.end().await;
 }
 
