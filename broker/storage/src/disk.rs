@@ -58,6 +58,8 @@ struct Inner {
     note: Note,
     /// Taken by who moves rows to the tables.
     moving: Mutex<()>,
+    /// Held while waiting for `moving`. A mutex is not fair: without this one, a mover that never rests would keep all others out.
+    next_to_move: Mutex<()>,
     memory: MemoryBudget,
     reclaim: ReclaimPolicy,
     merges_first_below_bytes: u64,
@@ -262,6 +264,7 @@ impl DiskStore {
 
     /// The right to move rows to the tables.
     pub(super) fn moving(&self) -> MutexGuard<'_, ()> {
+        let _next = entered(self.inner.next_to_move.lock());
         entered(self.inner.moving.lock())
     }
 

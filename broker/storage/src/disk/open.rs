@@ -165,6 +165,7 @@ pub(super) fn open(options: &Options, place: Place) -> Result<DiskStore, StoreEr
             note: side_file.note()?,
             side_file: Mutex::new(side_file),
             moving: Mutex::new(()),
+            next_to_move: Mutex::new(()),
             memory: options.memory,
             reclaim: options.reclaim,
             merges_first_below_bytes: options.merges_first_below_bytes,

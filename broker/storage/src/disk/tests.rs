@@ -123,6 +123,27 @@ fn it_conforms_while_rows_move_to_the_tables() {
 }
 
 #[test]
+fn a_mover_that_never_rests_lets_a_waiting_rewrite_in() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = DiskStore::open(&options(dir.path())).unwrap();
+    let had_turn = AtomicU64::new(0);
+    std::thread::scope(|scope| {
+        let (moving, started) = (store.moving(), Instant::now());
+        scope.spawn(|| {
+            let _moving = store.moving();
+            had_turn.store(1, Ordering::Relaxed);
+        });
+        while store.inner.next_to_move.try_lock().is_ok() {
+            assert!(started.elapsed() < Duration::from_secs(20), "nobody is next");
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        drop(moving);
+        let _moving = store.moving();
+        assert_eq!(had_turn.load(Ordering::Relaxed), 1);
+    });
+}
+
+#[test]
 fn a_directory_opens_once() {
     let dir = tempfile::tempdir().unwrap();
     let store = DiskStore::open(&options(dir.path())).unwrap();
