@@ -59,9 +59,14 @@ impl DiskStore {
         free_files.min(free_rows)
     }
 
+    /// Whether the log is so full that the mover hurries. Commits will soon wait for it.
+    pub(super) fn is_mover_behind(&self) -> bool {
+        self.free_part() <= HURRY_FROM_FREE
+    }
+
     /// Makes a file ahead once the log is in use.
-    fn prepare_segment(&self, pace: &mut Pace<'_>) {
-        if self.counters().totals().0 > self.files().segment_bytes() / 4 && !self.is_nearly_full() {
+    pub(super) fn prepare_segment(&self, pace: &mut Pace<'_>) {
+        if self.counters().committed_bytes() > self.files().segment_bytes() / 4 && !self.is_nearly_full() {
             self.files().prepare(pace);
         }
     }
@@ -71,20 +76,34 @@ impl DiskStore {
         self.free_bytes() < NEARLY_FULL_BYTES
     }
 
-    /// Moves everything that was written so far.
-    pub(super) fn move_all(&self) -> Result<(), StoreError> {
-        if self.is_nearly_full() {
-            // The new life then takes an emptied file, and not the room that the moves need.
-            self.move_ended_lives()?;
-        }
-        self.begin_new_life()?;
-        self.move_ended_lives()
+    /// The pace of all work beside the commits. Whoever holds up the mover must hurry when it would.
+    pub(super) fn pace<'a>(&'a self, is_stopping: impl Fn() -> bool + 'a) -> Pace<'a> {
+        let mut seen = self.durable_batch();
+        Pace::new(move || {
+            let has_commits = std::mem::replace(&mut seen, self.durable_batch()) < seen;
+            let activity = match has_commits {
+                _ if is_stopping() => Activity::Stopping,
+                true => Activity::Committing,
+                false => Activity::Idle,
+            };
+            next_step(self.free_part(), self.room(), activity)
+        })
     }
 
-    fn move_ended_lives(&self) -> Result<(), StoreError> {
+    /// Moves everything that was written so far.
+    pub(super) fn flush(&self, pace: &mut Pace<'_>) -> Result<(), StoreError> {
+        if self.is_nearly_full() {
+            // The new life then takes an emptied file, and not the room that the moves need.
+            self.move_ended_lives(pace)?;
+        }
+        self.begin_new_life()?;
+        self.move_ended_lives(pace)
+    }
+
+    fn move_ended_lives(&self, pace: &mut Pace<'_>) -> Result<(), StoreError> {
         let written = self.recent().written_life();
         while self.recent().oldest_life() < written {
-            self.move_oldest(&mut Pace::at_once())?;
+            self.move_oldest(pace)?;
         }
         Ok(())
     }
@@ -95,7 +114,7 @@ impl DiskStore {
         let rows_max = self.rows_max() / ROWS_PER_MOVE_PART;
         self.space().refresh()?;
         let lives = if self.is_nearly_full() {
-            self.files().delete_free()?;
+            self.files().delete_free(0)?;
             1
         } else {
             LIVES_PER_MOVE
@@ -211,19 +230,10 @@ impl Mover {
         let stop = Arc::new(AtomicBool::new(false));
         let is_over = stop.clone();
         let run = move || -> Result<(), StoreError> {
-            let mut seen = store.durable_batch();
-            let mut step = || {
-                let has_commits = std::mem::replace(&mut seen, store.durable_batch()) < seen;
-                let activity = match has_commits {
-                    _ if is_over.load(Ordering::Acquire) => Activity::Stopping,
-                    true => Activity::Committing,
-                    false => Activity::Idle,
-                };
-                next_step(store.free_part(), store.room(), activity)
-            };
+            let pace = || store.pace(|| is_over.load(Ordering::Acquire));
             while !is_over.load(Ordering::Acquire) {
-                if !store.wants_move() || !store.move_oldest(&mut Pace::new(&mut step))? {
-                    store.prepare_segment(&mut Pace::new(&mut step));
+                if !store.wants_move() || !store.move_oldest(&mut pace())? {
+                    store.prepare_segment(&mut pace());
                     std::thread::park_timeout(KEEPER_INTERVAL);
                 }
             }

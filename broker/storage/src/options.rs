@@ -37,7 +37,7 @@ impl Options {
             scrub_interval: None,
         };
         #[cfg(feature = "test-faults")]
-        if std::env::var_os("CMQ_TEST_SMALL_STORE").is_some() {
+        if is_small_store() {
             return usual.small();
         }
         usual
@@ -54,9 +54,9 @@ impl Options {
             short_interval: Duration::ZERO,
             tree_bytes_min: 0,
             dead_percent_min: 1,
-            quiet_bytes_max: MIB / 4,
             tight_below_bytes: below_bytes,
             freed_bytes_min: 1024,
+            ..self.reclaim
         };
         Self { reclaim, merges_first_below_bytes: below_bytes, segment_bytes: MIB / 8, ..self }
     }
@@ -75,11 +75,13 @@ pub struct ReclaimPolicy {
     pub interval: Duration,
     /// The same while the volume is tight.
     pub short_interval: Duration,
-    /// Trees that take less disk than this are left alone, in bytes.
+    /// Unless the volume is tight, so many bytes are not worth extra writes: a smaller tree is left alone, a larger one may keep as many
+    /// dead bytes beside live rows, and the log is not flushed early to free fewer.
     pub tree_bytes_min: u64,
-    /// Of a hundred rows on disk, how many must be dead before a whole tree is compacted: a deleted row or the mark that deletes it.
+    /// Of a hundred bytes of a table, how many must be dead before it is rewritten. While sends are refused, 20 are enough.
     pub dead_percent_min: u64,
-    /// It waits for a time in which no more than this was written, in bytes an interval, unless the volume is tight.
+    /// Has no effect.
+    #[deprecated(note = "space is won back under any load")]
     pub quiet_bytes_max: u64,
     /// The volume is tight if fewer bytes would be free after the tables have grown by half.
     pub tight_below_bytes: u64,
@@ -88,15 +90,16 @@ pub struct ReclaimPolicy {
 }
 
 impl Default for ReclaimPolicy {
+    #[expect(deprecated, reason = "the field needs a value")]
     fn default() -> Self {
         Self {
-            interval: Duration::from_secs(120),
-            short_interval: Duration::from_secs(15),
-            tree_bytes_min: 32 * MIB,
+            interval: Duration::from_secs(10),
+            short_interval: Duration::from_secs(2),
+            tree_bytes_min: 64 * MIB,
             dead_percent_min: 50,
             quiet_bytes_max: 64 * MIB,
             tight_below_bytes: RESERVE_BYTES,
-            freed_bytes_min: MIB,
+            freed_bytes_min: MIB / 16,
         }
     }
 }
@@ -174,6 +177,11 @@ pub(super) const OPEN_FILES_MAX: usize = 512;
 /// Values below this many bytes are copied out of the block that they are read with; others share its memory. Without it a row of
 /// 100 bytes would keep a whole block.
 pub(super) const SHARED_VALUE_BYTES_MIN: usize = 4096;
+
+/// Whether a crash test wants to meet moves, compactions and rewrites all the time.
+pub(super) fn is_small_store() -> bool {
+    cfg!(feature = "test-faults") && std::env::var_os("CMQ_TEST_SMALL_STORE").is_some()
+}
 
 /// A planted fault, by which the crash tests prove that they notice a loss: commits are not synced, and the side file does not tell
 /// that to the next start.

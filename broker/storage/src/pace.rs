@@ -1,4 +1,4 @@
-//! Large files, written without holding up commits.
+//! Large files, written and read without holding up commits.
 //!
 //! A disk does what it is given in order: a commit that comes behind a whole table waits for all of it. So such files go to the disk
 //! in small pieces. That alone is not enough, for then every commit waits for a piece, and calls pile up until the file is whole.
@@ -49,23 +49,36 @@ impl<'a> Pace<'a> {
 
     /// Counts bytes that were appended to a file. Where they end a piece, it may sync the file and pause.
     pub(super) fn wrote(&mut self, file: &File, bytes: usize) -> io::Result<()> {
-        let (began, so_far) = self.piece.take().unwrap_or_else(|| (Instant::now(), 0));
-        if so_far + bytes < PIECE_BYTES {
-            self.piece = Some((began, so_far + bytes));
-            return Ok(());
-        }
-        self.unsynced += so_far + bytes;
+        let Some((began, bytes)) = self.ended_piece(bytes) else { return Ok(()) };
+        self.unsynced += bytes;
         let step = (self.step)();
         if step != Step::Hurry || self.unsynced >= HURRIED_PIECE_BYTES {
             file.sync_data()?;
             self.unsynced = 0;
         } else {
-            start_writing(file, so_far + bytes);
+            start_writing(file, bytes);
         }
-        if let Step::Pause(factor) = step {
-            std::thread::sleep(began.elapsed().mul_f64(factor).min(PAUSE_MAX));
-        }
+        pause(step, began);
         Ok(())
+    }
+
+    /// Counts bytes that were read. Where they end a piece, it may pause.
+    pub(super) fn read(&mut self, bytes: usize) {
+        if let Some((began, _)) = self.ended_piece(bytes) {
+            pause((self.step)(), began);
+        }
+    }
+
+    /// When the piece began that these bytes end, and all its bytes. None: it goes on.
+    fn ended_piece(&mut self, bytes: usize) -> Option<(Instant, usize)> {
+        self.piece.get_or_insert_with(|| (Instant::now(), 0)).1 += bytes;
+        self.piece.take_if(|(_, bytes)| *bytes >= PIECE_BYTES)
+    }
+}
+
+fn pause(step: Step, piece_began: Instant) {
+    if let Step::Pause(factor) = step {
+        std::thread::sleep(piece_began.elapsed().mul_f64(factor).min(PAUSE_MAX));
     }
 }
 

@@ -110,7 +110,6 @@ pub(super) struct Counters {
     bytes: Histogram,
     held_back: AtomicU64,
     forced_compactions: AtomicU64,
-    deletes: AtomicU64,
     moved: AtomicU64,
     scrubs: AtomicU64,
     scrubbed_bytes: AtomicU64,
@@ -124,7 +123,6 @@ impl Counters {
             bytes: Histogram::new(BYTES),
             held_back: AtomicU64::new(0),
             forced_compactions: AtomicU64::new(0),
-            deletes: AtomicU64::new(0),
             moved: AtomicU64::new(0),
             scrubs: AtomicU64::new(0),
             scrubbed_bytes: AtomicU64::new(0),
@@ -137,13 +135,9 @@ impl Counters {
         self.bytes.observe(bytes as u64);
     }
 
-    pub(super) fn deleted(&self, rows: u64) {
-        self.deletes.fetch_add(rows, Ordering::Relaxed);
-    }
-
-    /// Bytes written and rows deleted since the store was opened.
-    pub(super) fn totals(&self) -> (u64, u64) {
-        (self.bytes.sum.load(Ordering::Relaxed), self.deletes.load(Ordering::Relaxed))
+    /// Bytes that were committed since the store was opened.
+    pub(super) fn committed_bytes(&self) -> u64 {
+        self.bytes.sum.load(Ordering::Relaxed)
     }
 
     pub(super) fn moved(&self, rows: usize) {

@@ -31,6 +31,20 @@ pub(super) struct Newest {
     is_below: bool,
 }
 
+/// The delete of a row that the tables may have.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Tombstone {
+    pub(super) key: Key,
+    pub(super) life: u32,
+}
+
+impl Newest {
+    /// This version as a tombstone, if it is one.
+    pub(super) fn tombstone(&self, key: Key) -> Option<Tombstone> {
+        self.value.is_none().then_some(Tombstone { key, life: self.life })
+    }
+}
+
 /// A life, and how many of the rows here are in it.
 #[derive(Debug)]
 struct Life {

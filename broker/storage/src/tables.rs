@@ -3,8 +3,10 @@
 //! Rows come only as sorted runs that the mover writes, so fjall's own journal and memtables stay empty: what is here is synced,
 //! and what is not here yet is still in the log.
 
+pub(super) mod census;
 mod check;
 mod compactor;
+mod liveness;
 mod options;
 pub(super) mod rewrite;
 
@@ -18,7 +20,7 @@ use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, Slice};
 
 use super::files::{io_error, read_error};
-use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN};
+use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN, TABLE_BYTES};
 use super::pace::Pace;
 use super::{PREFIX_BYTES, StoreError, Tree, manifest};
 pub(super) use compactor::Merge;
@@ -30,8 +32,8 @@ pub(super) const ALL_TREES: [Tree; 3] = [Tree::Log, Tree::State, Tree::Meta];
 pub(super) const FJALL_MARKER: &str = "version";
 /// Where fjall has the tables of a tree, each under its number.
 pub(super) const TABLES_DIR: &str = "tables";
-/// Target size of a table of a forced compaction, in bytes: as large as those of the mover, so that it can be rewritten.
-const COMPACTED_TABLE_BYTES: u64 = 32 << 20;
+/// What [`StoreError::Io`] says was tried when a table could not be read.
+pub(super) const READ_A_ROW: &str = "read a row";
 /// Runs of a tree that fjall can list. It stores their number in one byte, unchecked: with more, the tree would not open again.
 const LISTED_RUNS_MAX: usize = u8::MAX as usize;
 /// Runs that may pile up while they cannot be merged. Then the mover waits in any case, and a merge is tried even without room for a
@@ -67,8 +69,6 @@ pub(super) struct TreeFigures {
     pub(super) bytes: u64,
     /// Rows in tables, delete marks included.
     pub(super) rows: u64,
-    /// Marks of deletes in tables. Each hides a row below it.
-    pub(super) delete_marks: u64,
 }
 
 impl Tables {
@@ -191,18 +191,14 @@ impl Tables {
 
     pub(super) fn figures(&self, tree: Tree) -> TreeFigures {
         let keyspace = self.tree(tree);
-        TreeFigures {
-            bytes: keyspace.disk_space(),
-            rows: keyspace.approximate_len() as u64,
-            delete_marks: keyspace.tree.tombstone_count(),
-        }
+        TreeFigures { bytes: keyspace.disk_space(), rows: keyspace.approximate_len() as u64 }
     }
 
     /// Merges all tables of a tree; blocks until it is done. If it fails, what it wrote stays until the next open.
     pub(super) fn compact(&self, tree: Tree) -> Result<(), StoreError> {
         let compacted = self.compactor.exclusively(tree, || {
             *self.state(tree) = FullCompaction::Running;
-            let compacted = self.tree(tree).tree.major_compact(COMPACTED_TABLE_BYTES, KEEP_FROM);
+            let compacted = self.tree(tree).tree.major_compact(TABLE_BYTES, KEEP_FROM);
             *self.state(tree) = if compacted.is_ok() { FullCompaction::Idle } else { FullCompaction::Failed };
             compacted
         });
@@ -270,7 +266,7 @@ impl Tables {
             fjall::Error::Io(error) | fjall::Error::Storage(fjall::LsmError::Io(error))
                 if is_refusal(error) =>
             {
-                read_error("read a row", &self.dir, error)
+                read_error(READ_A_ROW, &self.dir, error)
             }
             error => damaged(
                 &self.dir,

@@ -8,7 +8,7 @@ use super::{DiskStore, entered};
 use crate::log::overlap::Unsynced;
 use crate::log::{Log, Written};
 use crate::options::SYNCS_MAX;
-use crate::{Batch, StoreError, Write};
+use crate::{Batch, StoreError};
 
 /// Parts of all rows of the index that one life may hold: lives are moved as a whole.
 const ROWS_PER_LIFE_PART: usize = 8;
@@ -19,18 +19,15 @@ struct Summary {
     newest: u64,
     batches: usize,
     bytes: usize,
-    deletes: u64,
 }
 
 impl Summary {
     fn of(batches: &[Batch]) -> Option<Self> {
-        let writes = batches.iter().flat_map(|batch| &batch.writes);
         Some(Self {
             started: Instant::now(),
             newest: batches.last()?.number,
             batches: batches.len(),
             bytes: batches.iter().map(Batch::bytes).sum(),
-            deletes: writes.filter(|write| matches!(write, Write::Delete(..))).count() as u64,
         })
     }
 }
@@ -104,7 +101,6 @@ impl DiskStore {
         // Not before: if it fails, the mover must still know all rows of the lives that it ends.
         self.inner.note.write(summary.newest)?;
         self.inner.durable.store(summary.newest, Ordering::Release);
-        self.counters().deleted(summary.deletes);
         self.counters().committed(summary.started.elapsed(), summary.batches, summary.bytes);
         Ok(())
     }

@@ -121,9 +121,12 @@ impl Files {
         state.shrink(self.max)
     }
 
-    /// Gives the room of all free files back to the volume.
-    pub(in super::super) fn delete_free(&self) -> Result<(), StoreError> {
-        self.lock().shrink(0)
+    /// Gives the room of the free files back to the volume, except for `kept` of them.
+    pub(in super::super) fn delete_free(&self, kept: usize) -> Result<(), StoreError> {
+        let mut state = self.lock();
+        state.collect();
+        let in_use = state.all - state.free.len();
+        state.shrink(in_use + kept)
     }
 }
 

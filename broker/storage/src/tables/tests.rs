@@ -56,7 +56,7 @@ fn a_merge_that_meets_a_damaged_block_reports_damage() {
     let dir = tempfile::tempdir().unwrap();
     let tables = Tables::open(dir.path(), 1 << 20).unwrap();
     ingest(&tables, [key(1, 1)], Some(1_000));
-    let path = tables.tree(Tree::Log).path().join(TABLES_DIR).join(tables.list(Tree::Log)[0].0.to_string());
+    let path = tables.tree(Tree::Log).path().join(TABLES_DIR).join(tables.list(Tree::Log)[0].id.to_string());
     let mut bytes = std::fs::read(&path).unwrap();
     bytes[500] ^= 1;
     std::fs::write(&path, bytes).unwrap();

@@ -328,7 +328,7 @@ fn either_slot_is_enough_after_the_files_of_moved_lives_are_gone() {
         store.commit(&[Batch { number: 1, writes: vec![put(1, 10)] }]).unwrap();
         store.move_all().unwrap();
         // As the next move does on a nearly full volume.
-        store.files().delete_free().unwrap();
+        store.files().delete_free(0).unwrap();
         drop(store);
 
         let path = dir.path().join("durable");

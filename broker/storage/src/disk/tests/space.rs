@@ -1,13 +1,12 @@
 use super::*;
 
-/// A drained backlog gives its disk back without a restart.
+/// A drained backlog gives its disk back without a restart, and while other messages pass through.
 #[test]
 fn space_comes_back_while_the_process_runs() {
     let dir = tempfile::tempdir().unwrap();
     let reclaim = ReclaimPolicy {
         interval: Duration::from_millis(300),
         tree_bytes_min: 1 << 20,
-        quiet_bytes_max: 1 << 20,
         ..ReclaimPolicy::default()
     };
     let mut driven = Driven::open(&Options { reclaim, segment_bytes: 1 << 20, ..options(dir.path()) });
@@ -29,12 +28,14 @@ fn space_comes_back_while_the_process_runs() {
         driven.submit((first..last).map(|number| Write::Delete(Tree::Log, key(number))).collect());
     }
     driven.wait();
-    let started = Instant::now();
+    let (started, mut passing) = (Instant::now(), rows..);
     // The tables are gone a moment before it is counted.
-    while tables() > full / 20 || driven.store.pressure().forced_compactions == 0 {
+    while tables() > (1 << 20) + full / 20 || driven.store.pressure().forced_compactions == 0 {
         let figures = driven.store.tree_figures(Tree::Log);
         assert!(started.elapsed() < Duration::from_secs(60), "{figures:?} of {full} bytes");
-        std::thread::sleep(Duration::from_millis(50));
+        let number = passing.next().unwrap();
+        driven.apply(vec![put(number, 500_000), Write::Delete(Tree::Log, key(number))]);
+        std::thread::sleep(Duration::from_millis(5));
     }
     for number in rows - 100..rows {
         assert!(driven.get(Tree::Log, &key(number)).unwrap().is_some());
