@@ -16,7 +16,7 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
@@ -60,6 +60,7 @@ struct Inner {
     moving: Mutex<()>,
     /// Held while waiting for `moving`. A mutex is not fair: without this one, a mover that never rests would keep all others out.
     next_to_move: Mutex<()>,
+    database: PathBuf,
     memory: MemoryBudget,
     reclaim: ReclaimPolicy,
     merges_first_below_bytes: u64,
@@ -215,6 +216,11 @@ impl DiskStore {
 impl DiskStore {
     pub(super) fn tables(&self) -> &Tables {
         &self.inner.tables
+    }
+
+    /// The folder with log and tables.
+    pub(super) fn database(&self) -> &Path {
+        &self.inner.database
     }
 
     pub(super) fn files(&self) -> &Files {

@@ -67,6 +67,7 @@ impl Worker {
         self.store.tables().check_health()?;
         self.store.space().refresh()?;
         self.store.restore_ballast();
+        self.store.files().delete_retired()?;
         self.store.remember(|durable| durable.batch = self.store.durable_batch())?;
         self.reclaimer.tick();
         Ok(())

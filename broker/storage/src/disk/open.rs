@@ -166,6 +166,7 @@ pub(super) fn open(options: &Options, place: Place) -> Result<DiskStore, StoreEr
             side_file: Mutex::new(side_file),
             moving: Mutex::new(()),
             next_to_move: Mutex::new(()),
+            database: database(dir),
             memory: options.memory,
             reclaim: options.reclaim,
             merges_first_below_bytes: options.merges_first_below_bytes,

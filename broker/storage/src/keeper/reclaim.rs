@@ -5,10 +5,12 @@
 //! at the pace of the mover:
 //!
 //! * for space, those in which most bytes are dead (`space`, by the figures of `survey`);
+//! * once a day, all that have a deleted row, so that no deleted body stays for long (`erase`).
 //!
 //! A rewrite keeps a tombstone only while it hides a row of another table. Until then scans must skip deleted rows, so long ones stop at
 //! the end of each table (`Store::scan_part`).
 
+mod erase;
 mod pass;
 mod space;
 mod survey;
@@ -25,6 +27,7 @@ use super::super::disk::DiskStore;
 use super::super::merges::RUNS_MAX;
 use super::super::tables::FullCompaction;
 use super::super::{Room, StoreError, Tree};
+use erase::Eraser;
 use pass::Pass;
 use survey::Survey;
 
@@ -50,11 +53,12 @@ pub(super) struct Reclaimer {
 /// What one pass leaves to the next.
 struct Progress {
     surveys: [Survey; TREES.len()],
+    eraser: Eraser,
 }
 
 impl Progress {
-    fn new(_store: &DiskStore) -> Self {
-        Self { surveys: TREES.map(Survey::new) }
+    fn new(store: &DiskStore) -> Self {
+        Self { surveys: TREES.map(Survey::new), eraser: Eraser::new(store) }
     }
 
     fn pass(&mut self, store: &DiskStore, queue: &Queue) -> Result<(), StoreError> {
@@ -69,7 +73,8 @@ impl Progress {
                 tracing::info!(?tree, freed_bytes, bytes_before, bytes_after, seconds, "won space back");
             }
         }
-        unflushed::shrink_log(&pass)
+        unflushed::shrink_log(&pass)?;
+        self.eraser.go_on(&pass, Instant::now())
     }
 }
 

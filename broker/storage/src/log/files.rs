@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::super::StoreError;
-use super::super::files::io_error;
+use super::super::files::{io_error, sync_dir};
 use super::super::pace::Pace;
 use super::segment::{Segment, SegmentFile};
 
@@ -25,6 +25,10 @@ struct State {
     /// Files in all.
     all: usize,
     next_name: u32,
+    /// Files with a name before this one get no further life.
+    reused_from: PathBuf,
+    /// Those of them that wait to be deleted. They do not count in `all`.
+    retired: Vec<SegmentFile>,
 }
 
 impl Files {
@@ -37,7 +41,8 @@ impl Files {
         free: Vec<SegmentFile>,
         next_name: u32,
     ) -> Self {
-        let state = State { all: used + free.len(), free, ended: Vec::new(), next_name };
+        let (ended, reused_from, retired) = Default::default();
+        let state = State { all: used + free.len(), free, ended, next_name, reused_from, retired };
         Self { dir, segment_bytes, max, state: Mutex::new(state) }
     }
 
@@ -118,7 +123,9 @@ impl Files {
     pub(in super::super) fn end(&self, segments: Vec<Arc<Segment>>) -> Result<(), StoreError> {
         let mut state = self.lock();
         state.ended.extend(segments);
-        state.shrink(self.max)
+        state.shrink(self.max)?;
+        drop(state);
+        self.delete_retired()
     }
 
     /// Gives the room of the free files back to the volume, except for `kept` of them.
@@ -128,6 +135,37 @@ impl Files {
         let in_use = state.all - state.free.len();
         state.shrink(in_use + kept)
     }
+
+    /// No file that is there now gets another life. A life need not fill its file, so only this gets rid of all that earlier ones wrote.
+    pub(in super::super) fn retire_all(&self) -> Result<(), StoreError> {
+        let mut state = self.lock();
+        state.reused_from = self.path(state.next_name);
+        for file in std::mem::take(&mut state.free) {
+            state.give_back(file);
+        }
+        drop(state);
+        self.delete_retired()
+    }
+
+    /// Deletes the retired files whose last reader has let go.
+    pub(in super::super) fn delete_retired(&self) -> Result<(), StoreError> {
+        let retired = {
+            let mut state = self.lock();
+            state.collect();
+            std::mem::take(&mut state.retired)
+        };
+        if retired.is_empty() {
+            return Ok(());
+        }
+        // Without the lock, for the writer may need a file meanwhile.
+        retired.iter().try_for_each(delete)?;
+        sync_dir(&self.dir)
+    }
+}
+
+fn delete(file: &SegmentFile) -> Result<(), StoreError> {
+    std::fs::remove_file(&file.path)
+        .map_err(|error| io_error("remove a segment of the log", &file.path, &error))
 }
 
 impl State {
@@ -137,8 +175,7 @@ impl State {
         while self.all > max
             && let Some(file) = self.free.pop()
         {
-            std::fs::remove_file(&file.path)
-                .map_err(|error| io_error("remove a segment of the log", &file.path, &error))?;
+            delete(&file)?;
             self.all -= 1;
         }
         Ok(())
@@ -148,9 +185,18 @@ impl State {
     fn collect(&mut self) {
         for segment in std::mem::take(&mut self.ended) {
             match Arc::try_unwrap(segment) {
-                Ok(segment) => self.free.push(segment.file),
+                Ok(segment) => self.give_back(segment.file),
                 Err(segment) => self.ended.push(segment),
             }
+        }
+    }
+
+    fn give_back(&mut self, file: SegmentFile) {
+        if file.path < self.reused_from {
+            self.all -= 1;
+            self.retired.push(file);
+        } else {
+            self.free.push(file);
         }
     }
 }

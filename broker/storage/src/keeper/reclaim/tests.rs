@@ -1,5 +1,6 @@
 //! The tests run passes themselves, on a store without threads.
 
+mod erase;
 mod space;
 
 use std::ops::Range;
