@@ -1,5 +1,5 @@
 //! Power fails at any moment: while a frame is written any pages of it may be on disk, and while rows move any of the trees may
-//! have them. What was synced is there afterwards, and nothing that was not written.
+//! have them, and a rewrite may be at any of its steps. What was synced is there afterwards, and nothing that was not written.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -166,6 +166,38 @@ impl World {
         self.go_on(&torn, None)
     }
 
+    /// Power fails while a table is rewritten, unless the tree has no dead rows. Answers how many steps had been done.
+    fn tear_rewrite(mut self) -> (Self, Option<usize>) {
+        let (store, tree) = (self.store.clone(), ALL_TREES[self.random.usize(..2)]);
+        let (tables, mut pace) = (store.tables(), Pace::at_once());
+        let mixed = tables.list(tree).into_iter().filter_map(|table| {
+            let within = tables.within(tree, &table.keys);
+            let census = tables.census(tree, (&table.keys, &within), &[], &mut pace).unwrap()?;
+            (census.dead > 0 && census.live > 0).then_some((table.keys, within))
+        });
+        let Some((keys, within)) = self.random.choice(Vec::from_iter(mixed)) else { return (self, None) };
+        let (before, steps) = (files(self.dir.path()), self.random.usize(..3));
+        let is_done = match steps {
+            2 => tables.rewrite(tree, (&keys, &within), &mut pace),
+            _ => {
+                tables.with_compactions_held(tree, || tables.copy_live_rows(tree, &keys, &within, &mut pace))
+            }
+        };
+        let (is_done, mut torn) = (is_done.unwrap(), files(self.dir.path()));
+        let is_table = |name: &PathBuf| name.parent().is_some_and(|folder| folder.ends_with("tables"));
+        if steps == 0 {
+            // Half of the new table, which no list has yet.
+            torn.retain(|name, _| is_table(name));
+            torn.values_mut().for_each(|bytes| bytes.truncate(bytes.len() / 2));
+            torn.extend(before);
+        } else {
+            // The files of dropped tables are deleted without a sync.
+            torn.extend(before.into_iter().filter(|(name, _)| is_table(name)));
+        }
+        drop(store);
+        (self.go_on(&torn, None), Some(steps).filter(|_| is_done))
+    }
+
     fn check(&self) {
         let (first, last) = (key(0), key(KEYS));
         for tree in ALL_TREES {
@@ -183,17 +215,24 @@ impl World {
     }
 }
 
-fn live(seed: u64, steps: usize) {
+/// Counts in `torn_rewrites` by the steps that they had done.
+fn live(seed: u64, steps: usize, torn_rewrites: &mut [usize; 3]) {
     println!("seed {seed}");
     let random = fastrand::Rng::with_seed(seed);
     let mut world = World::open(tempfile::tempdir().unwrap(), random, 0, Rows::new());
     for _ in 0..steps {
-        match world.random.u8(..40) {
+        match world.random.u8(..44) {
             0 | 1 => world = world.tear_commit(),
             2 => world = world.tear_move(),
             3..6 => _ = world.store.move_oldest(&mut Pace::at_once()).unwrap(),
             6 => world.store.begin_new_life().unwrap(),
             7 => world.check(),
+            8..11 => {
+                let done;
+                (world, done) = world.tear_rewrite();
+                done.into_iter().for_each(|steps| torn_rewrites[steps] += 1);
+            }
+            11 => world.store.files().retire_all().unwrap(),
             _ => world.commit(3 * PAGE),
         }
     }
@@ -202,7 +241,10 @@ fn live(seed: u64, steps: usize) {
 
 #[test]
 fn power_may_fail_at_any_moment() {
+    let mut torn_rewrites = [0; 3];
     for seed in 0..10 {
-        live(seed, 150);
+        live(seed, 150, &mut torn_rewrites);
     }
+    assert!(torn_rewrites.iter().all(|count| *count >= 3), "{torn_rewrites:?}");
+    println!("rewrites that were torn after 0, 1 and 2 steps: {torn_rewrites:?}");
 }
