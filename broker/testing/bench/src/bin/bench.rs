@@ -119,7 +119,7 @@ enum Command {
     Queues,
     /// One part of `queues`, in two minutes: idle CPU and memory of three brokers with many queues
     Idle,
-    /// An hour of everything at a steady depth: disk, memory, handles and p99 must not grow, no message may get lost
+    /// An hour of everything, with a backlog that comes and goes: disk must follow it, nothing may grow, no message may get lost
     Soak(SoakOptions),
     /// A quiet queue beside noise, spread evenly or all on one queue: p99 of its cycles
     Noisy(NoisyOptions),

@@ -1,10 +1,11 @@
-//! A broker that runs for an hour under every kind of load at a steady depth: nothing may grow, and every message must
-//! come out where it should.
+//! A broker that runs for an hour under every kind of load, with a backlog that comes and goes: the disk must follow the live
+//! bytes, nothing may grow, and every message must come out where it should.
 
 mod caller;
 mod chores;
 mod grants;
 mod lanes;
+mod space;
 mod traffic;
 mod trend;
 mod verdict;
@@ -99,7 +100,7 @@ pub async fn measure(bench: &Bench, soak: &Soak) -> Result<[Section; 2]> {
     let mut sections = [verdict::series(&watch, settled), verdict::messages(&world)];
     let [series, _] = &mut sections;
     let text = format!(
-        " {} messages a second of 1,024 bytes for {:.0} minutes, ten kinds of queues and a topic with grants, signed calls.",
+        " {} messages a second, most of 1,024 bytes, for {:.0} minutes, eleven kinds of queues and a topic with grants, signed calls.",
         grouped(soak.rate),
         soak.time.as_secs_f64() / 60.0
     );

@@ -9,11 +9,8 @@ use cmq_harness::ledger::{Held, Place};
 use cmq_harness::session::Session;
 
 use super::grants::Role;
-use super::lanes::TOPIC;
+use super::lanes::{BODY_BYTES, TOPIC};
 use super::world::{Kind, World};
-
-/// Size of a body, in bytes.
-const BODY_BYTES: usize = 1024;
 
 /// Wait after a failed call, so that a broker that is gone is not called in a loop.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -52,7 +49,7 @@ impl Caller {
 
     /// Sends messages to a lane, as a batch if they are several; `since` is when they should have been sent.
     pub(super) async fn send(&mut self, lane: usize, count: usize, delay_s: u64, since: Duration) {
-        let sizes = vec![BODY_BYTES; count];
+        let sizes = vec![self.world.lanes[lane].body_bytes; count];
         let sent = self.session.send(lane, Duration::from_secs(delay_s), &sizes).await;
         self.end(if count == 1 { Kind::Send } else { Kind::BatchSend }, since, sent).await;
     }

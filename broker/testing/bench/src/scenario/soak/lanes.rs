@@ -11,6 +11,14 @@ const WAIT_MAX: Duration = Duration::from_secs(15);
 /// The topic that lanes subscribe to.
 pub(super) const TOPIC: &str = "events";
 
+/// Size of most bodies, in bytes.
+pub(super) const BODY_BYTES: usize = 1024;
+
+/// The time in which the backlog of [`Taking::Outages`] comes and goes.
+pub(super) const OUTAGE_PERIOD: Duration = Duration::from_secs(300);
+/// The first part of it, in which nobody takes anything.
+pub(super) const OUTAGE: Duration = Duration::from_secs(200);
+
 /// How consumers take messages.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Taking {
@@ -28,6 +36,8 @@ pub(super) enum Taking {
         /// Messages left.
         depth: usize,
     },
+    /// They are down for a while, and then take everything as fast as they can.
+    Outages,
     /// Now and then somebody takes one and does not delete it.
     Peeking,
     /// Nobody takes anything from the queue.
@@ -49,6 +59,7 @@ pub(super) struct Lane {
     pub(super) share: f64,
     /// Messages in a send.
     pub(super) batch: usize,
+    pub(super) body_bytes: usize,
     /// Longest delay of a message, in seconds; each gets one of its own.
     pub(super) delay_max: u64,
     pub(super) taking: Taking,
@@ -73,8 +84,9 @@ pub(super) fn lanes() -> Vec<Lane> {
         attributes: &[],
         dead_letter_queue: None,
         subscribes: false,
-        share: 0.15,
+        share: 0.10,
         batch: 1,
+        body_bytes: BODY_BYTES,
         delay_max: 0,
         taking: Taking::Waiting { poll: 5, takers: 4 },
         deletes: true,
@@ -106,6 +118,17 @@ pub(super) fn lanes() -> Vec<Lane> {
             share: 0.20,
             batch: 16,
             taking: standing,
+            rules: unwatched,
+            ..plain.clone()
+        },
+        // At the usual rate its backlog reaches 500 MiB, so most of it goes through the tables.
+        Lane {
+            name: "outages",
+            about: "bodies of 128 KiB; consumers are down for 200 s of every 300",
+            attributes: &[("maxMsgSize", "262144")],
+            share: 0.05,
+            body_bytes: 128 << 10,
+            taking: Taking::Outages,
             rules: unwatched,
             ..plain.clone()
         },

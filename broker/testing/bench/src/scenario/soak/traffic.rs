@@ -8,12 +8,15 @@ use cmq_harness::ledger::Place;
 
 use super::caller::Caller;
 use super::grants::Role;
-use super::lanes::Taking;
+use super::lanes::{OUTAGE, OUTAGE_PERIOD, Taking};
 use super::world::{Kind, Phase, World};
 use crate::load::Schedule;
 
 /// Calls a second that one connection is given: with 20 ms a call it is busy half of the time.
 const CALLS_PER_CONNECTION: f64 = 25.0;
+
+/// Large messages in one receive. More would hold up the other callers, which share the thread.
+const LARGE_BATCH_MESSAGES: usize = 2;
 
 /// How often somebody peeks.
 const PEEK_INTERVAL: Duration = Duration::from_secs(5);
@@ -52,6 +55,9 @@ pub(super) fn start(world: &Rc<World>, lane: usize, rate: f64) {
                 let schedule = Schedule::new(calls * share / takers as f64, seed);
                 tokio::task::spawn_local(take_paced(world.clone(), lane, schedule, depth));
             }
+        }
+        Taking::Outages => {
+            tokio::task::spawn_local(take_between_outages(world.clone(), lane));
         }
         Taking::Peeking => {
             tokio::task::spawn_local(peek(world.clone(), lane));
@@ -132,6 +138,21 @@ async fn take_paced(world: Rc<World>, lane: usize, mut schedule: Schedule, depth
     while world.phase.get() != Phase::Over {
         let held = caller.receive(from, BATCH_MESSAGES_MAX, 1).await;
         caller.delete(from, &held).await;
+    }
+}
+
+/// Takes what is there, except during the outages of the load.
+async fn take_between_outages(world: Rc<World>, lane: usize) {
+    let (mut caller, from) = (Caller::new(&world), (lane, Place::Queue));
+    let begin = world.now();
+    while world.phase.get() != Phase::Over {
+        let is_down = (world.now() - begin).as_secs() % OUTAGE_PERIOD.as_secs() < OUTAGE.as_secs();
+        if is_down && world.phase.get() == Phase::Load {
+            tokio::time::sleep(LOOK_INTERVAL).await;
+        } else {
+            let held = caller.receive(from, LARGE_BATCH_MESSAGES, 1).await;
+            caller.delete(from, &held).await;
+        }
     }
 }
 

@@ -1,12 +1,16 @@
 //! Is a series flat?
 
-/// The median of the slopes between all pairs of points (Theil–Sen): up to 29 % of the points may be anything. 0 when
-/// there are fewer than two.
-pub(super) fn slope(points: &[(f64, f64)]) -> f64 {
+/// The median of the slopes between all pairs of points that lie whole periods apart, within `tolerance` (seasonal Theil–Sen): up to
+/// 29 % of the points may be anything, and what repeats with the period does not count. 0 when there is no such pair.
+pub(super) fn slope(points: &[(f64, f64)], period: f64, tolerance: f64) -> f64 {
+    let is_in_phase =
+        |distance: f64| distance > tolerance && (distance + tolerance) % period <= 2.0 * tolerance;
     let mut slopes: Vec<f64> = points
         .iter()
         .enumerate()
-        .flat_map(|(i, a)| points[i + 1..].iter().map(move |b| (b.1 - a.1) / (b.0 - a.0)))
+        .flat_map(|(i, a)| points[i + 1..].iter().map(move |b| (b.0 - a.0, b.1 - a.1)))
+        .filter(|(distance, _)| is_in_phase(*distance))
+        .map(|(distance, rise)| rise / distance)
         .filter(|slope| slope.is_finite())
         .collect();
     middle(&mut slopes)
@@ -27,7 +31,17 @@ fn middle(values: &mut [f64]) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::median;
+
+    fn slope(points: &[(f64, f64)]) -> f64 {
+        super::slope(points, 30.0, 0.5)
+    }
+
+    #[test]
+    fn what_repeats_with_the_period_has_no_slope() {
+        let points: Vec<(f64, f64)> = (0..90).map(|x| (f64::from(x), f64::from(x % 30 * 1_000))).collect();
+        assert_eq!(slope(&points), 0.0);
+    }
 
     #[test]
     fn a_line_has_its_slope_whatever_a_few_points_do() {
@@ -42,7 +56,7 @@ mod tests {
     #[test]
     fn a_sawtooth_is_flat_and_a_climbing_one_is_not() {
         let saw = |climb: f64| -> Vec<(f64, f64)> {
-            (0..600).map(|x| (f64::from(x), f64::from(x % 40) + climb * f64::from(x))).collect()
+            (0..600).map(|x| (f64::from(x), f64::from(x % 41) + climb * f64::from(x))).collect()
         };
         assert!(slope(&saw(0.0)).abs() < 0.01, "{}", slope(&saw(0.0)));
         assert!((slope(&saw(0.1)) - 0.1).abs() < 0.01, "{}", slope(&saw(0.1)));

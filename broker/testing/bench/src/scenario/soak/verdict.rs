@@ -1,14 +1,15 @@
 //! What the soak asks of the series, and whether they are so.
 //!
 //! The bounds were set before any run. A series passes when its slope over the time after the settling, times an hour,
-//! stays below its bound; a slope is the median of all pairs of looks, so that the saw teeth of flushes and compactions
-//! and a spell of a busy machine do not count, and what grows all the time does.
+//! stays below its bound; a slope is the median of all pairs of looks at the same moment of an outage's period, so that the backlog,
+//! the saw teeth of flushes and compactions and a spell of a busy machine do not count, and what grows all the time does.
 
 use cmq_harness::ledger::Event;
 
-use super::trend;
-use super::watch::Watch;
+use super::lanes::OUTAGE_PERIOD;
+use super::watch::{INTERVAL, Watch};
 use super::world::{Kind, World};
+use super::{space, trend};
 use crate::report::{Bound, Section, grouped, megabytes};
 
 /// Shortest time after the settling over which slopes decide. A shorter run shows them.
@@ -41,7 +42,8 @@ pub(super) fn bounds() -> String {
         "Bounds, each on the median slope (Theil–Sen) after the settling, times one hour: disk below {DISK_PERCENT_MAX} % \
          of its median, resident memory below {RESIDENT_PERCENT_MAX} %, file handles below {HANDLES_MAX}, p99 of {latencies} \
          below {LATENCY_PERCENT_MAX} % of the median (at least {LATENCY_MS_MIN} ms). No failed call, no finding, no message \
-         left."
+         left. {}",
+        space::bound()
     )
 }
 
@@ -49,8 +51,8 @@ pub(super) fn bounds() -> String {
 pub(super) fn series(watch: &Watch, settled_after: f64) -> Section {
     let how = format!(
         "One look every {} s; the first {:.0} minutes are settling. Growth is the median slope of all pairs of looks \
-         (Theil–Sen), for an hour. MB are 10⁶ bytes.",
-        super::watch::INTERVAL.as_secs(),
+         that lie whole periods of the backlog apart (seasonal Theil–Sen), for an hour. MB are 10⁶ bytes.",
+        INTERVAL.as_secs(),
         settled_after / 60.0
     );
     let mut section = Section::new("Series", how, &["", "median", "smallest – largest", "growth an hour"]);
@@ -64,7 +66,8 @@ pub(super) fn series(watch: &Watch, settled_after: f64) -> Section {
         time.last().zip(time.first()).is_some_and(|(last, first)| last.0 - first.0 >= JUDGED_SECONDS);
     let mut add =
         |what: &str, points: &[(f64, f64)], text: &dyn Fn(f64) -> String, gate: Option<(f64, f64)>| {
-            let (median, growth) = (trend::median(points), trend::slope(points) * 3_600.0);
+            let slope = trend::slope(points, OUTAGE_PERIOD.as_secs_f64(), INTERVAL.as_secs_f64() / 2.0);
+            let (median, growth) = (trend::median(points), slope * 3_600.0);
             let least = points.iter().map(|point| point.1).fold(f64::INFINITY, f64::min);
             let most = points.iter().map(|point| point.1).fold(0.0, f64::max);
             let sign = if growth < 0.0 { "−" } else { "+" };
@@ -90,6 +93,7 @@ pub(super) fn series(watch: &Watch, settled_after: f64) -> Section {
     let ms = |value: f64| format!("{value:.2}");
     add("disk, MB", &points("disk_bytes"), &mb, Some((DISK_PERCENT_MAX, 1.0)));
     add("log, MB", &points("log_bytes"), &mb, None);
+    add("live bodies, MB", &points("live_bytes"), &mb, None);
     add("resident memory, MB", &points("resident_bytes"), &mb, Some((RESIDENT_PERCENT_MAX, 1.0)));
     add("file handles", &points("handles"), &whole, Some((HANDLES_MAX, 0.0)));
     add("threads", &points("threads"), &whole, None);
@@ -100,6 +104,11 @@ pub(super) fn series(watch: &Watch, settled_after: f64) -> Section {
         add(&format!("p99 of {}, ms", kind.name()), &p99, &ms, Some((LATENCY_PERCENT_MAX, LATENCY_MS_MIN)));
     }
     add("one fdatasync of the machine, ms", &points("probe_ms"), &ms, None);
+    section.gate(
+        "data folder, % of its bound by the live bytes",
+        space::percent_of_bound(watch),
+        Bound::AtMost(100.0),
+    );
     if !judged {
         section.how.push_str(" The run was too short for slopes to decide.");
     }

@@ -10,16 +10,18 @@ use cmq_harness::error::{Error, Result};
 use cmq_harness::http::{self, Connection};
 use cmq_harness::process::Server;
 
+use super::lanes::Lane;
 use super::world::{Kind, World};
 
 /// Time between two looks.
 pub(super) const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Columns before the depths of the queues.
-const FIXED: [&str; 10] = [
+const FIXED: [&str; 11] = [
     "seconds",
     "disk_bytes",
     "log_bytes",
+    "live_bytes",
     "resident_bytes",
     "handles",
     "threads",
@@ -84,6 +86,7 @@ impl Watch {
             world.now().as_secs_f64(),
             bytes_below(&self.data) as f64,
             sum(&page, "cmq_storage_log_bytes", "").ok_or_else(|| lacks("cmq_storage_log_bytes"))?,
+            live_bytes(world, &page),
             broker.memory()?.resident_bytes as f64,
             broker.handles()? as f64,
             broker.threads()? as f64,
@@ -127,6 +130,15 @@ pub(super) async fn metrics(broker: &Server) -> Result<String> {
 /// All queues whose depth is watched.
 fn queues(world: &World) -> Vec<&'static str> {
     world.lanes.iter().flat_map(|lane| [Some(lane.name), lane.dead_letter_queue]).flatten().collect()
+}
+
+/// Bytes of the bodies in the watched queues.
+fn live_bytes(world: &World, page: &str) -> f64 {
+    let of_lane = |lane: &Lane| {
+        let queues = [Some(lane.name), lane.dead_letter_queue].into_iter().flatten();
+        queues.map(|queue| depth(page, queue)).sum::<f64>() * lane.body_bytes as f64
+    };
+    world.lanes.iter().map(of_lane).sum()
 }
 
 /// Messages of a queue, whatever their state.
