@@ -9,7 +9,7 @@ system has no room at all, opens the full volume again, drains it, and sends aga
 queues, whose space must come back although there is no room to copy the other. It drains volumes that a foreign file has
 nearly filled: while the broker runs, after starts with only the room of the ballast, and after one without it. It lets a sync
 fail in a thin volume whose pool is full. Needs root and a loop device; exits with 3 when this machine has none.
-Takes about three minutes, most of it waiting until space is won back.
+Takes a few minutes.
 """
 
 import argparse
