@@ -16,7 +16,7 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
@@ -58,6 +58,9 @@ struct Inner {
     note: Note,
     /// Taken by who moves rows to the tables.
     moving: Mutex<()>,
+    /// Held while waiting for `moving`. A mutex is not fair: without this one, a mover that never rests would keep all others out.
+    next_to_move: Mutex<()>,
+    database: PathBuf,
     memory: MemoryBudget,
     reclaim: ReclaimPolicy,
     merges_first_below_bytes: u64,
@@ -215,6 +218,11 @@ impl DiskStore {
         &self.inner.tables
     }
 
+    /// The folder with log and tables.
+    pub(super) fn database(&self) -> &Path {
+        &self.inner.database
+    }
+
     pub(super) fn files(&self) -> &Files {
         &self.inner.files
     }
@@ -262,6 +270,7 @@ impl DiskStore {
 
     /// The right to move rows to the tables.
     pub(super) fn moving(&self) -> MutexGuard<'_, ()> {
+        let _next = entered(self.inner.next_to_move.lock());
         entered(self.inner.moving.lock())
     }
 
