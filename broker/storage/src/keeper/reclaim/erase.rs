@@ -4,7 +4,8 @@
 //! flush the WAL into new files ─▶ rewrite each table that has a deleted row ─▶ note when this began, in `db/erased`
 //! ```
 //! A table cannot be rewritten while much that is live lies within its range of keys. That ends when the backlog is consumed, so the next
-//! day's erasure tries again. Only a full compaction can get at such a table before, and that is the last resort: it cannot be paced.
+//! day's erasure tries again. Only a full compaction can get at such a table before, and that is the last resort: it cannot be paced or
+//! stopped, and no runs are merged meanwhile. So it begins only where it will end long before they hold up commits.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -17,9 +18,9 @@ use super::pass::{Pass, unless_damaged};
 use crate::disk::DiskStore;
 use crate::files::{io_error, sync_name};
 use crate::options::{RESERVE_BYTES, is_small_store};
-use crate::tables::FullCompaction;
 use crate::tables::census::Listed;
 use crate::tables::rewrite::KEPT_BYTES_MAX;
+use crate::tables::{FullCompaction, PILED_RUNS_MAX};
 use crate::{StoreError, Tree};
 
 const TARGET: &str = "cmq_storage::keeper::reclaim";
@@ -30,7 +31,7 @@ const TARGET: &str = "cmq_storage::keeper::reclaim";
 const ERASE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// For how long erasures may leave out tables that cannot be rewritten alone.
 ///
-/// Beyond it: all tables of the bodies are compacted, if the volume has room for two copies of them.
+/// Beyond it: all tables of the bodies are compacted, if the volume has room for two copies of them, and the broker writes little enough.
 const ERASE_DEADLINE: Duration = Duration::from_secs(6 * 24 * 3600);
 /// The least time between a start, or an erasure, and the next one. A broker that has just started has other work.
 const ERASE_PAUSE_MIN: Duration = Duration::from_secs(600);
@@ -38,6 +39,10 @@ const ERASE_PAUSE_MIN: Duration = Duration::from_secs(600);
 const BYTES_PER_PASS: u64 = 256 << 20;
 /// Passes in which a merge may replace a table before an erasure has seen it. After them, it counts as left out.
 const OVERTAKEN_PASSES_MAX: u32 = 32;
+/// What a full compaction writes in a second on a slow volume.
+const COMPACTED_BYTES_PER_SECOND: f64 = 25e6;
+/// Files of the WAL that may be expected to fill during a full compaction. Each adds up to two runs, and traffic has peaks.
+const FILES_DURING_COMPACTION_MAX: usize = PILED_RUNS_MAX / 6;
 
 /// When erasures are due.
 #[derive(Clone, Copy, Debug)]
@@ -56,27 +61,40 @@ const SMALL_SCHEDULE: Schedule =
 /// Begins erasures, and takes them a step further in each pass.
 pub(super) struct Eraser {
     schedule: Schedule,
-    /// An empty file. Its modification time is the start of the last erasure that left nothing out, so that restarts delay nothing.
+    /// An empty file. Its modification time is a time before which nothing was deleted that is still there, so that restarts delay nothing.
     mark: PathBuf,
     next: Instant,
     deadline: Instant,
+    /// The start of the last erasure, or of this process.
+    previous: Start,
     running: Option<Erasure>,
 }
 
+#[derive(Clone, Copy)]
+struct Start {
+    at: Instant,
+    time: SystemTime,
+    /// The life of the WAL that was written then.
+    life: u32,
+    /// Rows with a lower sequence number were in the tables after the flush of that erasure. The others were deleted later, if at all.
+    /// None: no erasure began then.
+    seqno: Option<SeqNo>,
+}
+
 struct Erasure {
-    began: (Instant, SystemTime),
-    /// Rows with a lower sequence number were in the tables after its flush.
-    seqno: SeqNo,
+    start: Start,
     /// Tables that need no further look. A merge of tables without deleted rows cannot bring any back.
     seen: HashSet<u64>,
-    leaves_out: bool,
+    /// The oldest deleted row that it has left out.
+    left_out: Option<SeqNo>,
     overtaken_passes: u32,
 }
 
 /// What became of a table.
 enum Outcome {
     Clean,
-    LeftOut,
+    /// With its oldest deleted row.
+    LeftOut(SeqNo),
     Replaced,
 }
 
@@ -93,6 +111,7 @@ impl Eraser {
             mark,
             next,
             deadline: now + schedule.deadline.saturating_sub(age),
+            previous: Start::at(store, now),
             running: None,
         };
         if modified.is_none() {
@@ -112,22 +131,33 @@ impl Eraser {
             self.running = Some(erasure);
             return Ok(());
         }
-        let (began, is_overdue) = (erasure.began.0, now >= self.deadline);
-        if !erasure.leaves_out || is_overdue && compact(pass)? {
+        let (start, began) = (erasure.start, erasure.start.at);
+        let previous = std::mem::replace(&mut self.previous, start);
+        // Under load, another table is left out each day.
+        if previous.seqno.is_some_and(|seqno| erasure.left_out >= Some(seqno)) {
+            self.note_erased(previous);
+        }
+        let (is_overdue, files_per_second) = (now >= self.deadline, start.files_per_second_since(previous));
+        if erasure.left_out.is_none() || is_overdue && compact(pass, files_per_second)? {
             tracing::info!(target: TARGET, seconds = began.elapsed().as_secs_f64(), "erased deleted bodies");
-            self.set_mark(erasure.began.1);
-            self.deadline = began + self.schedule.deadline;
+            self.note_erased(start);
         } else if is_overdue {
             tracing::warn!(
                 target: TARGET,
                 free_bytes = pass.store.free_bytes(),
-                "deleted bodies stay on the volume, because it lacks room or has corrupt tables; see docs/production.md#deleted-messages"
+                "deleted bodies stay on the volume, because it lacks room, is too busy or has corrupt tables; see docs/production.md#deleted-messages"
             );
         }
         let next = began + self.schedule.interval;
         let next = if now < self.deadline { next.min(self.deadline) } else { next };
         self.next = next.max(now + self.schedule.pause_min);
         Ok(())
+    }
+
+    /// Nothing is left that was deleted before this start.
+    fn note_erased(&mut self, start: Start) {
+        self.set_mark(start.time);
+        self.deadline = start.at + self.schedule.deadline;
     }
 
     /// A failure must not end the broker: at worst, the next start has a wrong time for its first erasure.
@@ -141,14 +171,28 @@ impl Eraser {
     }
 }
 
+impl Start {
+    fn at(store: &DiskStore, at: Instant) -> Self {
+        Self { at, time: SystemTime::now(), life: store.recent().written_life(), seqno: None }
+    }
+
+    fn files_per_second_since(self, earlier: Self) -> f64 {
+        f64::from(self.life.saturating_sub(earlier.life)) / (self.at - earlier.at).as_secs_f64().max(1.0)
+    }
+}
+
 impl Erasure {
     fn begin(pass: &Pass<'_>, now: Instant) -> Result<Self, StoreError> {
-        let (store, began) = (pass.store, (now, SystemTime::now()));
+        let (store, start) = (pass.store, Start::at(pass.store, now));
         store.files().retire_all()?;
         store.prepare_segment(&mut pass.pace());
         store.flush(&mut pass.pace())?;
-        let seqno = store.tables().next_seqno();
-        Ok(Self { began, seqno, seen: HashSet::new(), leaves_out: false, overtaken_passes: 0 })
+        let start = Start { seqno: Some(store.tables().next_seqno()), ..start };
+        Ok(Self { start, seen: HashSet::new(), left_out: None, overtaken_passes: 0 })
+    }
+
+    fn leave_out(&mut self, seqno: SeqNo) {
+        self.left_out = self.left_out.into_iter().chain([seqno]).min();
     }
 
     /// Says whether it has seen all tables that the tree had at one moment.
@@ -165,15 +209,17 @@ impl Erasure {
             if read_bytes >= BYTES_PER_PASS || pass.is_over() {
                 return Ok(false);
             }
-            match unless_damaged(self.erase(pass, &table, &mut read_bytes))?.unwrap_or(Outcome::LeftOut) {
+            match unless_damaged(self.erase(pass, &table, &mut read_bytes))?.unwrap_or(Outcome::LeftOut(0)) {
                 Outcome::Clean => {}
-                Outcome::LeftOut => self.leaves_out = true,
+                Outcome::LeftOut(seqno) => self.leave_out(seqno),
                 Outcome::Replaced => is_overtaken = true,
             }
         }
         self.overtaken_passes += u32::from(is_overtaken);
         let gives_up = self.overtaken_passes >= OVERTAKEN_PASSES_MAX;
-        self.leaves_out |= gives_up;
+        if gives_up {
+            self.leave_out(0);
+        }
         Ok(!is_overtaken || gives_up)
     }
 
@@ -196,19 +242,19 @@ impl Erasure {
         let Some(census) = tables.census(Tree::Log, alone, &[], &mut pass.pace())? else {
             return Ok(Outcome::Replaced);
         };
-        if census.oldest_dead.is_none_or(|seqno| seqno >= self.seqno) {
+        let Some(oldest_dead) = census.oldest_dead.filter(|seqno| Some(*seqno) < self.start.seqno) else {
             return Ok(Outcome::Clean);
-        }
+        };
         let group = pass.group(Tree::Log, table);
         if !pass.is_small(&group) || store.space().holds_up_a_merge() {
-            return Ok(Outcome::LeftOut);
+            return Ok(Outcome::LeftOut(oldest_dead));
         }
         // This also meets any damage before a rewrite does, which would leave a file behind each day.
         *read_bytes += group.bytes();
         let census = tables.census(Tree::Log, group.parts(), &[], &mut pass.pace())?;
         let Some(census) = census.filter(|_| group.has(table)) else { return Ok(Outcome::Replaced) };
         if census.live > KEPT_BYTES_MAX || !pass.has_room_for(census.live) {
-            return Ok(Outcome::LeftOut);
+            return Ok(Outcome::LeftOut(oldest_dead));
         }
         let mut turn = pass.turn();
         if !turn.rewrite(Tree::Log, &group, census.live)? {
@@ -221,11 +267,17 @@ impl Erasure {
     }
 }
 
-/// Compacts all tables of the bodies. False: there is no room for it, or it has met damage.
-fn compact(pass: &Pass<'_>) -> Result<bool, StoreError> {
+/// Whether a full compaction of so many bytes ends before the runs that pile up meanwhile hold up commits.
+pub(super) fn ends_in_time(bytes: u64, files_per_second: f64) -> bool {
+    bytes as f64 / COMPACTED_BYTES_PER_SECOND * files_per_second <= FILES_DURING_COMPACTION_MAX as f64
+}
+
+/// Compacts all tables of the bodies. False: there is no room or no time for it, or it has met damage.
+fn compact(pass: &Pass<'_>, files_per_second: f64) -> Result<bool, StoreError> {
     let (store, bytes) = (pass.store, pass.store.tree_figures(Tree::Log).bytes);
     // Twice: what it has written must not make sends wait for what it might write.
     if store.free_bytes() < 2 * bytes + RESERVE_BYTES
+        || !ends_in_time(bytes, files_per_second)
         || store.tables().full_compaction(Tree::Log) == FullCompaction::Failed
         || pass.is_over()
     {

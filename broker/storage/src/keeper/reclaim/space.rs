@@ -92,9 +92,12 @@ pub(super) fn win_back(pass: &Pass<'_>, survey: &mut Survey) -> Result<(), Store
         if ready.iter().chain(&waiting).any(|due: &Due| due.group.has(&table)) {
             continue;
         }
-        let id = table.id;
-        match unless_damaged(sweep.due(table))? {
-            None => sweep.survey.note_damage(id),
+        let (id, due) = (table.id, sweep.due(table));
+        let is_corrupt = matches!(due, Err(StoreError::Damaged { .. }));
+        match unless_damaged(due)? {
+            // A read that has failed may work in the next pass.
+            None if is_corrupt => sweep.survey.note_damage(id),
+            None => {}
             Some(due) => waiting.extend(due),
         }
         let oldest_life = store.recent().oldest_life();

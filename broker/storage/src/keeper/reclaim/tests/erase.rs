@@ -1,6 +1,6 @@
 use std::time::SystemTime;
 
-use super::super::erase::SCHEDULE;
+use super::super::erase::{SCHEDULE, ends_in_time};
 use super::*;
 use crate::options::LAST_RESERVE_BYTES;
 
@@ -93,6 +93,32 @@ fn a_table_that_cannot_be_rewritten_is_compacted_at_the_deadline() {
     fixture.erase_after(SCHEDULE.deadline);
     assert!(!fixture.shows(0));
     assert!((10..30).chain([1_000]).all(|number| fixture.has(number)));
+}
+
+#[test]
+fn tables_that_are_each_left_out_for_a_day_start_no_full_compaction() {
+    let mut fixture = Fixture::new(64 * MIB);
+    for day in 1..9 {
+        let first = 2_000 * u64::from(day);
+        fixture.put([first, first + 1_000], |_| KIB);
+        fixture.flush();
+        fixture.table(first + 10..first + 20, KIB);
+        fixture.table(first + 20..first + 30, KIB);
+        fixture.delete([first]);
+        fixture.erase_after(day * (SCHEDULE.interval + MINUTE));
+        assert!(fixture.shows(first), "day {day}");
+        fixture.store.tables().compact(Tree::Log).unwrap();
+    }
+}
+
+#[test]
+fn a_full_compaction_begins_only_if_it_ends_before_runs_hold_up_commits() {
+    // Tables in GiB, and MiB that are written in a second.
+    let begins = |(gibibytes, rate): (u64, f64)| ends_in_time(gibibytes << 30, rate / 16.0);
+    assert_eq!(
+        [(1, 10.0), (10, 1.0), (300, 0.01), (10, 5.0), (300, 1.0)].map(begins),
+        [true, true, true, false, false]
+    );
 }
 
 #[test]
