@@ -3,7 +3,7 @@
 
 step_cli() {
     test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_old_broker.py \
-        --ignore e2e/cli/test_work.py
+        --ignore e2e/cli/test_room.py --ignore e2e/cli/test_work.py
 }
 
 # `cmq work`, with Amazon's runtime clients for Python and Go.

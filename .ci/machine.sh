@@ -8,6 +8,7 @@ step_machine() {
     try_on_machine "damaged files" e2e/machine/damage.py
     try_on_machine "clock jumps" e2e/machine/clock_jumps.py
     ((TRIED)) || OUTCOME="skipped"
+    test_cli e2e/cli/test_room.py
 }
 
 # try_on_machine WHAT SCRIPT: the script exits with 3 where the machine cannot do it.
