@@ -28,11 +28,10 @@ step_crash() {
     echo "--- power cut under load, with topics"
     "$loop" --broker "$BROKER_PROGRAM" --topics --forget --kills 5
     echo "--- the same while rows move to the tables, and tables are compacted and rewritten"
-    CMQ_LOG=cmq_storage::keeper::reclaim=debug CMQ_TEST_SMALL_STORE=1 \
-        "$loop" --broker target/debug/cmq-broker --forget --kills 8 --dir "$SCRATCH/small"
+    CMQ_TEST_SMALL_STORE=1 "$loop" --broker target/debug/cmq-broker --forget --kills 12 --dir "$SCRATCH/small" | tee "$SCRATCH/small.txt"
     # The number of this file counts the changes to the tables of the bodies.
     compgen -G "$SCRATCH/small/durable/data/db/trees/keyspaces/1/v[1-9][0-9]*" || fail "the loop hardly reached the tables"
-    grep -rq "a rewrite ends.*is_done=true" "$SCRATCH/small/log" || fail "no table was rewritten"
+    grep -q "during a rewrite of tables | [1-9]" "$SCRATCH/small.txt" || fail "no power cut met a rewrite"
     echo "--- power cut while syncs overlap: any of their pages survive"
     CMQ_TEST_SYNC_DELAY_MS=10 "$loop" --broker target/debug/cmq-broker --forget --survival subset --kills 8 --dir "$SCRATCH/overlap"
     grep -rq "overlaps syncs" "$SCRATCH/overlap/log" || fail "no syncs overlapped"

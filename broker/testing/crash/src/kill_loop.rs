@@ -1,6 +1,7 @@
 //! The loop: load, kill, lose what is unsynced, restart, look; at the end, drain and count.
 
 use std::io;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,7 @@ use crate::load::Load;
 use crate::queues;
 use crate::report::{Report, acknowledged};
 use crate::rest;
+use crate::rewrites;
 use crate::topics::Topics;
 use crate::volume::Volume;
 
@@ -22,6 +24,9 @@ use crate::volume::Volume;
 const RECOVERY_KILL_PERCENT: u8 = 35;
 /// Longest wait between the last acknowledgement that is waited for and the kill.
 const KILL_JITTER_MS_MAX: u64 = 40;
+/// With a small store, so many of a hundred kills wait for a rewrite of tables, and then for so long at most.
+const REWRITE_KILL_PERCENT: u8 = 75;
+const REWRITE_JITTER_MS_MAX: u64 = 10;
 const ACKNOWLEDGED_POLL: Duration = Duration::from_millis(2);
 /// A broker that takes longer for the acknowledgements between two kills does not serve.
 const LOAD_WITHIN: Duration = Duration::from_secs(120);
@@ -111,7 +116,12 @@ impl Run<'_> {
     fn spawn(&self) -> io::Result<Server> {
         let ports = self.topic_ports.unwrap_or(Ports::ANY);
         let mut command = self.plan.setup.program.command_at(self.volume.data_dir(), &ports);
-        Server::spawn("broker", &mut command, &self.plan.setup.root.join("log")).map_err(io::Error::other)
+        command.env("CMQ_LOG", rewrites::LOG_FILTER);
+        Server::spawn("broker", &mut command, &self.log()).map_err(io::Error::other)
+    }
+
+    fn log(&self) -> PathBuf {
+        self.plan.setup.root.join("log")
     }
 
     /// Starts the broker and looks whether everything is there. None when it does not come up.
@@ -158,12 +168,18 @@ impl Run<'_> {
             };
         }
         if reason.is_none() {
-            tokio::time::sleep(Duration::from_millis(self.random.u64(0..=KILL_JITTER_MS_MAX))).await;
+            let mut jitter_ms_max = KILL_JITTER_MS_MAX;
+            if rewrites::are_frequent() && self.random.u8(0..100) < REWRITE_KILL_PERCENT {
+                rewrites::wait_for_one(&self.log()).await;
+                jitter_ms_max = REWRITE_JITTER_MS_MAX;
+            }
+            tokio::time::sleep(Duration::from_millis(self.random.u64(0..=jitter_ms_max))).await;
             reason = broker.ended().map(|status| format!("ended with {status} under load"));
         }
         self.load.close();
         let forgotten = self.kill(&mut broker).await?;
         tasks.join_all().await;
+        self.report.rewrite_kills += u32::from(rewrites::is_under_way(&self.log()));
         self.report.killed(acknowledged(&self.book) - before, forgotten);
         if let Some(reason) = &reason {
             self.not_serving(&broker, reason);

@@ -13,5 +13,6 @@ mod load;
 mod queues;
 pub mod report;
 mod rest;
+mod rewrites;
 mod topics;
 pub mod volume;

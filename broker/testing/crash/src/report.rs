@@ -32,6 +32,7 @@ pub(crate) struct Summary {
 pub struct Report {
     pub(crate) summary: Summary,
     kills: u32,
+    pub(crate) rewrite_kills: u32,
     acknowledged: u64,
     acknowledged_least: Option<u64>,
     power_cuts: u32,
@@ -159,6 +160,7 @@ impl fmt::Display for Report {
         writeln!(f, "| power cuts | {} |", self.power_cuts)?;
         writeln!(f, "| unsynced bytes lost, changes of names undone | {bytes}, {names} |")?;
         writeln!(f, "| kills under load | {} |", self.kills)?;
+        writeln!(f, "| of these during a rewrite of tables | {} |", self.rewrite_kills)?;
         write!(f, "{}", self.summary)
     }
 }
