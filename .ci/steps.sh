@@ -1,11 +1,11 @@
 # Runs steps, each a function `step_NAME`, and says how long each took.
 
-SUMMARY=()
 CURRENT=""
 # How the current step went: "ok", "in part" or "skipped".
 OUTCOME=""
-SKIPPED=""
 MAY_SKIP=yes
+KEEP_GOING=""
+FAILED=()
 SCRATCH="$(mktemp -d)"
 # Processes that a step leaves running if it fails.
 LEFT_RUNNING=()
@@ -15,30 +15,60 @@ TAKE_DOWN=()
 AHEAD=""
 CALLED_AHEAD=()
 
-# run_steps ALL... -- [WANTED...]: a function `after_NAME`, if there is one, is called when that step has passed.
+# run_steps ALL... -- [WANTED...]: a function `after_NAME`, if there is one, is called when that step has ended.
 run_steps() {
-    local all=() name started
+    local all=() name code
     while [[ $1 != -- ]]; do
         all+=("$1")
         shift
     done
     shift
     for name in "$@"; do
-        [[ " ${all[*]} " == *" $name "* ]] || { echo "no step $name; there are: ${all[*]}" >&2; exit 2; }
+        [[ " ${all[*]} " == *" $name "* ]] || { echo "no step $name; see .ci/run --list" >&2; exit 2; }
     done
     trap finish EXIT
-    # Functions called in a condition run without `set -e`: steps must stay plain commands.
+    : >"$SCRATCH/summary"
     for name in "${all[@]}"; do
         if (($#)) && [[ " $* " != *" $name "* ]]; then continue; fi
-        CURRENT="$name"
-        OUTCOME="ok"
-        started=$SECONDS
         echo "::: $name"
-        if [[ " ${CALLED_AHEAD[*]} " == *" step_$name "* ]]; then collect "step_$name"; else "step_$name"; fi
-        SUMMARY+=("$(printf '%-14s %-8s%5d s' "$name" "$OUTCOME" $((SECONDS - started)))")
-        CURRENT=""
+        # In a condition, the step would run without `set -e`.
+        set +e
+        run_step "$name"
+        code=$?
+        set -e
+        if ((code)); then
+            FAILED+=("$name")
+            [[ -n $KEEP_GOING ]] || break
+        fi
         if declare -F "after_$name" >/dev/null; then "after_$name"; fi
     done
+    ((${#FAILED[@]} == 0)) || exit 1
+}
+
+# A step has a shell of its own, so that neither its variables nor its failure reach the next one.
+run_step() (
+    set -e
+    CURRENT=$1
+    OUTCOME="ok"
+    SECONDS=0
+    trap end_step EXIT
+    if [[ " ${CALLED_AHEAD[*]} " == *" step_$1 "* ]]; then collect "step_$1"; else "step_$1"; fi
+)
+
+end_step() {
+    local code=$? process
+    for process in "${LEFT_RUNNING[@]}"; do
+        kill -9 -- "$process" 2>/dev/null || true
+    done
+    ((${#TAKE_DOWN[@]} == 0)) || "${TAKE_DOWN[@]}" || true
+    ((code == 0)) || OUTCOME="FAILED"
+    printf '%-14s %-8s%5d s\n' "$CURRENT" "$OUTCOME" "$SECONDS" >>"$SCRATCH/summary"
+    exit "$code"
+}
+
+# Makes a run go on after a failed step, and fail at its end.
+keep_going() {
+    KEEP_GOING=yes
 }
 
 # work_ahead FUNCTION...: calls them one after the other in the background, with the CPU time that nothing else wants. A step among them
@@ -71,14 +101,13 @@ collect() {
 # What a step leaves out on this machine, and why.
 leave_out() {
     OUTCOME="in part"
-    SUMMARY+=("$(printf '%-14s NOT tried: %s' "$CURRENT" "$*")")
+    printf '%-14s NOT tried: %s\n' "$CURRENT" "$*" >>"$SCRATCH/summary"
 }
 
 # A step that can do nothing on this machine says why, and returns.
 skip() {
     leave_out "$*"
     OUTCOME="skipped"
-    SKIPPED=yes
 }
 
 # Makes a run with a skipped step fail, after the other steps have run.
@@ -87,23 +116,17 @@ forbid_skips() {
 }
 
 finish() {
-    local code=$? process
-    # Once it has ended, its number may be that of another program.
-    grep -qx "$AHEAD" <<<"$(jobs -rp)" || AHEAD=""
-    for process in "${LEFT_RUNNING[@]}" ${AHEAD:+"-$AHEAD"}; do
-        kill -9 -- "$process" 2>/dev/null || true
-    done
-    ((${#TAKE_DOWN[@]} == 0)) || "${TAKE_DOWN[@]}" || true
-    rm -rf "$SCRATCH"
-    if [[ -n $CURRENT ]]; then
-        SUMMARY+=("$(printf '%-14s FAILED' "$CURRENT")")
-    fi
-    if [[ -n $SKIPPED && -z $MAY_SKIP ]]; then
-        SUMMARY+=("FAILED: this run may skip no step")
+    local code=$?
+    # Once the background work has ended, its number may be that of another program.
+    if [[ -n $AHEAD ]] && grep -qx "$AHEAD" <<<"$(jobs -rp)"; then kill -9 -- "-$AHEAD" 2>/dev/null || true; fi
+    echo ":::"
+    cat "$SCRATCH/summary"
+    ((${#FAILED[@]} == 0)) || echo "FAILED: ${FAILED[*]}"
+    if [[ -z $MAY_SKIP ]] && grep -qE '^\w+ +skipped ' "$SCRATCH/summary"; then
+        echo "FAILED: this run may skip no step"
         ((code)) || code=1
     fi
-    echo ":::"
-    printf '%s\n' "${SUMMARY[@]}"
+    rm -rf "$SCRATCH"
     echo "$((SECONDS / 60)) min $((SECONDS % 60)) s on $(nproc) cores"
     exit "$code"
 }
