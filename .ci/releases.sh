@@ -15,8 +15,10 @@ extract_release() {
 }
 
 # need_release COMMIT: leaves the sources in target/releases/COMMIT/source, and debug programs beside them.
+# The programs never change, so they are also kept outside ./target, which is often removed.
 need_release() (
-    local folder="$PWD/target/releases/$1" programs=(cmq-broker cmq-operator)
+    local folder="$PWD/target/releases/$1" programs=(cmq-broker cmq-operator) cache
+    cache="${XDG_CACHE_HOME:-$HOME/.cache}/cmq/$1-$(rustc -vV | cksum | cut -d ' ' -f 1)"
     # With the features of a test build, the dependencies are compiled already. The simulator would add its planted faults.
     local selection=(--workspace --exclude cmq-sim --exclude cmq-fuzz --examples)
     if [[ $1 == "$FORMAT_1_RELEASE" ]]; then
@@ -28,9 +30,14 @@ need_release() (
     flock 9
     [[ ! -e $folder/built ]] || return 0
     extract_release "$1" "$folder/source"
-    CARGO_BUILD_BUILD_DIR="$PWD/target" cargo build --locked --quiet --manifest-path "$folder/source/Cargo.toml" \
-        --target-dir "$folder/target" "${selection[@]}" "${programs[@]/#/--bin=}"
-    cp "${programs[@]/#/$folder/target/debug/}" "$folder"
+    if [[ ! -e $cache/built ]]; then
+        CARGO_BUILD_BUILD_DIR="$PWD/target" cargo build --locked --quiet --manifest-path "$folder/source/Cargo.toml" \
+            --target-dir "$folder/target" "${selection[@]}" "${programs[@]/#/--bin=}"
+        mkdir -p "$cache"
+        cp "${programs[@]/#/$folder/target/debug/}" "$cache"
+        touch "$cache/built"
+    fi
+    cp "${programs[@]/#/$cache/}" "$folder"
     touch "$folder/built"
 )
 

@@ -22,6 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: Swatinem/rust-cache@v2
       # The chart's golden files are those of this version.
       - uses: azure/setup-helm@v4
         with:
@@ -40,6 +41,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: Swatinem/rust-cache@v2
       - uses: azure/setup-helm@v4
         with:
           version: v4.3.0
@@ -70,6 +72,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - uses: Swatinem/rust-cache@v2
       - run: brew install protobuf
       - run: cargo build --locked -p cmq-broker -p cmq-operator -p cmq-cli
       - name: Send a message

@@ -13,8 +13,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-use cmq_engine::head::BESIDE_BYTES_MAX;
-use cmq_engine::limits::RECEIVE_BYTES_MAX;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -22,8 +20,11 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 const BYTES_PER_BYTE: usize = 7;
 /// What an answer of 16 messages has besides their bodies, with room to spare.
 const FIELDS_BYTES: usize = 8 << 10;
-/// The least memory for answers with which every message can be received: a head also has lengths.
-pub const ANSWERS_BYTES_MIN: usize = answer_bytes(RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
+/// The most that one receive hands out: 1 MiB of bodies, and a head with its lengths.
+// The number follows from the engine's limits, which `cmq-service` asserts. A dependency would rebuild this crate with each edit of the engine.
+pub const RECEIVED_BYTES_MAX: usize = (1 << 20) + (8 << 10);
+/// The least memory for answers with which every message can be received.
+pub const ANSWERS_BYTES_MIN: usize = answer_bytes(RECEIVED_BYTES_MAX);
 /// Pause before a receive without memory looks for some again.
 const PAUSE: Duration = Duration::from_millis(10);
 /// The same while it has precedence, for which the others wait.
@@ -194,7 +195,7 @@ mod tests {
         tokio::select! {
             biased;
             () = small_receives => {}
-            served = timeout(PRECEDENCE_MAX, large.wait_for(RECEIVE_BYTES_MAX as usize)) => served.unwrap(),
+            served = timeout(PRECEDENCE_MAX, large.wait_for(1 << 20)) => served.unwrap(),
         }
     }
 
@@ -205,7 +206,7 @@ mod tests {
         assert!(memory.take(ANSWERS_BYTES_MIN / 2), "an answer that is not read");
         let mut large = tokio::task::JoinSet::new();
         for mut share in std::iter::repeat_with(share).take(20) {
-            large.spawn(async move { share.wait_for(RECEIVE_BYTES_MAX as usize).await });
+            large.spawn(async move { share.wait_for(1 << 20).await });
         }
         let mut refused = 0;
         for _ in 0..1_000 {

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::Duration;
 
-use cmq_base::answers::AnswerShare;
+use cmq_base::answers::{AnswerShare, RECEIVED_BYTES_MAX};
 use cmq_engine::attributes::{DelayError, QueueKind};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
-use cmq_engine::head::MessageHead;
+use cmq_engine::head::{BESIDE_BYTES_MAX, MessageHead};
+use cmq_engine::limits::RECEIVE_BYTES_MAX;
 use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::{Deleted, Refusal, VisibilityChange};
 use cmq_replication::{GroupId, Receive, Received, Reply, Request};
@@ -21,6 +22,8 @@ use super::trace::Consuming;
 use super::types::causes::MEMORY_FULL;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use super::{Core, Service, failure};
+
+const _: () = assert!(RECEIVED_BYTES_MAX == RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
 
 /// A delivery with its new visibility timeout in milliseconds, or with None for a delete.
 type Named = (DeliveryId, Option<u64>);

@@ -7,7 +7,6 @@ use anyhow::{Context, Result, bail, ensure};
 use cmq_base::filter_policy::Policy;
 use cmq_crds::bounds::{self, Bounds};
 use cmq_crds::{GROUP, VERSION};
-use cmq_engine::limits::LABELS_BYTES_MAX;
 use http::Uri;
 use serde_json::{Value, json};
 
@@ -16,6 +15,11 @@ use super::names::{Identity, Names};
 use super::source::{self, Topic};
 use crate::aws::Attributes;
 use crate::aws::sns::Subscription;
+
+/// The engine's limit on the labels of one object. A test compares the two, so that `cmq` is not rebuilt with each edit of the engine.
+const LABELS_BYTES_MAX: usize = 48 << 10;
+#[cfg(test)]
+const _: () = assert!(LABELS_BYTES_MAX == cmq_engine::limits::LABELS_BYTES_MAX);
 
 /// A numeric attribute, its field, and what the field allows.
 type Number = (&'static str, &'static str, Bounds<i32>);
