@@ -31,6 +31,7 @@ use crate::attributes::{
 };
 use crate::faults::{self, Fault};
 use crate::limits::{HOME_SLOTS, LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX, QUEUES_MAX};
+use crate::meaning::split_note;
 use crate::message::QueueEpoch;
 use crate::outcome::Digest;
 use crate::row::{Dirty, RowKey};
@@ -234,13 +235,13 @@ pub struct Catalogue {
 
 /// Which queues the sender of a command reaches.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Caller<'a> {
+enum Reach<'a> {
     Any,
     /// Only those of some namespaces. It may give a [note](CatalogueCommand::with_note).
     Owner(Option<&'a str>),
 }
 
-impl<'a> Caller<'a> {
+impl<'a> Reach<'a> {
     fn note(self) -> Option<&'a str> {
         if let Self::Owner(note) = self { note } else { None }
     }
@@ -253,7 +254,7 @@ impl Catalogue {
         command: &CatalogueCommand,
         stamp_ms: u64,
     ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
-        self.step(stamp_ms, |catalogue| catalogue.carry_out(command, Caller::Any))
+        self.step(stamp_ms, |catalogue| catalogue.carry_out(command, Reach::Any))
     }
 
     /// Makes a change at a stamp, and adds its outcome to the hash.
@@ -275,7 +276,7 @@ impl Catalogue {
         (outcome, event)
     }
 
-    fn carry_out(&mut self, command: &CatalogueCommand, caller: Caller<'_>) -> Applied {
+    fn carry_out(&mut self, command: &CatalogueCommand, reach: Reach<'_>) -> Applied {
         if [command.queue(), command.target()].into_iter().flatten().any(|name| self.is_hidden(name)) {
             return Err(CatalogueRefusal::Missing);
         }
@@ -299,9 +300,7 @@ impl Catalogue {
                 {
                     return Err(CatalogueRefusal::Changed);
                 }
-                if self.engine.number >= TOPICS_ENGINE_VERSION && command.only_replaces_policy()
-                    || self.engine.has_declared_annotations() && command.only_annotates()
-                {
+                if command.is_relabelling(&self.engine) {
                     return self.relabel(name, labels);
                 }
                 self.patch(name, patch, labels, *sources_max)
@@ -310,20 +309,19 @@ impl Catalogue {
             CatalogueCommand::Purge { name, wait_ms } => self.purge(name, *wait_ms),
             CatalogueCommand::Rewind { name, start_ms } => self.rewind(name, *start_ms),
             CatalogueCommand::Redrive { name, target, rate, shards, ended } => {
-                self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref(), caller)
+                self.redrive(name, target.as_deref(), (*rate, *shards), ended.as_ref(), reach)
             }
-            CatalogueCommand::StopRedrive { name, number } => self.stop_redrive(name, *number, caller.note()),
+            CatalogueCommand::StopRedrive { name, number } => self.stop_redrive(name, *number, reach.note()),
             CatalogueCommand::Withdraw { name, owner, revision } => self.withdraw(name, owner, *revision),
             CatalogueCommand::Raise(version) => self.raise(version),
             CatalogueCommand::DeleteClosed { name, revision } => self.delete_closed(name, *revision),
             CatalogueCommand::IfOwned { owners, command } => {
-                let (owners, note) =
-                    if self.engine.has_tenants() { command::split_note(owners) } else { (&owners[..], None) };
+                let (owners, note) = split_note(owners, &self.engine);
                 let holds = owners.iter().all(|(name, namespace)| {
                     self.queues.get(name).is_some_and(|entry| entry.namespace() == Some(namespace))
                 });
                 if holds {
-                    self.carry_out(command, Caller::Owner(note))
+                    self.carry_out(command, Reach::Owner(note))
                 } else {
                     Err(CatalogueRefusal::Missing)
                 }

@@ -3,9 +3,10 @@
 //! No I/O, no clock, no randomness, no async: time and random bytes come in with the command. A [`shard::Shard`] holds the
 //! messages of all queues of a Broker on one shard, the [`catalogue::Catalogue`] says which queues exist.
 //!
-//! Start at [`shard::Shard::apply`], then `queue.rs` and `lane.rs`. No command walks over all messages or all queues: long work goes in
-//! bounded steps. The exception is a change of retention, time to live, rewind time, back-off or the limit of groups, which visits what
-//! one queue has in memory.
+//! Start at `meaning.rs`, which lists what a shard does. Go on with [`shard::Shard::apply`], `queue.rs` and `lane.rs`.
+//!
+//! No command walks over all messages or all queues: long work goes in bounded steps. The exception is a change of retention, time to live,
+//! rewind time, back-off or the limit of groups, which visits what one queue has in memory.
 
 pub mod attributes;
 pub mod browse;
@@ -22,6 +23,7 @@ mod lane;
 pub mod ledger;
 pub mod limits;
 mod maps;
+mod meaning;
 pub mod memory;
 pub mod message;
 pub mod outcome;

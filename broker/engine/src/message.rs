@@ -198,15 +198,8 @@ pub struct DeliveryId {
 }
 
 impl DeliveryId {
-    /// Names the message for a [`crate::command::Command::Remove`] that spares it unless it is ready. Engine versions before 3 remove it
-    /// in any state.
-    #[must_use]
-    pub fn if_ready(self) -> Self {
-        Self { generation: u32::MAX, ..self }
-    }
-
     /// The deduplication id of a message with this content that follows this delivery. Those of clients are hashes as well.
-    pub(crate) fn follower_id(&self, content: u64) -> u128 {
+    pub(crate) fn successor_id(&self, content: u64) -> u128 {
         let half = |seed: u64| {
             let mut digest = Digest(seed);
             digest

@@ -6,9 +6,9 @@
 
 mod browse;
 mod budget;
+mod complete_and_send;
 mod demand;
 mod disposition;
-mod follow;
 mod handles;
 mod headroom;
 mod ledger;
@@ -35,6 +35,7 @@ use crate::limits::{
     DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
     RECORDS_CROWDED, STEPS_MAX,
 };
+use crate::meaning::Action;
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use crate::outcome::{Deleted, Digest, Effects, Handled, Moved, Outcome, Refusal, Totals};
 use crate::queue::{Cause, Context, Load, Move, Queue, relist};
@@ -48,6 +49,8 @@ pub use headroom::Headroom;
 pub use stray::Stray;
 pub use trash::Trashed;
 pub use view::{Counts, Sizes};
+
+const MISSING: Outcome = Outcome::Handled(Handled::Missing);
 
 /// The state machine of one shard.
 #[derive(Clone, Debug, Default)]
@@ -103,36 +106,37 @@ impl Shard {
     pub fn prefetch(&mut self, command: &Command, stamp_ms: u64) -> Vec<ChunkKey> {
         self.stamp_ms = self.stamp_ms.max(stamp_ms);
         self.prepared = Prepared { steps_left: STEPS_MAX, ..Prepared::default() };
-        let named = match command {
-            Command::Receive { queue, max, .. } => self
-                .on_queue(*queue, &Pages::default(), |queue, context| {
+        let named = match self.meaning_of(command) {
+            Action::Receive { queue, max, .. } => self
+                .on_queue(queue, &Pages::default(), |queue, context| {
                     queue.end_timers(context);
-                    queue.receive_pages(*max)
+                    queue.receive_pages(max)
                 })
                 .unwrap_or_default(),
-            Command::Expire => self.prefetch_expire(),
-            Command::Remove { message } | Command::Redrive { message, .. } => self.remove_pages(message),
-            Command::Delete { deliveries, .. } if self.is_unleased(deliveries) => {
-                self.remove_pages(&deliveries[0])
+            Action::Expire => self.prefetch_expire(),
+            Action::FinishMove(message)
+            | Action::Remove(message)
+            | Action::RemoveIfReady(message)
+            | Action::Redrive { message, .. } => {
+                self.holder(message.queue.queue).map(|queue| queue.remove_pages(message)).unwrap_or_default()
             }
-            Command::Catalogue { .. }
-            | Command::Send { .. }
-            | Command::Delete { .. }
-            | Command::Follow { .. }
-            | Command::ChangeVisibility { .. }
-            | Command::Return { .. }
-            | Command::Raise(_) => Vec::new(),
+            Action::Catalogue { .. }
+            | Action::Raise(_)
+            | Action::Send { .. }
+            | Action::Tick { .. }
+            | Action::Delete { .. }
+            | Action::CompleteAndSend { .. }
+            | Action::ChangeVisibility { .. }
+            | Action::RemoveSegment { .. }
+            | Action::Return(_) => Vec::new(),
         };
         self.ask_for(named)
     }
 
-    fn remove_pages(&self, message: &DeliveryId) -> Vec<ChunkKey> {
-        self.holder(message.queue.queue).map(|queue| queue.remove_pages(message)).unwrap_or_default()
-    }
-
-    /// Whether a [`Command::Delete`] is of one message without a lease.
-    fn is_unleased(&self, deliveries: &[DeliveryId]) -> bool {
-        matches!(deliveries, [DeliveryId { generation: 0, .. }]) && self.engine.has_ledgers()
+    fn meaning_of<'a>(&self, command: &'a Command) -> Action<'a> {
+        command.meaning(&self.engine, |place| {
+            self.queues.get(&place.queue.queue).is_some_and(|queue| queue.is_end_of_segment(place))
+        })
     }
 
     /// Remembers which pages a command may touch; answers those that it has to be given.
@@ -177,53 +181,53 @@ impl Shard {
             let all = self.queues.values_mut().chain(self.trash.queues.values_mut());
             all.for_each(|queue| queue.reset_stored_bytes(&mut self.dirty));
         }
-        let outcome = match command {
-            Command::Catalogue { revision, is_complete, changes } => {
-                self.take_catalogue(*revision, *is_complete, changes);
+        let has_room = self.sizes.holes < HOLES_MAX;
+        let outcome = match self.meaning_of(command) {
+            Action::Catalogue { revision, is_complete, changes } => {
+                self.take_catalogue(revision, is_complete, changes);
                 Outcome::Done
             }
-            Command::Raise(version) => {
+            Action::Raise(version) => {
                 self.raise(version);
                 Outcome::Done
             }
-            Command::Send { queue, messages } => self.send(*queue, messages, first_body),
-            Command::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
+            Action::Send { queue, messages } => self.send(queue, messages, first_body),
+            Action::Tick { queue, tick, message } => self.send_tick(queue, tick, message, first_body),
+            Action::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
                 // What is out already meets no limit.
                 let again = attempt.and_then(|attempt| {
-                    self.on_queue(*queue, pages, |queue, context| {
-                        queue.receive_again(attempt, *max_bytes, *visibility_ms, context)
+                    self.on_queue(queue, pages, |queue, context| {
+                        queue.receive_again(attempt, max_bytes, visibility_ms, context)
                     })?
                 });
                 match again {
                     Some(outcome) => outcome,
-                    None if !self.may_hide(*queue) => Outcome::Refused(Refusal::ShardFull),
+                    None if !self.may_hide(queue) => Outcome::Refused(Refusal::ShardFull),
                     None => self
-                        .on_queue(*queue, pages, |queue, context| {
-                            queue.receive(*max, *max_bytes, *visibility_ms, *attempt, context)
+                        .on_queue(queue, pages, |queue, context| {
+                            queue.receive(max, max_bytes, visibility_ms, attempt, context)
                         })
                         .unwrap_or(Outcome::Refused(Refusal::QueueMissing)),
                 }
             }
-            Command::Delete { deliveries, .. } if self.is_unleased(deliveries) => {
-                let (message, has_room) = (&deliveries[0], self.sizes.holes < HOLES_MAX);
-                self.on_holder(message.queue.queue, pages, |queue, context| {
-                    queue.delete_ready(message, has_room, context)
+            Action::Delete { deliveries, stale } => {
+                Outcome::Deleted(self.delete_messages(deliveries, stale, pages))
+            }
+            Action::FinishMove(message) => self
+                .on_holder(message.queue.queue, pages, |queue, context| {
+                    queue.finish_move(message, has_room, context)
                 })
-                .unwrap_or_else(|| Outcome::Deleted(vec![Deleted::Unknown]))
+                .unwrap_or_else(|| Outcome::Deleted(vec![Deleted::Unknown])),
+            Action::CompleteAndSend { finished, stale, queue, message, content } => {
+                self.complete_and_send((finished, stale), queue, (message, content), first_body)
             }
-            Command::Delete { deliveries, stale } => {
-                Outcome::Deleted(self.delete_messages(deliveries, *stale, pages))
-            }
-            Command::Follow { finished, stale, queue, message, content } => {
-                self.follow((finished, *stale), *queue, (message, *content), first_body)
-            }
-            Command::ChangeVisibility { deliveries, stale } => {
+            Action::ChangeVisibility { deliveries, stale } => {
                 let change = |(id, visibility_ms): &(DeliveryId, u64)| {
-                    self.change_visibility(id, *visibility_ms, *stale, pages)
+                    self.change_visibility(id, *visibility_ms, stale, pages)
                 };
                 Outcome::VisibilityChanged(deliveries.iter().map(change).collect())
             }
-            Command::Expire => {
+            Action::Expire => {
                 for (id, lane) in std::mem::take(&mut self.prepared.aged) {
                     self.on_queue(id, pages, |queue, context| queue.age_lane(lane, context));
                 }
@@ -231,20 +235,24 @@ impl Shard {
                 self.return_messages(pages);
                 Outcome::Done
             }
-            Command::Remove { message } => {
-                let has_room = self.sizes.holes < HOLES_MAX;
-                self.on_queue(message.queue.queue, pages, |queue, context| {
+            Action::Remove(message) => self
+                .on_queue(message.queue.queue, pages, |queue, context| {
                     queue.remove(message, has_room, context)
                 })
-                .unwrap_or(Outcome::Handled(Handled::Missing))
+                .unwrap_or(MISSING),
+            Action::RemoveIfReady(message) => self
+                .on_queue(message.queue.queue, pages, |queue, context| {
+                    queue.remove_if_ready(message, has_room, context)
+                })
+                .unwrap_or(MISSING),
+            Action::RemoveSegment { queue, segment } => {
+                self.on_queue(queue, pages, |queue, context| queue.drop_segment(segment, context));
+                Outcome::Handled(Handled::Done)
             }
-            Command::Redrive { message, target } => self.redrive_one(message, *target, pages),
-            Command::Return { message } => {
-                let handled = self.on_queue(message.queue.queue, pages, |queue, context| {
-                    queue.return_early(message, context)
-                });
-                Outcome::Handled(handled.unwrap_or(Handled::Missing))
-            }
+            Action::Redrive { message, target } => self.redrive_one(message, target, has_room, pages),
+            Action::Return(message) => self
+                .on_queue(message.queue.queue, pages, |queue, context| queue.return_early(message, context))
+                .map_or(MISSING, Outcome::Handled),
         };
         self.conclude(outcome)
     }
@@ -293,11 +301,6 @@ impl Shard {
     }
 
     fn send(&mut self, id: QueueId, messages: &[NewMessage], first_body: BodyRef) -> Outcome {
-        if let [message] = messages
-            && let Some(tick) = message.tick()
-        {
-            return self.send_tick(id, tick, message, first_body);
-        }
         if let Some(refusal) = self.refusal(id, messages) {
             let bodies = (0..messages.len()).map(|offset| first_body.later(offset));
             self.prepared.effects.dead_bodies.extend(bodies);
@@ -415,10 +418,16 @@ impl Shard {
         Some(result)
     }
 
-    fn redrive_one(&mut self, message: &DeliveryId, target: Option<QueueId>, pages: &Pages) -> Outcome {
+    fn redrive_one(
+        &mut self,
+        message: &DeliveryId,
+        target: Option<QueueId>,
+        has_room: bool,
+        pages: &Pages,
+    ) -> Outcome {
         let from = message.queue.queue;
         let named = NamedPages { named: &self.prepared.named, pages, closed: &self.prepared.closed };
-        let Some(queue) = self.queues.get(&from) else { return Outcome::Handled(Handled::Missing) };
+        let Some(queue) = self.queues.get(&from) else { return MISSING };
         let slot = match queue.ready_slot(message, &named) {
             Err(handled) => return Outcome::Handled(handled),
             Ok(slot) => slot,
@@ -426,9 +435,8 @@ impl Shard {
         if !queue.redrive_target(&slot, target).is_some_and(|to| self.takes_redriven(from, to)) {
             return Outcome::Handled(Handled::Unsuited);
         }
-        let has_room = self.sizes.holes < HOLES_MAX;
         self.on_queue(from, pages, |queue, context| queue.redrive_one(message, target, has_room, context))
-            .unwrap_or(Outcome::Handled(Handled::Missing))
+            .unwrap_or(MISSING)
     }
 
     fn takes_redriven(&self, from: QueueId, to: QueueId) -> bool {

@@ -3,9 +3,7 @@
 //! Any broker may propose a tick any number of times. The queue keeps a watermark for each schedule, and takes only a tick that is above
 //! it, due, and within its deadline by the entry's stamp. The engine knows neither cron nor time zones.
 //!
-//! A tick is a send of one message, which is marked as a [transfer](crate::transfer) is. One that stores nothing succeeds with no address.
-
-use crate::command::NewMessage;
+//! A tick is a send of [one message](crate::command::NewMessage::set_tick). One that stores nothing succeeds with no address.
 
 /// The unit of the times of ticks.
 pub const MINUTE_MS: u64 = 60_000;
@@ -14,8 +12,6 @@ pub const DEADLINE_SECONDS_MAX: u32 = 86_400;
 /// Missed ticks that one command counts. Their proposer has to enumerate them.
 pub const MISSED_MAX: usize = 1_000;
 
-/// The [`NewMessage::priority`] of a message whose [`NewMessage::deduplication`] holds a [`Tick`].
-const TICK: u8 = 0x40;
 const DEADLINE_BITS: u32 = 17;
 
 /// One time of a schedule.
@@ -101,28 +97,23 @@ impl Tick {
         };
         is_its_turn && self.time_ms() > progress.watermark_ms
     }
-}
 
-fn minute(time_ms: u64) -> u32 {
-    time_ms.div_ceil(MINUTE_MS).try_into().unwrap_or(u32::MAX)
-}
-
-impl NewMessage {
-    /// Makes it the message of a tick, which replaces its priority and its deduplication id.
-    pub fn set_tick(&mut self, tick: Tick) {
-        let condition = if tick.is_miss() { tick.counted_from } else { tick.drift_seconds.cast_unsigned() };
+    pub(crate) fn pack(self) -> u128 {
+        let condition = if self.is_miss() { self.counted_from } else { self.drift_seconds.cast_unsigned() };
         let words =
-            [tick.schedule, tick.minute, condition, tick.missed << DEADLINE_BITS | tick.deadline_seconds];
-        self.priority = TICK;
-        self.deduplication = Some(words.into_iter().fold(0, |packed, word| packed << 32 | u128::from(word)));
+            [self.schedule, self.minute, condition, self.missed << DEADLINE_BITS | self.deadline_seconds];
+        words.into_iter().fold(0, |packed, word| packed << 32 | u128::from(word))
     }
 
-    pub(crate) fn tick(&self) -> Option<Tick> {
-        let packed = self.deduplication.filter(|_| self.priority == TICK)?;
+    pub(crate) fn unpack(packed: u128) -> Self {
         let [schedule, minute, condition, rest] = [96, 64, 32, 0].map(|shift| (packed >> shift) as u32);
         let (missed, deadline_seconds) = (rest >> DEADLINE_BITS, rest % (1 << DEADLINE_BITS));
         let (drift_seconds, counted_from) =
             if missed > 0 { (0, condition) } else { (condition.cast_signed(), 0) };
-        Some(Tick { schedule, minute, deadline_seconds, drift_seconds, missed, counted_from })
+        Self { schedule, minute, deadline_seconds, drift_seconds, missed, counted_from }
     }
+}
+
+fn minute(time_ms: u64) -> u32 {
+    time_ms.div_ceil(MINUTE_MS).try_into().unwrap_or(u32::MAX)
 }

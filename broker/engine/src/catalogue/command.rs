@@ -9,8 +9,6 @@ use crate::version::EngineVersion;
 
 /// Queues that one command names at most.
 const NAMED_MAX: usize = 2;
-/// Stands in place of a queue's name before the [note](CatalogueCommand::with_note) of a command. No queue has this name.
-const NOTE: &str = "";
 
 /// What a [`CatalogueCommand::Put`] takes for granted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -224,30 +222,7 @@ pub enum CatalogueRefusal {
 /// What a command answers: the number of the queue, where there is one.
 pub type CatalogueOutcome = Result<Option<QueueId>, CatalogueRefusal>;
 
-/// Separates the conditions of a [`CatalogueCommand::IfOwned`] from its note.
-pub(super) fn split_note(owners: &[Condition]) -> (&[Condition], Option<&str>) {
-    match owners {
-        [conditions @ .., (name, note)] if **name == *NOTE => (conditions, Some(note)),
-        _ => (owners, None),
-    }
-}
-
-/// The name of a queue, and the namespace that must declare it.
-type Condition = (Box<str>, Box<str>);
-
 impl CatalogueCommand {
-    /// An [`IfOwned`](Self::IfOwned) that stores a text in the step that it takes: [who starts a redrive](Labels::redrive_starter), or
-    /// [why it is stopped](Labels::redrive_stop_cause). It may be sent from [`TENANTS_SINCE`](crate::version::TENANTS_SINCE) on.
-    ///
-    /// The note is carried among the owners, because this type is released and gets no new member. Other commands stay as they are.
-    #[must_use]
-    pub fn with_note(mut self, note: &str) -> Self {
-        if let Self::IfOwned { owners, .. } = &mut self {
-            owners.push((NOTE.into(), note.into()));
-        }
-        self
-    }
-
     /// The command without its condition.
     pub fn unconditional(&self) -> &Self {
         match self {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    Applied, Caller, Catalogue, CatalogueRefusal, PastRedrive, QueueEntry, Redrive, Rewind, TrashCause,
+    Applied, Catalogue, CatalogueRefusal, PastRedrive, QueueEntry, Reach, Redrive, Rewind, TrashCause,
 };
 use crate::attributes::QueueKind;
 use crate::faults::{self, Fault};
@@ -46,7 +46,7 @@ impl Catalogue {
         target: Option<&str>,
         (rate, shards): (Option<u16>, u16),
         ended: Option<&RedriveProgress>,
-        caller: Caller<'_>,
+        reach: Reach<'_>,
     ) -> Applied {
         let old = self.find(name)?;
         let target = match target {
@@ -73,7 +73,7 @@ impl Catalogue {
         }
         let number = ended.number + 1;
         let started_ms = self.stamp_ms;
-        let is_by_owner = caller != Caller::Any;
+        let is_by_owner = reach != Reach::Any;
         let order = Redrive { number, target, is_by_owner, is_stopped: false, started_ms, rate, shards };
         let mut entry = QueueEntry::clone(&old);
         entry.note_redrive(&ended);
@@ -81,7 +81,7 @@ impl Catalogue {
             entry.labels = entry.labels.with_redrive_target(number, target.and_then(|id| self.name_of(id)));
         }
         if self.engine.has_tenants() {
-            entry.labels = entry.labels.with_redrive_starter(number, caller.note());
+            entry.labels = entry.labels.with_redrive_starter(number, reach.note());
         }
         self.store(QueueEntry { redrive: Some(order), ..entry })
     }

@@ -7,38 +7,6 @@ use crate::attributes::{
     check_delay,
 };
 
-/// The label that holds the access policy of SQS, which has no effect.
-const POLICY_LABEL: &str = "Policy";
-/// The labels that hold the encryption attributes of SQS, which have no effect.
-const ENCRYPTION_LABELS: [&str; 3] =
-    ["KmsDataKeyReusePeriodSeconds", "KmsMasterKeyId", "SqsManagedSseEnabled"];
-const TAG_PREFIX: &str = "tag:";
-
-impl CatalogueCommand {
-    /// Whether it only replaces a queue's access policy. Frameworks do that when they subscribe a queue to a topic, so engine versions
-    /// with topics allow it for declared queues too.
-    pub fn only_replaces_policy(&self) -> bool {
-        self.only_changes_policy_and(|_| false)
-    }
-
-    /// Whether it only changes a queue's access policy, tags or encryption attributes. A declaration has no field for these, and frameworks
-    /// write them at every start, so engine version 3 allows it for declared queues too.
-    pub fn only_annotates(&self) -> bool {
-        self.only_changes_policy_and(|name| name.starts_with(TAG_PREFIX) || ENCRYPTION_LABELS.contains(&name))
-    }
-
-    fn only_changes_policy_and(&self, is_allowed: impl Fn(&str) -> bool) -> bool {
-        let Self::Patch { patch, labels, .. } = self else { return false };
-        // Statements that were added singly are labels of their own, and go with the old policy.
-        let may_remove = labels.iter().any(|(name, _)| &**name == POLICY_LABEL);
-        *patch == AttributesPatch::default()
-            && !labels.is_empty()
-            && labels.iter().all(|(name, text)| {
-                &**name == POLICY_LABEL || is_allowed(name) || may_remove && text.is_none()
-            })
-    }
-}
-
 impl Catalogue {
     pub(super) fn relabel(&mut self, name: &str, changes: &[LabelChange]) -> Applied {
         let old = self.find(name)?;

@@ -15,6 +15,7 @@ use super::{
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::ledger::Tally;
 use crate::limits::{LABELS_ALL_BYTES_MAX, TRASH_ENTRIES_MAX};
+use crate::meaning::TrashedEpoch;
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
 
@@ -68,24 +69,10 @@ impl TrashEntry {
 
     /// The epoch as shards keep it. They move its messages themselves, except the copies of a subscription.
     fn change(&self) -> Change {
-        let redrive = self.returns_to.filter(|_| self.queue.role == Role::Queue).map(|target| Redrive {
-            number: 1,
-            target: Some(target),
-            is_by_owner: false,
-            is_stopped: false,
-            started_ms: self.at_ms,
-            rate: None,
-            shards: 1,
-        });
+        let returns_to = self.returns_to.filter(|_| self.queue.role == Role::Queue);
         let in_force = self.queue.attributes_in_force();
         let attributes = QueueAttributes { rewind_seconds: 0, closed: true, paused: true, ..in_force };
-        Change::Put {
-            queue: self.queue.id,
-            epoch: self.queue.epoch,
-            rewinds: Vec::new(),
-            redrive,
-            attributes,
-        }
+        TrashedEpoch { epoch: self.epoch(), attributes: &attributes, returns_to }.change(self.at_ms)
     }
 }
 

@@ -136,18 +136,17 @@ impl Queue {
     /// See [`crate::shard::Shard::oldest_history`].
     pub(crate) fn oldest_history(&self) -> Option<(u64, DeliveryId)> {
         let (start_ms, id) = self.segments.first_key_value()?;
-        // A rewind may bring the segment back before it is removed. No message is then in this place.
-        Some((*start_ms, DeliveryId { queue: self.epoch, lane: *id, sequence: u64::MAX, generation: 0 }))
+        Some((*start_ms, DeliveryId::of_segment(self.epoch, *id)))
     }
 
     /// Whether a place is behind all messages of a segment.
-    pub(super) fn is_end_of_segment(&self, place: &DeliveryId) -> bool {
+    pub(crate) fn is_end_of_segment(&self, place: &DeliveryId) -> bool {
         let is_behind = |lane: &Lane| matches!(lane.role, Role::Kept { .. }) && place.sequence >= lane.tail;
         place.queue == self.epoch && self.lanes.get(&place.lane).is_some_and(is_behind)
     }
 
     /// Puts a segment out of the reach of rewinds. Its bodies are freed in bounded steps.
-    pub(super) fn drop_segment(&mut self, id: LaneId, context: &mut Context<'_>) {
+    pub(crate) fn drop_segment(&mut self, id: LaneId, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         let Role::Kept { start_ms, .. } = lane.role else { return };
         let messages = lane.tail - lane.fresh;

@@ -1,5 +1,5 @@
-//! What an operator does to single messages: removes them whatever their state, makes them ready before their time, or sends
-//! them back to where they came from.
+//! Triage of single messages: removes them whatever their state, makes them ready before their time, or sends them back to where they
+//! came from.
 
 use super::{Cause, Context, Queue};
 use crate::attributes::QueueId;
@@ -30,23 +30,13 @@ impl Queue {
         number.map(|number| ChunkKey { queue: self.epoch, lane: message.lane, number }).into_iter().collect()
     }
 
-    /// See [`crate::command::Command::Remove`]. `has_room` says whether the shard may remember one more hole in a backlog.
+    /// Discards a message in any state. `has_room` says whether the shard may remember one more hole in a backlog.
     pub(crate) fn remove(
         &mut self,
         message: &DeliveryId,
         has_room: bool,
         context: &mut Context<'_>,
     ) -> Outcome {
-        if *message == message.if_ready()
-            && context.engine.has_conditional_remove()
-            && self.ready_slot(message, &context.pages).err() == Some(Handled::Unsuited)
-        {
-            return Outcome::Handled(Handled::Unsuited);
-        }
-        if context.engine.has_ledgers() && self.is_end_of_segment(message) {
-            self.drop_segment(message.lane, context);
-            return Outcome::Handled(Handled::Done);
-        }
         match self.finish_unleased(message, has_room, context) {
             Ok(()) => {
                 self.count_removed(RemovalCause::Removed, 1, context);
@@ -56,8 +46,21 @@ impl Queue {
         }
     }
 
-    /// The [`crate::command::Command::Delete`] of a ready message without a lease. `has_room` is that of [`Queue::remove`].
-    pub(crate) fn delete_ready(
+    /// As [`Queue::remove`], unless the message is in flight or delayed.
+    pub(crate) fn remove_if_ready(
+        &mut self,
+        message: &DeliveryId,
+        has_room: bool,
+        context: &mut Context<'_>,
+    ) -> Outcome {
+        match self.ready_slot(message, &context.pages) {
+            Err(Handled::Unsuited) => Outcome::Handled(Handled::Unsuited),
+            _ => self.remove(message, has_room, context),
+        }
+    }
+
+    /// Deletes a ready message that the broker has stored elsewhere. `has_room` is that of [`Queue::remove`].
+    pub(crate) fn finish_move(
         &mut self,
         message: &DeliveryId,
         has_room: bool,

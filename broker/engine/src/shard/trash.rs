@@ -13,6 +13,7 @@ use crate::chunk::{ChunkKey, NamedPages, Pages};
 use crate::faults::LossFault;
 use crate::ledger::{Ledger, RemovalCause, Removals};
 use crate::limits::LANES_TOUCHED_MAX;
+use crate::meaning::{QueueUpdate, TrashedEpoch};
 use crate::message::QueueEpoch;
 use crate::queue::{Context, Queue, relist};
 use crate::row::RowKey;
@@ -58,27 +59,6 @@ impl Trash {
     }
 }
 
-/// An epoch that the catalogue lists.
-struct Listed<'a> {
-    epoch: QueueEpoch,
-    attributes: &'a QueueAttributes,
-    returns_to: Option<QueueId>,
-}
-
-/// The epochs that come before the `last` change of their queue.
-fn listed<'a>(earlier: &'a [Change], last: &Change) -> Vec<Listed<'a>> {
-    let is_over = |epoch: u32| !matches!(last, Change::Put { epoch: live, .. } if *live <= epoch);
-    let read = |change: &'a Change| match change {
-        Change::Put { queue, epoch, redrive, attributes, .. } if is_over(*epoch) => Some(Listed {
-            epoch: QueueEpoch { queue: *queue, epoch: *epoch },
-            attributes,
-            returns_to: redrive.and_then(|order| order.target),
-        }),
-        _ => None,
-    };
-    earlier.iter().filter_map(read).collect()
-}
-
 impl Shard {
     /// The epochs in its trash.
     pub fn trash(&self) -> impl Iterator<Item = QueueEpoch> {
@@ -97,13 +77,12 @@ impl Shard {
         })
     }
 
-    /// Takes the changes of a command, in which the epochs of each queue's trash come just before its own change.
+    /// Takes the changes of a command, and keeps the epochs that they list in the trash.
     pub(super) fn take_with_trash(&mut self, changes: &[Change]) {
         let mut returns = Vec::new();
-        for of_queue in changes.chunk_by(|one, next| one.queue() == next.queue()) {
-            let Some((last, earlier)) = of_queue.split_last() else { continue };
-            let (id, listed) = (last.queue(), listed(earlier, last));
-            if let Change::Put { epoch, .. } = last
+        for QueueUpdate { live, trashed: listed } in QueueUpdate::all(changes) {
+            let id = live.queue();
+            if let Change::Put { epoch, .. } = live
                 && !self.queues.contains_key(&id)
             {
                 self.reinstate(QueueEpoch { queue: id, epoch: *epoch });
@@ -113,7 +92,7 @@ impl Shard {
             if let Some(ending) = ending {
                 self.shut(ending);
             }
-            self.take_change(last);
+            self.take_change(live);
             if let Some(ending) = ending {
                 self.rescue(ending.epoch);
             }
@@ -137,7 +116,7 @@ impl Shard {
     }
 
     /// Ends the redrive, the dead-letter policy and the rewind history of an epoch that is about to go to the trash.
-    fn shut(&mut self, ending: &Listed<'_>) {
+    fn shut(&mut self, ending: &TrashedEpoch<'_>) {
         let id = ending.epoch.queue;
         let target = self.queues.get(&id).and_then(Queue::dead_letter_queue);
         self.on_queue(id, &Pages::default(), |queue, context| {

@@ -69,7 +69,7 @@ impl Core {
     /// [`Deleted::Stale`]: the message has changed its state since the view.
     async fn delete_viewed(&self, shard: GroupId, view: &MessageView) -> Result<Deleted, ServiceError> {
         let is_leased = matches!(view.state, MessageState::InFlight { .. });
-        let deliveries = vec![if is_leased { view.id } else { DeliveryId { generation: 0, ..view.id } }];
+        let deliveries = vec![if is_leased { view.id } else { view.id.unleased() }];
         match self.node.request(Request::Delete { shard, deliveries, stale: StaleHandle::Accept }).await {
             Reply::Deleted(mut verdicts) => verdicts.pop().ok_or(ServiceError::Unknown),
             Reply::Refused(_) => Err(TOO_MANY_HOLES),

@@ -9,7 +9,6 @@ use crate::attributes::{
     DeduplicationScope, MAX_IN_FLIGHT, MAX_MESSAGES, QueueAttributes, QueueId, QueueKind,
 };
 use crate::catalogue::{Applied, Catalogue, QueueEntry, Role};
-use crate::transfer::RELAY;
 use crate::version::EngineVersion;
 
 /// Begins the name of the entry that holds the parked copies of a subscription. Its [`Role::topic`] is that subscription.
@@ -57,7 +56,7 @@ impl Catalogue {
         if !self.engine.has_relays() {
             return attributes;
         }
-        attributes.group_max_in_flight = RELAY;
+        attributes.make_relay();
         let Some(parent) = parent.and_then(|id| self.find_hidden(id).ok()) else { return attributes };
         // The service bounds backlogs before a publish. A refusal here would come in the middle of a fan-out.
         (attributes.max_messages, attributes.max_in_flight) = (*MAX_MESSAGES.end(), *MAX_IN_FLIGHT.end());

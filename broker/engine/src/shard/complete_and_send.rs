@@ -14,7 +14,7 @@ use crate::outcome::{Deleted, Outcome, Refusal};
 impl Shard {
     /// Finishes the message of a delivery and stores the next one. Answers as a send that succeeded or was refused, or as the
     /// delete that would have failed.
-    pub(super) fn follow(
+    pub(super) fn complete_and_send(
         &mut self,
         (finished, stale): (&DeliveryId, StaleHandle),
         to: QueueId,
@@ -30,9 +30,9 @@ impl Shard {
         });
         // A repetition that is not known hears that the finished message is gone, and sends nothing either.
         let is_remembered = self.sizes.deduplication_ids < FOLLOWER_IDS_MAX;
-        let id = is_remembered.then(|| finished.follower_id(content));
+        let id = is_remembered.then(|| finished.successor_id(content));
         let sent = self.on_queue(to, &Pages::default(), |queue, context| {
-            queue.send_follower(message, id, body, context)
+            queue.send_successor(message, id, body, context)
         });
         sent.unwrap_or(Outcome::Refused(Refusal::QueueMissing))
     }
@@ -45,10 +45,10 @@ impl Shard {
         (message, content): (&NewMessage, u64),
     ) -> Option<Outcome> {
         let Some(target) = self.queues.get(&to) else { return Some(Outcome::Refused(Refusal::QueueMissing)) };
-        if let Some(first) = target.follower(finished.follower_id(content), self.stamp_ms) {
+        if let Some(first) = target.successor(finished.successor_id(content), self.stamp_ms) {
             return Some(Outcome::Sent(vec![first]));
         }
-        let load = target.load_of_follower(message, finished, self.stamp_ms);
+        let load = target.load_of_successor(message, finished, self.stamp_ms);
         let refusal = self.refusal_of(target, &load).map(Outcome::Refused);
         let verdict = self.on_queue(finished.queue.queue, &Pages::default(), |queue, context| {
             queue.with_record(finished, context, |queue, context| {

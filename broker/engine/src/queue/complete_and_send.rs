@@ -8,14 +8,14 @@ use crate::outcome::Outcome;
 use crate::queue::Load;
 
 impl Queue {
-    /// The message of this queue that has a [`DeliveryId::follower_id`], if it was sent a short while ago.
-    pub(crate) fn follower(&self, id: u128, stamp_ms: u64) -> Option<BodyRef> {
+    /// The message of this queue that has a [`DeliveryId::successor_id`], if it was sent a short while ago.
+    pub(crate) fn successor(&self, id: u128, stamp_ms: u64) -> Option<BodyRef> {
         let first = self.deduplication.find(id, stamp_ms);
         first.filter(|_| !faults::is_active(Fault::FollowerForgotten))
     }
 
     /// What a message adds at most that follows another, which may be of the same queue.
-    pub(crate) fn load_of_follower(
+    pub(crate) fn load_of_successor(
         &self,
         message: &NewMessage,
         finished: &DeliveryId,
@@ -25,8 +25,8 @@ impl Queue {
         Load { replaced: u64::from(finished.queue == self.epoch), ..load }
     }
 
-    /// Stores the message that follows a delivery, and remembers that it does by `id`, its [`DeliveryId::follower_id`].
-    pub(crate) fn send_follower(
+    /// Stores the message that follows a delivery, and remembers that it does by `id`, its [`DeliveryId::successor_id`].
+    pub(crate) fn send_successor(
         &mut self,
         message: &NewMessage,
         id: Option<u128>,
