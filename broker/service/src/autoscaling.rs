@@ -9,7 +9,6 @@ mod tests;
 use std::num::NonZeroU64;
 
 use cmq_engine::shard::Demand;
-use cmq_replication::browse::STEP_LOOKS_MAX;
 
 use crate::Service;
 use crate::types::ServiceError;
@@ -60,8 +59,7 @@ impl Service {
         // A broker that is cut off must fail: its stale count could stop all workers.
         self.catch_up().await?;
         let id = self.known_queue(queue)?.id;
-        let demand =
-            self.core.query_for_client(move |driver| Demand::of(id, driver.shard_machines(), STEP_LOOKS_MAX));
+        let demand = self.core.replica.demand(id);
         Ok(policy.workers(&demand.await?, self.clock().0))
     }
 }

@@ -3,13 +3,13 @@
 use std::net::SocketAddr;
 
 use cmq_admin::{Cluster, ClusterMember, MemberHealth};
-use cmq_engine::catalogue::Catalogue;
 use cmq_replication::figures::Standing;
 use cmq_replication::leadership::pulse::{DiskState, Pulse};
 use cmq_replication::{GroupId, NodeId};
 
+use crate::Service;
+use crate::replica::Members;
 use crate::types::ServiceError;
-use crate::{Core, Service};
 
 impl Service {
     /// Who is reachable, who leads, and how full the disks are. It asks no other broker, so it works without a quorum. `name` is for a
@@ -18,42 +18,32 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn cluster(&self, name: String) -> Result<Cluster, ServiceError> {
-        self.core.cluster(name).await
-    }
-}
-
-impl Core {
-    pub(crate) async fn cluster(&self, name: String) -> Result<Cluster, ServiceError> {
-        let (own, shards) = (self.node.id(), self.directory.shards());
-        let cluster = self.node.query(move |driver| {
-            let (standings, is_settled) = driver.membership();
-            let alone = standings.is_empty();
-            let mut members = Vec::from_iter(standings.iter().map(|standing| member(standing, own)));
-            if alone {
-                members.push(only_member(name, own, shards));
-            }
-            let has_peers = members.len() > 1;
-            for member in &mut members {
-                let Some((status, silent_ms)) = driver.node_status(member.node) else { continue };
-                member.silent_ms = Some(silent_ms);
-                // A broker that hears nobody reports that it lags, also when there is nobody to hear.
-                member.health = member
-                    .reachable
-                    .then(|| MemberHealth { lags: status.lags && has_peers, ..health(&status) });
-            }
-            let has_leader = |shard: &u16| members.iter().any(|member| member.leads_shards.contains(shard));
-            let factor = driver.catalogue().map_or(1, Catalogue::replication_factor);
-            Cluster {
-                alone,
-                shards,
-                replication_factor: factor.min(members.len() as u8),
-                catalogue_has_leader: members.iter().any(|member| member.leads_catalogue),
-                leaderless_shards: (1..=shards).filter(|shard| !has_leader(shard)).collect(),
-                settled: alone || is_settled,
-                members,
-            }
-        });
-        Ok(cluster.await?)
+        let (own, shards) = (self.core.node.id(), self.shards());
+        let Members { standings, pulses, is_settled, replication_factor, .. } =
+            self.core.replica.members().await?;
+        let alone = standings.is_empty();
+        let mut members = Vec::from_iter(standings.iter().map(|standing| member(standing, own)));
+        if alone {
+            members.push(only_member(name, own, shards));
+        }
+        let has_peers = members.len() > 1;
+        for member in &mut members {
+            let Some((status, silent_ms)) = pulses.get(&member.node) else { continue };
+            member.silent_ms = Some(*silent_ms);
+            // A broker that hears nobody reports that it lags, also when there is nobody to hear.
+            member.health =
+                member.reachable.then(|| MemberHealth { lags: status.lags && has_peers, ..health(status) });
+        }
+        let has_leader = |shard: &u16| members.iter().any(|member| member.leads_shards.contains(shard));
+        Ok(Cluster {
+            alone,
+            shards,
+            replication_factor: replication_factor.unwrap_or(1).min(members.len() as u8),
+            catalogue_has_leader: members.iter().any(|member| member.leads_catalogue),
+            leaderless_shards: (1..=shards).filter(|shard| !has_leader(shard)).collect(),
+            settled: alone || is_settled,
+            members,
+        })
     }
 }
 

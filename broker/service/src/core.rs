@@ -10,9 +10,7 @@ use std::sync::{Arc, OnceLock};
 use cmq_admin::names::Naming;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueOperation, CatalogueOutcome};
-use cmq_replication::driver::Driver;
-use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
-use cmq_replication::upgrade::EngineWait;
+use cmq_replication::runtime::{NodeHandle, QueryError};
 use cmq_replication::{Reply, Request};
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
@@ -20,13 +18,18 @@ use crate::directory::Directory;
 use crate::handle::Handles;
 use crate::operator::WALKS_MAX;
 use crate::rates::Limiter;
+use crate::recording::{Caller, Notes, Recorder};
+use crate::replica::Replica;
 use crate::types::ServiceError;
+use crate::undo_time::UndoTime;
 use crate::uuid::Uuids;
-use crate::{Rules, grants, problems, quotas, room, schedules, topics, trace, trash};
+use crate::{Rules, grants, quotas, room, schedules, topics};
 
 #[derive(Debug)]
 pub(crate) struct Core {
+    /// For requests. Reads go through `replica`.
     pub(crate) node: NodeHandle,
+    pub(crate) replica: Replica,
     /// All queues, without a scope.
     pub(crate) directory: Directory,
     pub(crate) rules: Rules,
@@ -35,8 +38,6 @@ pub(crate) struct Core {
     pub(crate) quotas: quotas::Quotas,
     /// Places for walks over messages.
     pub(crate) walks: Semaphore,
-    /// Queries of the driver that clients can cause. They must leave places for metrics.
-    pub(crate) client_queries: Semaphore,
     /// Walks that sends with `cmq.completes` cause. They must leave places for operators.
     pub(crate) size_checks: Semaphore,
     pub(crate) denied: grants::DenyList,
@@ -50,17 +51,17 @@ pub(crate) struct Core {
     /// Written during an advance of the manual clock, which alone decides at which of its stops ticks are sent.
     pub(crate) advancing: RwLock<()>,
     pub(crate) schedules: schedules::Shared,
-    pub(crate) problems: problems::Shared,
     pub(crate) room: room::Gauge,
-    pub(crate) trash: trash::Shared,
-    pub(crate) recorder: Arc<trace::Recorder>,
+    pub(crate) undo_time: UndoTime,
+    pub(crate) recorder: Arc<Recorder>,
 }
 
 impl Core {
     pub(crate) fn new(node: NodeHandle, directory: Directory, rules: Rules) -> Self {
         Self {
-            recorder: trace::Recorder::attach(&node),
+            recorder: Recorder::attach(&node),
             limiter: Limiter::new(rules.rates, directory.clone()),
+            replica: Replica::new(node.clone()),
             node,
             directory,
             rules,
@@ -68,7 +69,6 @@ impl Core {
             quotas: quotas::Quotas::default(),
             size_checks: Semaphore::new(1),
             walks: Semaphore::new(WALKS_MAX),
-            client_queries: Semaphore::new(QUERIES_MAX / 4),
             denied: grants::DenyList::default(),
             grant_observer: OnceLock::new(),
             credentials: OnceLock::new(),
@@ -78,18 +78,13 @@ impl Core {
             cleaning: Mutex::default(),
             advancing: RwLock::default(),
             schedules: schedules::Shared::default(),
-            problems: problems::Shared::default(),
             room: room::Gauge::default(),
-            trash: trash::Shared::default(),
+            undo_time: UndoTime::default(),
         }
     }
 
     pub(crate) fn clock(&self) -> (u64, bool) {
         self.node.clock()
-    }
-
-    pub(crate) async fn engine(&self) -> Result<(u32, Option<EngineWait>), ServiceError> {
-        Ok(self.node.query(|driver| driver.engine()).await?)
     }
 
     /// Learns of every change of queues that was answered before, by whichever node.
@@ -131,28 +126,18 @@ impl Core {
         self.node.operate(operations).await?.into_iter().map(outcome).collect()
     }
 
-    pub(crate) async fn query_for_client<R: Send + 'static>(
-        &self,
-        look: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
-    ) -> Result<R, QueryError> {
-        let _turn = self.client_queries.acquire().await;
-        self.node.query(look).await
+    /// Makes the catalogue keep what the next purge or deletion removes for as long as this broker is set to.
+    pub(crate) async fn pass_on_undo_time(&self) -> Result<(), ServiceError> {
+        if let Some(command) = self.undo_time.pending(&self.replica).await? {
+            // Only an older engine version refuses it.
+            _ = self.apply_operation(command.into()).await?;
+        }
+        Ok(())
     }
 
-    /// Reads something of each queue from this broker's replicas. A query has `page_size` queues at most, so none holds up the driver.
-    pub(crate) async fn read_queues<R: Send + 'static>(
-        &self,
-        queues: &[QueueId],
-        page_size: usize,
-        read: impl Fn(&Driver<Token>, QueueId) -> R + Copy + Send + 'static,
-    ) -> Result<Vec<R>, ServiceError> {
-        let mut all = Vec::with_capacity(queues.len());
-        for page in queues.chunks(page_size) {
-            let page = page.to_vec();
-            let query = move |driver: &Driver<Token>| Vec::from_iter(page.iter().map(|id| read(driver, *id)));
-            all.extend(self.node.query(query).await?);
-        }
-        Ok(all)
+    /// The notes of a call about a queue, topic or subscription. None: it is not traced.
+    pub(crate) fn notes<'a>(&'a self, caller: Option<&'a Caller>, place: QueueId) -> Option<Notes<'a>> {
+        Notes::begin(&self.recorder, &self.node, caller, place)
     }
 
     pub(crate) fn uuids(&self) -> Result<Uuids, ServiceError> {

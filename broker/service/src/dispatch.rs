@@ -12,14 +12,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
-use cmq_replication::GroupId;
 use futures_util::FutureExt;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::topics::{CopySender, FifoTopic, Job, Outbox, Progress, PushSettings};
-use crate::{Core, Service, grants, schedules, topics, trash};
+use crate::{Core, Service, grants, schedules, topics};
 
 /// Pause after the dispatchers were reconciled, in which further changes gather.
 const RECONCILE_PAUSE: Duration = Duration::from_millis(100);
@@ -55,7 +54,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
         () = sweep(core) => {}
         () = grants::redrives::watch(&service) => {}
         () = schedules::run(&service) => {}
-        () = trash::run(core) => {}
+        () = service.overseers.trash.run(core) => {}
         () = topics::undo::return_copies(&service) => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
@@ -138,7 +137,7 @@ async fn measure(core: &Core) {
     let mut holds = BTreeMap::new();
     loop {
         // After a failure the last measurement stays in force.
-        _ = core.measure_room().await;
+        _ = core.room.measure(&core.replica).await;
         _ = core.measure_backlogs().await;
         holds = core.log_new_holds(&holds);
         sleep(MEASURE_EVERY).await;
@@ -155,9 +154,7 @@ async fn clean_up(sender: &CopySender) {
 /// Only the leader of the catalogue cleans up, because two brokers would dead-letter the same copies.
 async fn clean_up_once(sender: &CopySender) {
     let core = &sender.core;
-    if !core.directory.topics().is_empty()
-        && core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await == Ok(true)
-    {
+    if !core.directory.topics().is_empty() && core.replica.leads_catalogue().await == Ok(true) {
         let _alone = core.cleaning.lock().await;
         _ = core.drop_excess_history().await;
         sender.dead_letter_overflows().await;
@@ -166,13 +163,14 @@ async fn clean_up_once(sender: &CopySender) {
 }
 
 /// Does at once what [`run`] does periodically, for a manual clock that has moved.
-pub(crate) async fn catch_up(core: &Arc<Core>) {
+pub(crate) async fn catch_up(service: &Service) {
+    let core = &service.core;
     if core.dispatchers.are_supervised() {
         _ = core.measure_backlogs().await;
         clean_up_once(&core.copy_sender()).await;
         _ = core.expire_pending_subscriptions().await;
         _ = core.end_dead_copies().await;
-        _ = trash::sweep(core).await;
+        _ = service.overseers.trash.sweep(core).await;
     }
 }
 

@@ -31,7 +31,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn leads(&self) -> Result<u16, ServiceError> {
-        let groups = self.core.node.query(|driver| driver.figures().groups).await?;
+        let groups = self.core.replica.figures().await?.groups;
         Ok(groups.iter().skip(1).map(|shard| u16::from(shard.is_serving)).sum())
     }
 
@@ -45,14 +45,13 @@ impl Service {
     pub async fn metrics_report(&self, queues_max: usize) -> Option<NodeReport> {
         let node = &self.core.node;
         // A look that waits for a stuck driver would hold up all later ones.
-        let driver = timeout(HANGS_AFTER, node.query(|driver| driver.figures())).await.ok()?.ok()?;
+        let driver = timeout(HANGS_AFTER, self.core.replica.figures()).await.ok()?.ok()?;
         let mut queues: HashMap<QueueId, Surveyed> = HashMap::new();
         let mut hidden: HashMap<QueueId, Counts> = HashMap::new();
         let mut all = QueueFigures { totals: driver.totals, ..QueueFigures::default() };
         let mut next = Some(SurveyCursor::default());
         while let Some(cursor) = next {
-            let page =
-                timeout(HANGS_AFTER, node.query(move |driver| driver.survey(cursor))).await.ok()?.ok()?;
+            let page = timeout(HANGS_AFTER, self.core.replica.survey(cursor)).await.ok()?.ok()?;
             for (id, counts, totals) in page.queues {
                 if self.directory.topics().has(id) {
                     let sum = hidden.entry(id).or_default();
@@ -103,7 +102,7 @@ impl Service {
             report.schedules = schedules;
         }
         if let Ok(Ok(problems)) =
-            timeout(HANGS_AFTER, self.core.problem_figures(&report.figures, queues_max)).await
+            timeout(HANGS_AFTER, self.problem_figures(&report.figures, queues_max)).await
         {
             report.problems = problems;
         }

@@ -12,7 +12,6 @@ use super::messages::{deleted, stale_handle};
 use super::operator::MessageQuery;
 use super::reference::{Cursor, MessageRef};
 use super::send::{check, home, parts};
-use super::trace::{Consuming, Notes};
 use super::trail::Object;
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
@@ -71,11 +70,12 @@ impl Service {
             return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
         }
         let content = content_hash(&next);
-        let notes =
-            Notes::before_send(&self.core, self.caller.as_ref(), entry.id, std::slice::from_ref(&next));
-        let settled = |outcome| {
-            Consuming::new(self, finished.queue.queue).settled(shard, &[(finished, None)], &[outcome])
-        };
+        let notes = self
+            .core
+            .notes(self.caller.as_ref(), entry.id)
+            .map(|notes| notes.before_send(std::slice::from_ref(&next)));
+        let settled =
+            |outcome| self.consuming(finished.queue.queue).settled(shard, &[(finished, None)], &[outcome]);
         let (message, body) = parts(&entry, next);
         // Boxed, so that other sends do not hold the memory of this future.
         let frees_as_much = async {

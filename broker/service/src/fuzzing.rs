@@ -9,7 +9,7 @@ use super::handle::Handles;
 use super::operator::DECODED_BYTES_MAX;
 use super::operator::decode::Decoder;
 use super::quotas::Policy;
-use super::trace;
+use super::recording;
 
 pub const TARGETS: &[Target] = &[
     Target {
@@ -21,8 +21,8 @@ pub const TARGETS: &[Target] = &[
     },
     Target { name: "encoded_body", run: encoded_body, seeds: || texts_as_seeds(&BODIES) },
     Target { name: "quotas", run: quotas, seeds: || texts_as_seeds(&QUOTAS) },
-    trace::fuzzing::NOTES,
-    trace::fuzzing::CONSUMERS,
+    recording::fuzzing::NOTES,
+    recording::fuzzing::CONSUMERS,
 ];
 
 const QUOTAS: [&str; 2] = [

@@ -167,7 +167,11 @@ impl Core {
 
     /// Fails while a member may still run a release that would not keep grants up to date.
     pub(crate) async fn check_engine_has_grants(&self) -> Result<(), ServiceError> {
-        if self.engine().await?.0 >= GRANTS_SINCE { Ok(()) } else { Err(ServiceError::GrantsNeedUpgrade) }
+        if self.replica.catalogue_supports(GRANTS_SINCE).await? {
+            Ok(())
+        } else {
+            Err(ServiceError::GrantsNeedUpgrade)
+        }
     }
 }
 

@@ -3,6 +3,8 @@
 //!
 //! It never sees the bytes of a protocol. Start at [`Service`] and [`send`]; [`node`] opens the volume and starts the driver below it.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 pub mod account;
 pub mod apply;
 pub mod autoscaling;
@@ -38,7 +40,9 @@ pub mod quotas;
 mod rates;
 #[cfg(test)]
 mod receive_tests;
+mod recording;
 pub mod reference;
+mod replica;
 mod room;
 pub mod schedules;
 mod scope;
@@ -53,6 +57,7 @@ pub mod trace;
 pub mod trail;
 pub mod trash;
 pub mod types;
+mod undo_time;
 pub mod upgrade;
 pub mod uuid;
 pub mod view;
@@ -63,7 +68,7 @@ use std::time::Duration;
 
 use cmq_admin::access::Right;
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
-use cmq_engine::catalogue::{Catalogue, CatalogueEvent, QueueEntry};
+use cmq_engine::catalogue::{CatalogueEvent, QueueEntry};
 use cmq_replication::runtime::{AdvanceError, NodeHandle};
 use cmq_replication::upgrade::EngineWait;
 
@@ -123,6 +128,7 @@ impl Default for Rules {
 #[derive(Clone, Debug)]
 pub struct Service {
     core: Arc<Core>,
+    overseers: Arc<Overseers>,
     /// The queues that the caller may know of.
     directory: Directory,
     /// Sources of one dead-letter queue, for calls that bind one.
@@ -135,11 +141,19 @@ pub struct Service {
     caller: Option<trace::Caller>,
 }
 
+/// The shared state of the features that no other feature depends on, which therefore stays out of [`Core`].
+#[derive(Debug, Default)]
+struct Overseers {
+    problems: problems::Surveyor,
+    trash: trash::TrashKeeper,
+}
+
 impl Service {
     /// The service of a node whose catalogue `feed` follows.
     pub fn new(node: NodeHandle, feed: Feed, rules: Rules) -> Self {
         Self {
             core: Arc::new(Core::new(node, feed.directory.clone(), rules)),
+            overseers: Arc::default(),
             directory: feed.directory,
             sources_max: DEAD_LETTER_SOURCES_MAX,
             account: AccountId::default(),
@@ -208,8 +222,8 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn founded(&self) -> Result<Option<u128>, ServiceError> {
-        let id = self.core.node.query(|driver| driver.catalogue().map(Catalogue::cluster_id));
-        let id = id.await?.ok_or(ServiceError::Busy("the catalogue is not here"))?;
+        let id =
+            self.core.replica.cluster_id().await?.ok_or(ServiceError::Busy("the catalogue is not here"))?;
         Ok(Some(id).filter(|id| *id != 0))
     }
 
@@ -226,7 +240,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn engine(&self) -> Result<(u32, Option<EngineWait>), ServiceError> {
-        self.core.engine().await
+        Ok(self.core.replica.engine().await?)
     }
 
     /// What makes UUIDs of numbers.

@@ -74,7 +74,7 @@ async fn step(service: &Service, by_ms: u64, stop: Stop) -> Result<Option<u64>, 
             schedules::send_due_ticks(service).await;
         }
         let pause = core.let_dispatchers_catch_up().await?;
-        dispatch::catch_up(core).await;
+        dispatch::catch_up(service).await;
         next_timer_ms(core, now_ms, pause).await
     };
     timeout(ADVANCE_WITHIN, work).await.map_err(|_| AdvanceError::StillDue)?
@@ -86,11 +86,8 @@ async fn next_timer_ms(
     pause: Option<Duration>,
 ) -> Result<Option<u64>, AdvanceError> {
     let outboxes = Vec::from_iter(core.directory.topics().subscriptions().iter().map(|it| it.id));
-    let of_shards = core.node.query(move |driver| {
-        let has_backlog = outboxes.into_iter().any(|outbox| driver.counts(outbox).active > 0);
-        (driver.shard_machines().filter_map(|shard| shard.next_due_ms()).min(), has_backlog)
-    });
-    let (due_ms, has_backlog) = of_shards.await?;
+    let has_backlog = core.replica.counts(&outboxes).await?.iter().any(|counts| counts.active > 0);
+    let due_ms = core.replica.next_due_ms().await?;
     // No timer marks the age at which a backlog moves to its dead-letter queue, and that must happen before it expires.
     let spans = pause.into_iter().chain(has_backlog.then_some(DELIVER_WITHIN));
     Ok(spans.map(|span| now_ms + span.as_micros().div_ceil(1_000) as u64).chain(due_ms).min())

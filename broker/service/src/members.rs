@@ -1,6 +1,6 @@
 //! Which brokers and how many shards the cluster has.
 
-use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Growth, MEMBERS_MAX, Member};
+use cmq_engine::catalogue::{CatalogueCommand, Growth, MEMBERS_MAX, Member};
 use cmq_replication::figures::Standing;
 
 use super::types::ServiceError;
@@ -57,16 +57,13 @@ impl Service {
     pub async fn members(&self) -> Result<Membership, ServiceError> {
         // As far as it knew before, somebody who still votes may have left.
         self.catch_up().await?;
-        let look = self.core.node.query(|driver| {
-            let (members, is_settled) = driver.membership();
-            Membership {
-                members,
-                is_settled,
-                is_degraded: driver.has_lost_voter(),
-                replication_factor: driver.catalogue().map_or(0, Catalogue::replication_factor),
-            }
-        });
-        Ok(look.await?)
+        let members = self.core.replica.members().await?;
+        Ok(Membership {
+            members: members.standings,
+            is_settled: members.is_settled,
+            is_degraded: members.has_lost_voter,
+            replication_factor: members.replication_factor.unwrap_or(0),
+        })
     }
 }
 

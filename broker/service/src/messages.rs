@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use cmq_base::answers::{AnswerShare, RECEIVED_BYTES_MAX};
-use cmq_engine::attributes::{DelayError, QueueKind};
+use cmq_engine::attributes::{DelayError, QueueId, QueueKind};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::{BESIDE_BYTES_MAX, MessageHead};
@@ -18,10 +18,10 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::directory::Directory;
 use super::handle::Handles;
-use super::trace::Consuming;
 use super::types::causes::MEMORY_FULL;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use super::{Core, Service, failure};
+use crate::recording::Consuming;
 
 const _: () = assert!(RECEIVED_BYTES_MAX == RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
 
@@ -29,6 +29,10 @@ const _: () = assert!(RECEIVED_BYTES_MAX == RECEIVE_BYTES_MAX as usize + 2 * BES
 type Named = (DeliveryId, Option<u64>);
 
 impl Service {
+    pub(crate) fn consuming(&self, queue: QueueId) -> Consuming<'_> {
+        Consuming::new(&self.core.recorder, &self.core.node, self.caller.as_ref(), queue)
+    }
+
     /// Hands out up to `max` messages; waits up to `wait` (None: the queue's own) for the first. Empty: there was none.
     /// Nobody else gets them for as long as `visibility` says (None: the queue's own timeout).
     /// `share` has room for the answer then, as far as it is larger than the messages by no more than
@@ -74,7 +78,7 @@ impl Service {
             visibility_ms: visibility.map(|visibility| visibility.as_millis() as u64),
             attempt: attempt_id.map(|id| xxh3_128(id.as_bytes())).filter(|_| is_fifo),
         };
-        let consuming = Consuming::waiting(self, entry.id);
+        let consuming = self.consuming(entry.id).waiting();
         match self.while_in_scope(&entry, pin!(self.core.node.receive(receive, share))).await? {
             Reply::Received(messages) => {
                 consuming.received(&messages);
@@ -164,7 +168,7 @@ impl Service {
                 // What other shards did is none of its business.
                 other => vec![Err(failure(other)); places.len()],
             };
-            Consuming::new(self, entry.id).settled(shard, &deliveries, &outcomes);
+            self.consuming(entry.id).settled(shard, &deliveries, &outcomes);
             for (at, outcome) in places.into_iter().zip(outcomes) {
                 verdicts[at] = outcome;
             }

@@ -23,6 +23,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::Feed;
+use crate::replica::Replica;
 pub use error::NodeError;
 pub use options::NodeOptions;
 
@@ -267,10 +268,11 @@ fn open(
 /// Deletes the data with which this broker was before it was taken in anew, once it hears the leader of every group. Each of them
 /// took it in by a majority that had no need of that data.
 pub async fn forget_replaced(node: NodeHandle, dir: PathBuf) {
+    let replica = Replica::new(node.clone());
     loop {
         // Only the newest catalogue names all groups.
         let knows_groups = node.request(Request::Refresh).await == Reply::Refreshed;
-        match node.query(|driver| driver.leaders().iter().all(Option::is_some)).await {
+        match replica.terms().await.map(|terms| terms.iter().all(Option::is_some)) {
             Ok(true) if knows_groups => break,
             Ok(_) | Err(QueryError::Busy | QueryError::Hangs) => sleep(FORGET_PAUSE).await,
             Err(QueryError::Stopping) => return,

@@ -223,11 +223,7 @@ impl Service {
         let (entries, has_more) =
             self.directory.page_after(after, limit.min(PAGE_QUEUES_MAX), |entry| entry.name.contains(search));
         let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
-        let counts = self
-            .core
-            .node
-            .query(move |driver| ids.into_iter().map(|id| driver.counts(id)).collect::<Vec<Counts>>());
-        let counts = counts.await.map_err(ServiceError::from)?;
+        let counts = self.core.replica.counts(&ids).await.map_err(ServiceError::from)?;
         let queues = entries.iter().zip(counts).map(|(entry, counts)| QueueOverview {
             name: entry.name.to_string(),
             attributes: entry.attributes.clone(),
@@ -244,8 +240,7 @@ impl Service {
     pub async fn details(&self, queue: &str) -> Result<QueueDetails, OperatorError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
-        let shards = self.core.node.query(move |driver| driver.counts_by_shard(id));
-        let shards = shards.await.map_err(ServiceError::from)?;
+        let shards = self.core.replica.counts_by_shard(&[id]).await.map_err(ServiceError::from)?.concat();
         let sources = self.directory.list_sources(id, "", 0, DEAD_LETTER_SOURCES_MAX.into());
         Ok(QueueDetails {
             owner: entry.owner.as_ref().map(|owner| owner.object.clone()),

@@ -6,23 +6,20 @@
 mod figures;
 mod log;
 mod quotas;
-mod readings;
 mod rules;
 mod survey;
 #[cfg(test)]
 mod tests;
-
-use std::sync::{Arc, Mutex};
 
 use cmq_admin::problems::{ProblemList, of_cluster, staleness};
 use cmq_admin::removals::RemovalCount;
 use cmq_engine::attributes::QueueId;
 
 use crate::types::ServiceError;
-use crate::{Core, Service, view};
-use survey::Survey;
+use crate::{Service, view};
 
 pub(crate) use log::RemovalLog;
+pub(crate) use survey::Surveyor;
 
 /// Which problems are listed. Those of the cluster always are.
 #[derive(Clone, Debug, Default)]
@@ -34,14 +31,6 @@ pub struct ProblemQuery {
     pub queue: Option<String>,
     /// Problems of each kind at most.
     pub limit: usize,
-}
-
-/// What all handles of a service share for problems.
-#[derive(Debug, Default)]
-pub(crate) struct Shared {
-    /// Locked while a survey is taken, so that callers do not add up to more load on the driver.
-    latest: tokio::sync::Mutex<Option<Arc<Survey>>>,
-    refusals: Mutex<quotas::Refusals>,
 }
 
 impl Service {
@@ -62,7 +51,7 @@ impl Service {
         if staleness(&cluster).is_some() {
             return Ok(ProblemList::new(&problems, query.limit));
         }
-        let survey = self.core.problem_survey().await?;
+        let survey = self.overseers.problems.survey(&self.core).await?;
         let is_wanted = |namespace: &Option<String>, queue: &Option<String>| {
             let is_own = |own: &String| Some(own) == namespace.as_ref();
             self.directory.scope().is_none_or(|scope| scope.namespaces().iter().any(is_own))
@@ -84,17 +73,7 @@ impl Service {
     /// # Errors
     /// The broker cannot take the call now.
     pub async fn removal_counts(&self, queue: QueueId) -> Result<Vec<RemovalCount>, ServiceError> {
-        let removals = self.core.node.query(move |driver| readings::removals(driver, queue)).await?;
+        let removals = self.core.replica.readings(&[queue]).await?[0].removals;
         Ok(view::removals(&removals).filter(|count| count.messages > 0).collect())
-    }
-}
-
-impl Core {
-    async fn problem_survey(&self) -> Result<Arc<Survey>, ServiceError> {
-        let mut latest = self.problems.latest.lock().await;
-        if let Some(survey) = latest.as_ref().filter(|survey| survey.is_reusable()) {
-            return Ok(survey.clone());
-        }
-        Ok(latest.insert(Arc::new(Survey::take(self).await?)).clone())
     }
 }

@@ -93,7 +93,9 @@ impl Service {
         revision: Option<u64>,
     ) -> Result<QueueId, ServiceError> {
         // A member that still runs 0.1 would take the command for corruption.
-        if patch.deduplication_scope.is_some() && self.engine().await?.0 < SQS_RULES_SINCE {
+        if patch.deduplication_scope.is_some()
+            && !self.core.replica.catalogue_supports(SQS_RULES_SINCE).await?
+        {
             return Err(ServiceError::KindIsFixed(name.into()));
         }
         let sources_max = self.sources_max;

@@ -7,21 +7,16 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use cmq_engine::catalogue::Catalogue;
-use cmq_engine::shard::Shard;
 use cmq_replication::NodeId;
-use cmq_replication::driver::Driver;
-use cmq_replication::leadership::pulse::{DiskState, PRESENT_MS};
-use cmq_replication::runtime::Token;
+use cmq_replication::runtime::QueryError;
 use cmq_storage::options::{RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN};
 use tokio::time::Instant;
 
-use crate::Core;
-use crate::types::ServiceError;
+use crate::replica::{Replica, VolumeReading};
 
 /// For how long a loss of space must last. A volume must also have freed what was evicted within this time, or more is evicted.
 const SHORTAGE_LASTS: Duration = Duration::from_mins(1);
@@ -31,18 +26,9 @@ const HEADROOMS_IN_VOLUME: u64 = 8;
 const HEADROOM_BYTES_MAX: u64 = 2 << 30;
 /// The trash may always keep this part of the headroom, because evicting so little would help no sender.
 const KEPT_IN_HEADROOM: u64 = 64;
-/// What a message takes on disk beside its body, about. It also stands in for bodies whose bytes are not counted, as after a repair.
-const MESSAGE_OVERHEAD_BYTES: u64 = 64;
-/// Queues times shards in one query. The driver serves requests between two queries.
-const QUEUES_PER_QUERY: usize = 16_384;
 
 // A full member takes sends again once it has its headroom.
 const _: () = assert!((VOLUME_BYTES_MIN - RESERVE_BYTES) / HEADROOMS_IN_VOLUME > RESERVE_HYSTERESIS_BYTES);
-
-/// About what messages take on a volume.
-pub(crate) fn disk_bytes(messages: u64, body_bytes: u64) -> u64 {
-    body_bytes + messages * MESSAGE_OVERHEAD_BYTES
-}
 
 /// The latest judgement.
 #[derive(Clone, Debug, Default)]
@@ -55,7 +41,7 @@ pub(crate) struct Room {
 /// The volume of a member that stores messages.
 #[derive(Clone, Debug)]
 pub(crate) struct Member {
-    latest: Reading,
+    latest: VolumeReading,
     /// Above the reserve.
     volume_bytes: u64,
     /// What it could take without its trash before it refuses sends; negative below the reserve. None: it has not reported for long enough.
@@ -131,19 +117,6 @@ impl Member {
     }
 }
 
-/// What a member has last reported of its volume, and what its shards hold now.
-#[derive(Clone, Debug, Default)]
-struct Reading {
-    node: NodeId,
-    shards: Vec<usize>,
-    is_present: bool,
-    is_full: bool,
-    free_bytes: u64,
-    total_bytes: u64,
-    live_bytes: u64,
-    trash_bytes: u64,
-}
-
 /// The readings of one member in the last [`SHORTAGE_LASTS`].
 #[derive(Debug, Default)]
 struct History {
@@ -154,7 +127,7 @@ struct History {
 }
 
 impl History {
-    fn judge(&mut self, latest: Reading, now: Instant) -> Member {
+    fn judge(&mut self, latest: VolumeReading, now: Instant) -> Member {
         let capacity = latest.free_bytes.saturating_add(latest.live_bytes + latest.trash_bytes);
         self.samples.retain(|(at, ..)| now - *at < SHORTAGE_LASTS);
         // After a pause of the process, nothing is known to have lasted.
@@ -186,10 +159,16 @@ impl Gauge {
         self.lock().0.clone()
     }
 
-    fn record(&self, readings: Vec<Reading>, memory_bytes: u64, now: Instant) -> Room {
+    /// Judges by this broker's replicas, and by what the members have reported.
+    pub(crate) async fn measure(&self, replica: &Replica) -> Result<Room, QueryError> {
+        let (readings, memory_bytes) = replica.space().await?;
+        Ok(self.record(readings, memory_bytes, Instant::now()))
+    }
+
+    fn record(&self, readings: Vec<VolumeReading>, memory_bytes: u64, now: Instant) -> Room {
         let (room, histories) = &mut *self.lock();
         histories.retain(|node, _| readings.iter().any(|reading| reading.node == *node));
-        let judge = |reading: Reading| histories.entry(reading.node).or_default().judge(reading, now);
+        let judge = |reading: VolumeReading| histories.entry(reading.node).or_default().judge(reading, now);
         *room = Room { members: readings.into_iter().map(judge).collect(), memory_bytes };
         room.clone()
     }
@@ -197,64 +176,4 @@ impl Gauge {
     fn lock(&self) -> MutexGuard<'_, (Room, BTreeMap<NodeId, History>)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-impl Core {
-    /// Judges by this broker's replicas, and by what the members have reported.
-    pub(crate) async fn measure_room(&self) -> Result<Room, ServiceError> {
-        let own = self.node.id();
-        let first_look = self.node.query(move |driver| {
-            let used: usize = driver.shard_machines().map(|shard| shard.sizes().memory_bytes).sum();
-            let memory_bytes = driver.figures().state_budget_bytes.saturating_sub(used) as u64;
-            let entries =
-                driver.catalogue().map_or(0, |it| it.queues().size_hint().0 + it.trash().size_hint().0);
-            (read_members(driver, own), memory_bytes, driver.shard_machines().count(), entries)
-        });
-        let (mut readings, memory_bytes, shards, entries) = first_look.await?;
-        let (mut stored, page_size) = (Vec::new(), QUEUES_PER_QUERY.div_ceil(entries.max(1)));
-        for first in (0..shards).step_by(page_size) {
-            let page = self.node.query(move |driver| {
-                let page = driver.shard_machines().skip(first).take(page_size);
-                Vec::from_iter(page.map(|shard| read_shard(shard, driver.catalogue())))
-            });
-            stored.extend(page.await?);
-        }
-        for reading in &mut readings {
-            for (live_bytes, trash_bytes) in reading.shards.iter().filter_map(|shard| stored.get(*shard)) {
-                reading.live_bytes += live_bytes;
-                reading.trash_bytes += trash_bytes;
-            }
-        }
-        Ok(self.room.record(readings, memory_bytes, Instant::now()))
-    }
-}
-
-/// A shard that has no holders yet is this broker's.
-fn read_members(driver: &Driver<Token>, own: NodeId) -> Vec<Reading> {
-    let mut held: BTreeMap<NodeId, Vec<usize>> = BTreeMap::new();
-    for (at, shard) in (1..).take(driver.shard_machines().count()).enumerate() {
-        let holders = driver.catalogue().into_iter().flat_map(|catalogue| catalogue.holders(shard));
-        let mut nodes = BTreeSet::from_iter(holders.map(|seat| seat.node()));
-        nodes.extend(nodes.is_empty().then_some(own));
-        nodes.into_iter().for_each(|node| held.entry(node).or_default().push(at));
-    }
-    let read = |(node, shards)| {
-        let (pulse, silent_ms) = driver.node_status(node)?;
-        let (space, is_full) = (pulse.space?, pulse.disk != DiskState::HasRoom);
-        let (free_bytes, total_bytes, is_present) =
-            (space.free_bytes, space.total_bytes, silent_ms < PRESENT_MS);
-        Some(Reading { node, shards, is_present, is_full, free_bytes, total_bytes, ..Reading::default() })
-    };
-    held.into_iter().filter_map(read).collect()
-}
-
-/// The bytes of its live messages and of its trash. The catalogue says what is in the trash, so an eviction counts before shards hear of it.
-fn read_shard(shard: &Shard, catalogue: Option<&Catalogue>) -> (u64, u64) {
-    let (messages, body_bytes) = shard.live_bodies();
-    let (mut live_bytes, mut trash_bytes) = (disk_bytes(messages, body_bytes), 0);
-    for entry in catalogue.into_iter().flat_map(Catalogue::trash) {
-        let bytes = shard.trashed(entry.epoch()).map_or(0, |part| disk_bytes(part.messages, part.bytes));
-        *(if entry.returns_to.is_some() { &mut live_bytes } else { &mut trash_bytes }) += bytes;
-    }
-    (live_bytes, trash_bytes)
 }

@@ -106,6 +106,7 @@ impl Service {
         let directory = self.directory.within(scope);
         Self {
             core: self.core.clone(),
+            overseers: self.overseers.clone(),
             directory,
             trail: self.trail.clone(),
             caller: self.caller.clone(),

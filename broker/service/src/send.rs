@@ -16,9 +16,9 @@ use sha2::{Digest, Sha256};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use super::directory::Directory;
-use super::trace::{Caller, Notes};
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Core, Service, failure};
+use crate::recording::Caller;
 
 impl Service {
     /// Stores up to [`super::types::BATCH_MESSAGES_MAX`] messages of one group, or without any, durably; all or none.
@@ -91,7 +91,7 @@ impl Core {
         messages: Vec<Outgoing>,
     ) -> Result<Vec<MessageId>, ServiceError> {
         let home = messages.first().and_then(|message| home(entry, message));
-        let notes = Notes::before_send(self, caller, entry.id, &messages);
+        let notes = self.notes(caller, entry.id).map(|notes| notes.before_send(&messages));
         let (messages, bodies) = messages.into_iter().map(|message| parts(entry, message)).unzip();
         match self.node.send(entry.id, messages, bodies, home).await {
             Reply::Sent(shard, bodies) => {

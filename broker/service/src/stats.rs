@@ -17,7 +17,6 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
-use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::time::{interval, sleep};
 
 use crate::problems::RemovalLog;
@@ -67,14 +66,10 @@ impl Service {
     /// The broker cannot take the call now.
     pub async fn stats_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<QueueStats>, ServiceError> {
         let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
-        let stats = self.core.read_queues(&ids, SURVEY_QUEUES, |driver, id| {
-            let mut totals = Totals::default();
-            for shard in driver.shard_machines() {
-                totals += shard.replica_totals(id).unwrap_or_default();
-            }
-            QueueStats { counts: driver.counts(id), totals, waiting: driver.waiting_receives(id) as u64 }
-        });
-        stats.await
+        let all = self.core.replica.traffic(&ids).await?.into_iter();
+        Ok(all
+            .map(|(counts, totals, waiting)| QueueStats { counts, totals, waiting: waiting as u64 })
+            .collect())
     }
 }
 
@@ -102,7 +97,7 @@ impl Monitor {
     pub async fn record(&self) -> Infallible {
         tokio::select! {
             never = self.record_history() => never,
-            never = RemovalLog::default().run(&self.service.core) => never,
+            never = RemovalLog::default().run(&self.service.overseers.problems, &self.service.core) => never,
         }
     }
 
@@ -128,11 +123,7 @@ impl Monitor {
         &self,
         (queues, stats): (&[Arc<QueueEntry>], &[QueueStats]),
     ) -> Result<Sample, ServiceError> {
-        let terms = self.service.core.node.query(|driver| {
-            let shards = driver.leaders().into_iter().zip(driver.figures().groups).skip(1);
-            shards.map(|(leader, shard)| leader.map(|_| shard.term)).collect()
-        });
-        let terms = terms.await?;
+        let terms = self.service.core.replica.terms().await?.into_iter().skip(1).collect();
         let dead_letters = self.service.core.subscription_dead_letters().await;
         let queues = queues.iter().zip(stats).map(|(queue, stats)| Reading {
             id: queue.id,

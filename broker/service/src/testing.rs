@@ -25,6 +25,7 @@ use crate::{Feed, Rules, Service};
 const MEMORY_BYTES: u64 = 256 << 20;
 
 /// Keeps the driver's thread from doing anything, until the result is dropped. Otherwise it may answer a call within its first poll.
+#[allow(clippy::disallowed_methods, reason = "its work is meant to have no bound")]
 pub async fn hold_driver(node: &NodeHandle) -> oneshot::Sender<()> {
     let (release, released) = oneshot::channel::<()>();
     let (holds, is_held) = oneshot::channel();

@@ -91,6 +91,7 @@ use super::{Core, Service};
 use crate::account::Region;
 use crate::envelope::Signer;
 
+pub use crate::types::PublishId;
 pub use activity::GiveUpReason;
 pub use address::admin_api_labels;
 pub use bounds::RETRYING_MAX;
@@ -120,7 +121,7 @@ pub use memory::DISPATCH_BYTES_MAX;
 pub use outbox::{DELIVER_WITHIN, Leased, Outbox};
 pub use policy::with_backlog_policy;
 pub(crate) use progress::{Dispatchers, Progress};
-pub use publication::{Publication, PublishId, Published};
+pub use publication::{Publication, Published};
 pub use publish::Publisher;
 pub use settings::{DeliveryPolicy, Dialect, Origin, SubscriptionSettings, TopicSettings};
 pub use subscribe::{Subscribed, SubscriptionKey};

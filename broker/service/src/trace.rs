@@ -1,21 +1,13 @@
 //! The message trace, and the consumers of queues. Both are diagnostics: they live in memory, and add nothing to the log.
 //!
 //! *What happened* comes from the engine of each broker. *Who did it*, and what became of a publish, is known only to the broker that took
-//! the call: it makes *notes* (`notes.rs`), and gossips them to the others (`gossip.rs`). Both kinds of records share one bounded store.
-//! A query scans a view of it off the driver's thread, and joins them (`timeline.rs`).
+//! the call: it makes *notes*, and gossips them to the others (`gossip.rs`). Both are kept by `recording.rs`. A query scans a view of
+//! its store off the driver's thread, and joins them (`timeline.rs`).
 
-mod caller;
-mod consumers;
 mod describe;
-#[cfg(feature = "fuzzing")]
-pub(crate) mod fuzzing;
 mod gossip;
 mod locate;
 mod log;
-mod notes;
-mod record;
-mod recorder;
-mod store;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -32,6 +24,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::Service;
 use crate::operator::OperatorError;
+use crate::recording::consumers;
 use crate::topics::{PublishId, TopicError};
 use crate::trail::Object;
 use crate::types::{MessageId, ServiceError};
@@ -41,10 +34,7 @@ use log::Log;
 use timeline::Timeline;
 use view::View;
 
-pub use caller::{Caller, Program};
-pub(crate) use notes::{Consuming, Notes, trace_id};
-pub(crate) use record::{Kind, Record};
-pub(crate) use recorder::Recorder;
+pub use crate::recording::caller::{Caller, Program};
 
 /// Events in a response at most.
 pub const EVENTS_MAX: usize = 1_000;
@@ -65,6 +55,13 @@ impl AnyId {
         let message = MessageId::parse(text);
         let publish = PublishId::parse(text).map(PublishId::number).or(message.map(|id| id.0))?;
         Some(Self { message, publish })
+    }
+}
+
+impl Caller {
+    /// The same service, whose calls are this caller's in traces and lists of consumers.
+    pub fn calling(self, service: &Service) -> Service {
+        Service { caller: Some(self), ..service.clone() }
     }
 }
 
@@ -231,10 +228,8 @@ impl<'a> Tracer<'a> {
         scan: impl FnOnce(&View) -> Timeline + Send + 'static,
     ) -> Result<(View, Timeline), ServiceError> {
         let is_behind = self.service.catch_up().await.is_err();
-        let entries = self.service.core.node.query(|driver| {
-            Vec::from_iter(driver.catalogue().into_iter().flat_map(|catalogue| catalogue.queues().cloned()))
-        });
-        let (entries, store) = (entries.await?, self.service.core.recorder.store().clone());
+        let entries = self.service.core.replica.entries().await?;
+        let store = self.service.core.recorder.store().clone();
         let mut view = View::new(self.service, store, entries, self.shows_bodies)?;
         view.is_behind = is_behind;
         let scanning = tokio::task::spawn_blocking(move || {

@@ -1,7 +1,6 @@
 //! Purges and deletions can be undone for a while. The catalogue lists what they have removed, and the shards keep it.
 //!
-//! A broker gives the catalogue its undo time before it passes on a purge or a deletion, so the setting holds from its first call on. Each
-//! entry keeps the time that it was made with. The catalogue's leader proposes which entries go (`trash/sweep.rs`).
+//! The catalogue's leader proposes which entries go (`trash/sweep.rs`).
 
 mod eviction;
 mod sweep;
@@ -9,81 +8,34 @@ mod sweep;
 mod tests;
 mod undo;
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cmq_admin::trash::{Erased, Trash, TrashEntry as ListedEntry, TrashKind};
-use cmq_engine::catalogue::{Role, TrashCause, TrashCommand, TrashEntry};
+use cmq_engine::catalogue::{Role, TrashCause, TrashCommand};
 use cmq_engine::ledger::Tally;
 use cmq_engine::version::TRASH_SINCE;
-use cmq_replication::driver::Driver;
-use cmq_replication::figures::SURVEY_QUEUES;
-use cmq_replication::runtime::Token;
 
 use crate::directory::Directory;
-use crate::topics::subscriber_namespace;
+use crate::replica::TrashUsage;
 use crate::trail::Object;
 use crate::types::ServiceError;
-use crate::{Core, Service, room, run_to_end};
+use crate::{Service, run_to_end};
 
 pub use eviction::TRASH_ENTRIES_KEPT;
-pub(crate) use sweep::{run, sweep};
 pub use undo::UndoError;
 
 /// Commands for the trash that are on their way at once.
 const COMMANDS_AT_ONCE: usize = 256;
 
-/// The setting of this broker.
+/// What one broker remembers between its sweeps and undos.
 #[derive(Debug, Default)]
-pub(crate) struct Shared {
-    undo_time: OnceLock<Duration>,
-    /// Whether the catalogue had that time at the latest look.
-    is_in_force: AtomicBool,
+pub(crate) struct TrashKeeper {
     drained: sweep::Drained,
-    /// Held during the undo of a team, so that the check of its quota sees the undos before it.
+    /// TrashUsage during the undo of a team, so that the check of its quota sees the undos before it.
     undoing: tokio::sync::Mutex<()>,
 }
 
-/// An entry, with what this broker's replicas hold of it.
-#[derive(Clone, Debug)]
-pub(crate) struct Held {
-    pub(crate) entry: Arc<TrashEntry>,
-    pub(crate) messages: u64,
-    bytes: u64,
-    /// What it takes on the volumes of each shard's holders, from shard 1 on.
-    disk_bytes: Vec<u64>,
-    memory_bytes: usize,
-    /// Whether every shard has heard of it. Until then it may hold more.
-    is_complete: bool,
-}
-
-impl Held {
-    pub(crate) fn read(driver: &Driver<Token>, entry: Arc<TrashEntry>) -> Self {
-        let shards = driver.catalogue().map_or(0, |catalogue| usize::from(catalogue.shards()));
-        let is_complete = driver.shard_machines().filter(|it| it.revision() >= entry.id).count() == shards;
-        let (epoch, disk_bytes) = (entry.epoch(), Vec::new());
-        let mut held = Self { entry, messages: 0, bytes: 0, disk_bytes, memory_bytes: 0, is_complete };
-        for part in driver.shard_machines().map(|shard| shard.trashed(epoch).unwrap_or_default()) {
-            held.disk_bytes.push(room::disk_bytes(part.messages, part.bytes));
-            held.messages += part.messages;
-            held.bytes += part.bytes;
-            held.memory_bytes += part.memory_bytes;
-        }
-        held
-    }
-
-    /// The namespace that may see and undo it.
-    pub(crate) fn tenant(&self) -> Option<&str> {
-        self.entry.queue.tenant().or_else(|| subscriber_namespace(&self.entry.queue.labels))
-    }
-
-    /// The names of the topic and the subscription whose copies it holds.
-    pub(crate) fn subscription(&self) -> Option<(&str, &str)> {
-        let queue = &self.entry.queue;
-        queue.name.split_once(':').filter(|_| queue.role != Role::Queue)?.1.split_once(':')
-    }
-
+impl TrashUsage {
     fn kind(&self) -> TrashKind {
         match (&self.entry.queue.role, self.entry.cause) {
             (Role::Queue, TrashCause::Purged) => TrashKind::PurgedQueue,
@@ -102,12 +54,12 @@ impl Held {
 impl Service {
     /// Sets for how long purges and deletions can be undone. The first call decides. Without one, this broker leaves the trash as it is.
     pub fn set_undo_time(&self, time: Duration) {
-        _ = self.core.trash.undo_time.set(time);
+        self.core.undo_time.set(time);
     }
 
     /// For how many seconds a purge or deletion can be undone under this engine version. 0: not at all.
     pub fn undo_seconds(&self, engine: u32) -> u64 {
-        if engine >= TRASH_SINCE { self.core.undo_seconds().into() } else { 0 }
+        self.core.undo_time.seconds().filter(|_| engine >= TRASH_SINCE).map_or(0, u64::from)
     }
 
     /// What the trash would keep of a purge or deletion now, in bytes. None: all of it, because no member is short of disk space.
@@ -121,11 +73,10 @@ impl Service {
     /// The broker cannot take the call now.
     pub async fn trash(&self) -> Result<Trash, ServiceError> {
         let held = self.own_trash().await?;
-        let look =
-            |driver: &Driver<Token>| driver.catalogue().map(|it| (it.engine().number, it.trash_evictions()));
-        let (engine, evictions) = self.core.query_for_client(look).await?.unwrap_or_default();
+        let header = self.core.replica.trash_header().await?;
         let mut trash = Trash::default();
-        trash.undo_seconds = self.undo_seconds(engine);
+        trash.undo_seconds = header.and(self.core.undo_time.seconds()).map_or(0, u64::from);
+        let (_, evictions) = header.unwrap_or_default();
         let Tally { messages, latest_ms, .. } =
             if self.directory.scope().is_none() { evictions } else { Tally::default() };
         (trash.evicted_messages, trash.evicted_ms) = (messages, (messages > 0).then_some(latest_ms));
@@ -180,17 +131,18 @@ impl Service {
         run_to_end(erase).await?
     }
 
-    async fn own_trash(&self) -> Result<Vec<Held>, ServiceError> {
+    async fn own_trash(&self) -> Result<Vec<TrashUsage>, ServiceError> {
         self.catch_up().await?;
-        let mut held = self.core.read_trash(|_| true).await?;
+        let mut held = self.core.replica.trash(|_| true).await?;
         held.retain(|held| self.directory.sees_trash(held));
         Ok(held)
     }
 
     /// The entry of another tenant is missing, like its queues.
-    async fn own_entry(&self, id: u64) -> Result<Held, UndoError> {
+    async fn own_entry(&self, id: u64) -> Result<TrashUsage, UndoError> {
         self.catch_up().await?;
-        let held = self.core.read_trash(move |entry| entry.id == id).await?.pop();
+        let held =
+            self.core.replica.trash(move |entry| entry.id == id).await.map_err(ServiceError::from)?.pop();
         let held = held.filter(|held| self.directory.sees_trash(held)).ok_or(UndoError::Missing(id))?;
         match held.subscription() {
             Some((topic, name)) => self.add_to_trail(format_args!("subscription/{topic}/{name}")),
@@ -202,58 +154,7 @@ impl Service {
 
 impl Directory {
     /// No grant reaches the trash, so an identity sees none of it.
-    fn sees_trash(&self, held: &Held) -> bool {
+    fn sees_trash(&self, held: &TrashUsage) -> bool {
         self.scope().is_none_or(|scope| scope.namespaces().iter().any(|own| Some(&**own) == held.tenant()))
-    }
-}
-
-impl Core {
-    fn undo_seconds(&self) -> u32 {
-        self.trash.undo_time.get().map_or(0, |time| u32::try_from(time.as_secs()).unwrap_or(u32::MAX))
-    }
-
-    /// Whether this broker has a setting for the trash.
-    pub(crate) fn tends_trash(&self) -> bool {
-        self.trash.undo_time.get().is_some()
-    }
-
-    /// Makes the catalogue keep what the next purge or deletion removes for as long as this broker is set to.
-    pub(crate) async fn pass_on_undo_time(&self) -> Result<(), ServiceError> {
-        if self.tends_trash()
-            && !self.trash.is_in_force.load(Ordering::Relaxed)
-            && self.compare_undo_time().await? == Some(false)
-        {
-            // Only an older engine version refuses it.
-            _ = self.apply_operation(TrashCommand::KeepFor { seconds: self.undo_seconds() }.into()).await?;
-        }
-        Ok(())
-    }
-
-    /// Whether the catalogue has this broker's setting. None: the engine version in force has no trash.
-    async fn compare_undo_time(&self) -> Result<Option<bool>, ServiceError> {
-        let look = |driver: &Driver<Token>| {
-            Some(driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE)?.trash_seconds())
-        };
-        let agrees = self.query_for_client(look).await?.map(|seconds| seconds == self.undo_seconds());
-        self.trash.is_in_force.store(agrees == Some(true), Ordering::Relaxed);
-        Ok(agrees)
-    }
-
-    /// The entries that are wanted, as far as this broker has heard.
-    pub(crate) async fn read_trash(
-        &self,
-        is_wanted: impl Fn(&TrashEntry) -> bool + Send + 'static,
-    ) -> Result<Vec<Held>, ServiceError> {
-        let list = move |driver: &Driver<Token>| {
-            let all = driver.catalogue().into_iter().flat_map(|catalogue| catalogue.trash());
-            Vec::from_iter(all.filter(|entry| is_wanted(entry)).cloned())
-        };
-        let mut held = Vec::new();
-        for page in self.query_for_client(list).await?.chunks(SURVEY_QUEUES).map(<[_]>::to_vec) {
-            let read =
-                |driver: &Driver<Token>| Vec::from_iter(page.into_iter().map(|it| Held::read(driver, it)));
-            held.extend(self.query_for_client(read).await?);
-        }
-        Ok(held)
     }
 }

@@ -1,6 +1,7 @@
 //! What the wire protocols ask of the service and what it answers, free of any protocol.
 
 pub(crate) mod causes;
+mod publish_id;
 
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use cmq_replication::GroupId;
 use cmq_replication::keys::{message_number, message_place};
 
 pub use causes::BusyCause;
+pub use publish_id::PublishId;
 
 /// Messages of one send, receive or delete at most.
 ///

@@ -54,7 +54,7 @@ impl Service {
 impl Core {
     async fn wait_for_engine(&self, version: u32) -> Result<(), ServiceError> {
         let deadline = Instant::now() + SHARDS_FOLLOW_WITHIN;
-        while !self.node.query(move |driver| driver.has_reached_engine(version)).await? {
+        while !self.replica.all_groups_support(version).await? {
             if Instant::now() > deadline {
                 return Err(ServiceError::Busy("the upgrade is final, but some shards have yet to follow"));
             }

@@ -16,8 +16,6 @@ use crate::types::ServiceError;
 use crate::types::stored;
 use crate::{Core, Service};
 
-/// Queues in one look at the shards.
-pub(super) const LOOK_QUEUES: usize = 256;
 /// Looks at queues that hold nothing, until every shard knows that they are closed.
 const LOOKS: usize = 100;
 /// Pause between two of them.
@@ -230,7 +228,7 @@ impl Directory {
 impl Core {
     async fn look_at(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Seen>, ServiceError> {
         let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
-        self.read_queues(&ids, LOOK_QUEUES, |driver, id| (driver.is_drained(id), stored(&driver.counts(id))))
-            .await
+        let all = self.replica.drained(&ids).await?;
+        Ok(all.iter().map(|(is_drained, counts)| (*is_drained, stored(counts))).collect())
     }
 }

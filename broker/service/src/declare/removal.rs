@@ -6,7 +6,6 @@ use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
 
-use super::closing::LOOK_QUEUES;
 use super::{Change, DeclaredLabels, Problem, Step, in_parallel};
 use crate::Service;
 use crate::types::ServiceError;
@@ -15,15 +14,13 @@ impl Service {
     /// The counts of each queue, over all shards.
     pub async fn counts_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<Counts>, ServiceError> {
         let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
-        self.core.read_queues(&ids, LOOK_QUEUES, |driver, id| driver.counts(id)).await
+        Ok(self.core.replica.counts(&ids).await?)
     }
 
     /// The retention in force for each queue in seconds, which dead letters and an undo can make longer than its own.
     pub async fn retentions_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<u32>, ServiceError> {
         let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
-        let longest = self.core.read_queues(&ids, LOOK_QUEUES, |driver, id| {
-            driver.shard_machines().filter_map(|shard| shard.retention_seconds(id)).fold(0, u32::max)
-        });
+        let longest = self.core.replica.retentions(&ids);
         let in_force =
             |(queue, seconds): (&Arc<QueueEntry>, u32)| seconds.max(queue.attributes.retention_seconds);
         Ok(queues.iter().zip(longest.await?).map(in_force).collect())

@@ -222,7 +222,7 @@ impl Core {
         command: CatalogueCommand,
         note: &(impl Serialize + Sync),
     ) -> Result<CatalogueCommand, ServiceError> {
-        if self.query_for_client(|driver| driver.engine().0).await? < TENANTS_SINCE {
+        if !self.replica.catalogue_supports(TENANTS_SINCE).await? {
             return Ok(command);
         }
         Ok(command.with_note(&serde_json::to_string(note).expect("a note has only text keys")))

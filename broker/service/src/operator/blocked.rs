@@ -30,11 +30,7 @@ impl Service {
             // A group whose oldest message is deleted between two steps comes again.
             let (mut seen, mut next) = (HashSet::new(), Some(Blockage::FIRST));
             while let Some(from) = next {
-                let (index, id) = (usize::from(shard.0) - 1, entry.id);
-                let step = self.core.node.query(move |driver| {
-                    Some(driver.shard_machines().nth(index)?.blockages(id, from, STEP_LOOKS_MAX))
-                });
-                let (found, rest) = step.await?.unwrap_or_default();
+                let (found, rest) = self.core.replica.blockages(shard, entry.id, from).await?;
                 for blockage in found.into_iter().filter(|it| seen.insert(it.blocker.id.lane)) {
                     report.blocked_groups += 1;
                     report.blocked_messages += blockage.waiting;

@@ -72,8 +72,7 @@ impl Service {
         let mut list = MessageList::default();
         if page.searches() {
             let (id, visited) = (entry.id, query.visited);
-            let counts =
-                self.core.node.query(move |driver| driver.counts(id)).await.map_err(ServiceError::from)?;
+            let counts = self.core.replica.counts(&[id]).await.map_err(ServiceError::from)?[0];
             let states = [
                 (visited.ready, counts.active),
                 (visited.in_flight, counts.in_flight),

@@ -17,7 +17,7 @@ use super::walk::batches;
 use super::{BodyPart, MessageRef, OperatorError, SEARCHED_BYTES_MAX, SeenMessage, Selection, StoredMessage};
 use crate::directory::Directory;
 use crate::trail::Object;
-use crate::types::stored;
+use crate::types::{ServiceError, stored};
 use crate::{Core, Service, view};
 
 /// Messages and lanes that are counted for the groups of one queue.
@@ -40,8 +40,7 @@ impl Service {
         let queue = self.find(queue).await?;
         let (mut report, mut groups) = (DeadLetterGroups::default(), Groups::new());
         report.partial = !self.count_dead_letters(&queue, &mut groups).await?;
-        report.total =
-            stored(&self.core.read_queues(&[queue.id], 1, |driver, id| driver.counts(id)).await?[0]);
+        report.total = stored(&self.core.replica.counts(&[queue.id]).await.map_err(ServiceError::from)?[0]);
         report.counted = groups.values().map(|group| group.count).sum();
         report.groups = groups.into_values().collect();
         report.groups.sort_by_key(|group| Reverse(group.count));

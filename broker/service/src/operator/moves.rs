@@ -36,7 +36,7 @@ impl Core {
 
     /// Whether the engine version in force keeps ledgers.
     pub(crate) async fn has_ledgers(&self) -> Result<bool, ServiceError> {
-        Ok(self.node.query(|driver| driver.has_reached_engine(LEDGER_SINCE)).await?)
+        Ok(self.replica.all_groups_support(LEDGER_SINCE).await?)
     }
 
     /// Deletes the source of one move. [`Handled::Unsuited`]: it is in flight, and stays.

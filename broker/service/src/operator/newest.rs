@@ -125,19 +125,13 @@ impl Core {
             walk.from = next;
             // A lane gets half of the remaining budget. Messages in other states than ready may be anywhere in it.
             if walk.visited.ready && measured_lane.replace(next.lane) != Some(next.lane) {
-                let first = self.lane_end(&walk).await?.saturating_sub(budget as u64 / 2);
+                let end = self.replica.lane_end(walk.shard, walk.queue, walk.from.lane).await;
+                let first = end.map_err(ServiceError::from)?.saturating_sub(budget as u64 / 2);
                 scan.is_partial |= first > next.sequence;
                 walk.from.sequence = next.sequence.max(first);
             }
         }
         scan.is_partial = true;
         Ok(())
-    }
-
-    /// The sequence number behind the last message of the lane that a walk is in.
-    async fn lane_end(&self, walk: &Walk) -> Result<u64, ServiceError> {
-        let (index, queue, lane) = (usize::from(walk.shard.0) - 1, walk.queue, walk.from.lane);
-        let end = self.node.query(move |driver| driver.shard_machines().nth(index)?.lane_end(queue, lane));
-        Ok(end.await?.unwrap_or(0))
     }
 }

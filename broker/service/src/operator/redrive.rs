@@ -51,8 +51,7 @@ impl Service {
         if to.is_none() {
             self.add_sources_to_trail(id);
         }
-        let counts = self.core.query_for_client(move |driver| driver.counts_by_shard(id));
-        let counts = counts.await.map_err(ServiceError::from)?;
+        let counts = self.core.replica.counts_by_shard(&[id]).await.map_err(ServiceError::from)?.concat();
         let shards = counts.iter().filter(|(_, counts)| counts.active > 0).count().max(1) as u16;
         let (name, target) = (queue.into(), to.map(Into::into));
         let ended = Some(before).filter(|before| before.number > 0);
@@ -91,8 +90,7 @@ impl Service {
     pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, OperatorError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
-        let progress = self.core.query_for_client(move |driver| driver.redrive_progress(id));
-        let mut progress = progress.await.map_err(ServiceError::from)?;
+        let mut progress = self.core.replica.redrive_progress(id).await.map_err(ServiceError::from)?;
         // By the entry from before, a redrive that was stopped meanwhile would seem to be complete.
         let entry = self.directory.find_id(id).unwrap_or(entry);
         if let Some(latest) = entry.redrive {

@@ -13,8 +13,8 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 use super::moves::IfInFlight;
 use super::{BodyPart, MessageName, MessageQuery, OperatorError, SeenMessage, StoredMessage};
+use crate::recording::{Kind, Record};
 use crate::topics::take_origin;
-use crate::trace::{Kind, Notes, Record};
 use crate::types::{Outgoing, ServiceError};
 use crate::{Core, Service, run_to_end, send};
 
@@ -65,7 +65,7 @@ impl Service {
         if original.seen.view.state != MessageState::Ready {
             return Err(OperatorError::CannotGo.into());
         }
-        let is_safe = self.core.node.query(|driver| driver.has_reached_engine(REPLACE_SINCE));
+        let is_safe = self.core.replica.all_groups_support(REPLACE_SINCE);
         if !is_safe.await.map_err(ServiceError::from)? {
             return Err(ReplaceError::NeedsUpgrade);
         }
@@ -151,7 +151,7 @@ impl Service {
 
     /// Tells the trace of `original` where its edit went, which has another id.
     fn note_edit(&self, original: &SeenMessage, with_target: impl FnOnce(Record<'_>) -> Record<'_>) {
-        if let Some(notes) = Notes::begin(&self.core, self.caller.as_ref(), original.view.id.queue.queue) {
+        if let Some(notes) = self.core.notes(self.caller.as_ref(), original.view.id.queue.queue) {
             notes.add([with_target(Record { message: original.id.0, ..notes.by_caller(Kind::Replaced) })]);
         }
     }

@@ -7,16 +7,17 @@ use cmq_metrics::node::NodeFigures;
 use cmq_metrics::problems::ProblemFigures;
 
 use crate::types::ServiceError;
-use crate::{Core, view};
+use crate::{Service, view};
 
-impl Core {
+impl Service {
     /// The queues and subscriptions that have series in `shown` get these too. Of each kind, `shown_max` problems are named.
     pub(crate) async fn problem_figures(
         &self,
         shown: &NodeFigures,
         shown_max: usize,
     ) -> Result<ProblemFigures, ServiceError> {
-        let (cluster, survey) = (self.cluster(String::new()).await?, self.problem_survey().await?);
+        let (cluster, survey) =
+            (self.cluster(String::new()).await?, self.overseers.problems.survey(&self.core).await?);
         let of_cluster = of_cluster(&cluster);
         let of_survey = if staleness(&cluster).is_some() { &[] } else { survey.problems() };
         let list = ProblemList::new(&Vec::from_iter(of_cluster.iter().chain(of_survey)), shown_max);

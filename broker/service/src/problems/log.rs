@@ -7,11 +7,9 @@ use std::time::Duration;
 use cmq_admin::problems::Subject;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::ledger::{RemovalCause, Removals};
-use cmq_replication::GroupId;
 use tokio::time::{sleep, timeout};
 
-use super::readings::all_removals;
-use super::survey::Survey;
+use super::survey::{Survey, Surveyor};
 use crate::Core;
 use crate::types::ServiceError;
 
@@ -44,10 +42,10 @@ pub(super) struct Growth {
 
 impl RemovalLog {
     /// Logs the growth at most once a minute, while this broker leads the catalogue.
-    pub(crate) async fn run(mut self, core: &Core) -> Infallible {
+    pub(crate) async fn run(mut self, surveyor: &Surveyor, core: &Core) -> Infallible {
         loop {
             // After a failure, the next line includes what this one would have had.
-            if self.write(core).await.unwrap_or(false) {
+            if self.write(surveyor, core).await.unwrap_or(false) {
                 sleep(PERIOD).await;
             } else {
                 _ = timeout(PERIOD, self.totals_change(core)).await;
@@ -58,16 +56,16 @@ impl RemovalLog {
     async fn totals_change(&self, core: &Core) {
         loop {
             sleep(POLL_INTERVAL).await;
-            if core.node.query(all_removals).await.is_ok_and(|now| Some(now) != self.totals) {
+            if core.replica.all_removals().await.is_ok_and(|now| Some(now) != self.totals) {
                 return;
             }
         }
     }
 
     /// Returns whether anything has grown since the previous call.
-    async fn write(&mut self, core: &Core) -> Result<bool, ServiceError> {
-        let leads = core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
-        let survey = core.problem_survey().await?;
+    async fn write(&mut self, surveyor: &Surveyor, core: &Core) -> Result<bool, ServiceError> {
+        let leads = core.replica.leads_catalogue().await?;
+        let survey = surveyor.survey(core).await?;
         let grown = self.advance(&survey, core.clock().0);
         for Growth { cause, messages, total, from } in grown.iter().filter(|_| leads) {
             if matches!(cause, RemovalCause::Expired | RemovalCause::Corrupted) {

@@ -11,7 +11,7 @@ use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_metrics::quotas::{QuotaStats, Resource};
 
-use super::readings::{Deleted, Groups, Reading};
+use crate::replica::{BlockedGroups, QueueReading};
 use crate::room::Room;
 use crate::types::stored;
 
@@ -24,6 +24,16 @@ const BACKLOG_AGE_MAX_MS: u64 = HOUR_MS;
 const LOSS_SHOWN_MS: u64 = 7 * DAY_MS;
 /// A missed tick stays listed for a day, so that one at night is seen in the morning.
 const MISS_SHOWN_MS: u64 = DAY_MS;
+
+/// A queue, topic or subscription that held messages when it was deleted.
+#[derive(Clone, Debug)]
+pub(super) struct Deleted {
+    pub(super) subject: Subject,
+    pub(super) messages: u64,
+    pub(super) at_ms: u64,
+    /// Whether the trash still has some of the messages.
+    pub(super) can_be_undone: bool,
+}
 
 /// The problems found so far, each with a weight that orders it within its kind.
 pub(super) struct Findings {
@@ -50,8 +60,8 @@ impl Findings {
         &mut self,
         queue: &Subject,
         attributes: &QueueAttributes,
-        reading: &Reading,
-        groups: Groups,
+        reading: &QueueReading,
+        groups: BlockedGroups,
         is_dead_letter_queue: bool,
     ) {
         let held = stored(&reading.counts);
@@ -101,7 +111,7 @@ impl Findings {
         &mut self,
         queue: &Subject,
         attributes: &QueueAttributes,
-        Reading { counts, .. }: &Reading,
+        QueueReading { counts, .. }: &QueueReading,
     ) {
         let age_ms = counts.oldest_ms.map_or(0, |sent_ms| self.since(sent_ms));
         let waited_ms = age_ms.saturating_sub(u64::from(attributes.delay_seconds) * 1_000);
@@ -123,7 +133,7 @@ impl Findings {
         &mut self,
         name: &Subject,
         status: &SubscriptionStatus,
-        parts: &[Reading],
+        parts: &[QueueReading],
     ) {
         let row = &status.row;
         let rescue =
@@ -196,7 +206,7 @@ impl Findings {
     }
 
     /// Finds what is about to expire in `parts`, and what they have lost. `rescue` says how to keep their messages.
-    pub(super) fn check_retention(&mut self, subject: &Subject, parts: &[Reading], rescue: &str) {
+    pub(super) fn check_retention(&mut self, subject: &Subject, parts: &[QueueReading], rescue: &str) {
         let expiries = parts.iter().filter(|part| stored(&part.counts) > 0).filter_map(|part| part.expiry);
         let times = expiries.map(|expiry| (expiry.at_ms.saturating_sub(self.now_ms), expiry.retention_ms));
         if let Some((left_ms, _)) = times.filter(|(left_ms, retention_ms)| *left_ms <= retention_ms / 4).min()

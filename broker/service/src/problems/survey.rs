@@ -1,23 +1,44 @@
 //! One pass over all queues, subscriptions, schedules and quotas of a broker.
 
-use std::collections::{BTreeMap, HashSet};
-use std::sync::PoisonError;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::problems::{ListedProblem, Subject};
 use cmq_engine::attributes::{QueueAttributes, QueueId, QueueKind};
+use cmq_engine::catalogue::TrashCause;
 use cmq_engine::ledger::Removals;
+use cmq_replication::browse::STEP_LOOKS_MAX;
 use cmq_replication::figures::SURVEY_QUEUES;
+use tokio::sync::Mutex;
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
-use super::readings::{self, Deleted, Reading};
-use super::rules::Findings;
+use super::quotas::Refusals;
+use super::rules::{Deleted, Findings};
 use crate::Core;
+use crate::operator::{CALL_LOOKS_MAX, is_stuck};
+use crate::replica::{BlockedGroups, QueueReading};
 use crate::types::ServiceError;
 
 /// How long a survey of many queues is shared, so that its cost does not grow with the number of consoles.
 const REUSED_FOR: Duration = Duration::from_secs(5);
+/// The groups that are examined in each shard of a FIFO queue, however many queues there are.
+const GROUPS_EXAMINED_MIN: usize = 8;
+
+/// Takes the surveys of a broker. It is locked during one, so that callers do not add up to more load on the driver.
+#[derive(Debug, Default)]
+pub(crate) struct Surveyor(Mutex<(Option<Arc<Survey>>, Refusals)>);
+
+impl Surveyor {
+    pub(super) async fn survey(&self, core: &Core) -> Result<Arc<Survey>, ServiceError> {
+        let (latest, refusals) = &mut *self.0.lock().await;
+        if let Some(survey) = latest.as_ref().filter(|survey| survey.is_reusable()) {
+            return Ok(survey.clone());
+        }
+        Ok(latest.insert(Arc::new(Survey::take(core, refusals).await?)).clone())
+    }
+}
 
 /// A queue, a FIFO topic, or a subscription with its parked copies.
 #[derive(Debug)]
@@ -35,7 +56,7 @@ impl Holder {
         id: QueueId,
         subject: Subject,
         attributes: &QueueAttributes,
-        parts: &[Reading],
+        parts: &[QueueReading],
         now_ms: u64,
     ) -> Self {
         let expires_ms = parts.iter().filter_map(|part| Some(part.expiry?.at_ms)).min();
@@ -61,7 +82,7 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    pub(super) async fn take(core: &Core) -> Result<Self, ServiceError> {
+    async fn take(core: &Core, refusals: &mut Refusals) -> Result<Self, ServiceError> {
         let mut findings = Findings::new(core.clock().0);
         let mut holders = survey_queues(core, &mut findings).await?;
         holders.extend(survey_topics(core, &mut findings).await?);
@@ -69,16 +90,9 @@ impl Survey {
             consume_budget().await;
             findings.check_schedules(&queue);
         }
-        let query = core.node.query(|driver| (readings::deleted(driver), readings::all_removals(driver)));
-        let (mut deleted, removals) = query.await?;
-        let alias_of = core.directory.former_aliases();
-        for Deleted { subject, .. } in deleted.values_mut() {
-            let names = subject.topic.as_ref().zip(subject.subscription.as_ref());
-            subject.alias = names.and_then(|(topic, name)| alias_of(topic, name));
-        }
+        let (deleted, removals) = (survey_deleted(core).await?, core.replica.all_removals().await?);
         findings.check_deleted(deleted.values());
         let (quotas, now_ms) = (core.quotas.stats(), findings.now_ms());
-        let mut refusals = core.problems.refusals.lock().unwrap_or_else(PoisonError::into_inner);
         refusals.refusing(&quotas, now_ms).into_iter().for_each(|quota| findings.add_quota(quota));
         Ok(Self { taken: Instant::now(), problems: findings.into_sorted(), holders, deleted, removals })
     }
@@ -108,13 +122,13 @@ impl Survey {
 
 async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holder>, ServiceError> {
     let (queues, now_ms) = (core.directory.all(), findings.now_ms());
-    let readings = readings::of_queues(core, &Vec::from_iter(queues.iter().map(|queue| queue.id))).await?;
+    let readings = readings(core, &Vec::from_iter(queues.iter().map(|queue| queue.id))).await?;
     let busy_fifo = queues.iter().filter(|queue| {
         let counts = &readings[&queue.id].counts;
         queue.attributes.kind != QueueKind::Standard && counts.active + counts.in_flight > 0
     });
     let busy_fifo = Vec::from_iter(busy_fifo.map(|queue| queue.id));
-    let groups = readings::of_groups(core, &busy_fifo, now_ms).await?;
+    let groups = blocked_groups(core, &busy_fifo, now_ms).await?;
     let targets = queues.iter().filter_map(|queue| Some(queue.attributes.dead_letter?.queue));
     let dead_letter_queues: HashSet<_> = targets.chain(core.subscription_dead_letter_queues()).collect();
 
@@ -142,7 +156,7 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     topics.retain(|topic| topic.settings.fifo.is_some());
     let mut hidden = Vec::from_iter(topics.iter().map(|topic| topic.id));
     hidden.extend(subscriptions.iter().flat_map(|one| one.queues()));
-    let readings = readings::of_queues(core, &hidden).await?;
+    let readings = readings(core, &hidden).await?;
 
     let mut holders = Vec::new();
     for topic in &topics {
@@ -163,4 +177,55 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     }
     findings.check_pushes(subscriptions.iter().map(|one| &one.status));
     Ok(holders)
+}
+
+async fn survey_deleted(core: &Core) -> Result<BTreeMap<QueueId, Deleted>, ServiceError> {
+    let all = core.replica.deleted_queues().await?;
+    let trash =
+        core.replica.trash(|it| it.cause == TrashCause::Deleted && all.contains_key(&it.queue.id)).await?;
+    let kept: HashSet<_> = trash.iter().filter(|it| it.messages > 0).map(|it| it.entry.queue.id).collect();
+    let alias_of = core.directory.former_aliases();
+    let deleted = all.into_iter().map(|(id, queue)| {
+        let (name, tenant) = queue.known_as.unwrap_or_else(|| (format!("#{}", id.0), None));
+        let mut subject = subject_of(&name, tenant.as_deref());
+        let names = subject.topic.as_ref().zip(subject.subscription.as_ref());
+        subject.alias = names.and_then(|(topic, name)| alias_of(topic, name));
+        (
+            id,
+            Deleted {
+                subject,
+                messages: queue.messages,
+                at_ms: queue.at_ms,
+                can_be_undone: kept.contains(&id),
+            },
+        )
+    });
+    Ok(deleted.collect())
+}
+
+/// A hidden queue is stored as `ROLE:TOPIC` or `ROLE:TOPIC:SUBSCRIPTION`. No other queue has a colon in its name.
+fn subject_of(stored_name: &str, tenant: Option<&str>) -> Subject {
+    let mut parts = stored_name.splitn(3, ':').skip(1);
+    match parts.next() {
+        Some(topic) => Subject::topic(tenant, topic, parts.next()),
+        None => Subject::queue(tenant, stored_name),
+    }
+}
+
+async fn readings(core: &Core, queues: &[QueueId]) -> Result<HashMap<QueueId, QueueReading>, ServiceError> {
+    Ok(queues.iter().copied().zip(core.replica.readings(queues).await?).collect())
+}
+
+/// The queues share one budget of groups. Each spends its part on its oldest groups, which is where stuck ones end up.
+async fn blocked_groups(
+    core: &Core,
+    queues: &[QueueId],
+    now_ms: u64,
+) -> Result<HashMap<QueueId, BlockedGroups>, ServiceError> {
+    let shards = usize::from(core.directory.shards().max(1));
+    let examined = (CALL_LOOKS_MAX / (queues.len().max(1) * shards))
+        .min(STEP_LOOKS_MAX / shards)
+        .max(GROUPS_EXAMINED_MIN);
+    let groups = core.replica.blocked_groups(queues, examined, move |it| is_stuck(it, now_ms)).await?;
+    Ok(queues.iter().copied().zip(groups).collect())
 }

@@ -15,13 +15,14 @@ use cmq_metrics::quotas::{QuotaStats, Resource};
 use cmq_replication::driver::Config;
 use cmq_replication::figures::SURVEY_QUEUES;
 use futures_util::future::join_all;
+use std::sync::Arc;
 use tempfile::TempDir;
 
 use super::log::Growth;
-use super::readings::{Groups, Reading};
 use super::rules::Findings;
 use super::*;
 use crate::Rules;
+use crate::replica::{BlockedGroups, QueueReading};
 use crate::testing::TestNode;
 use crate::topics::SubscriptionKey;
 use crate::topics::testing::{endpoint, message, publish, queue, subscribe, topic};
@@ -204,8 +205,8 @@ async fn many_queues_share_a_survey_and_the_list_has_the_worst_of_a_kind() {
     let list = stage.list(2).await;
     assert_eq!(Vec::from_iter(list.problems.iter().map(|it| it.subject.to_string())), ["z-oldest", "q0"]);
     assert_eq!(list.omitted_of(ProblemKind::OldBacklog), SURVEY_QUEUES as u64 - 1);
-    let survey = service.core.problem_survey().await.unwrap();
-    let is_shared = Arc::ptr_eq(&survey, &service.core.problem_survey().await.unwrap());
+    let survey = service.overseers.problems.survey(&service.core).await.unwrap();
+    let is_shared = Arc::ptr_eq(&survey, &service.overseers.problems.survey(&service.core).await.unwrap());
     assert!(is_shared || !survey.is_reusable());
     stage.node.end().await;
 }
@@ -238,7 +239,7 @@ async fn the_log_has_each_growth_once() {
     let service = &stage.node.service;
     let pass = async |log: &mut RemovalLog| {
         service.catch_up().await.unwrap();
-        log.advance(&service.core.problem_survey().await.unwrap(), service.clock().0)
+        log.advance(&service.overseers.problems.survey(&service.core).await.unwrap(), service.clock().0)
     };
     let growth = |cause, messages, total, from: &str| Growth { cause, messages, total, from: from.into() };
     let mut log = RemovalLog::default();
@@ -265,10 +266,10 @@ async fn the_log_has_each_growth_once() {
 #[test]
 fn a_delay_is_no_old_backlog() {
     let of = |attributes: QueueAttributes, counts: Counts| {
-        let reading = Reading { counts, ..Reading::default() };
+        let reading = QueueReading { counts, ..QueueReading::default() };
         let queue = Subject::queue(None, "q");
         found(HOUR_MS, |findings| {
-            findings.check_queue(&queue, &attributes, &reading, Groups::default(), false)
+            findings.check_queue(&queue, &attributes, &reading, BlockedGroups::default(), false)
         })
     };
     let (plain, old) =

@@ -67,18 +67,6 @@ impl Core {
         let queues = self.directory.all().into_iter();
         let ids: Vec<QueueId> =
             queues.filter(|queue| queue.tenant() == Some(namespace)).map(|queue| queue.id).collect();
-        let mut candidates = Vec::new();
-        for page in ids.chunks(self.queues_per_query()) {
-            let page = page.to_vec();
-            let oldest = self.node.query(move |driver| {
-                let segments = (1..).zip(driver.shard_machines()).flat_map(|(number, shard)| {
-                    let oldest = page.iter().filter_map(|id| shard.oldest_history(*id));
-                    oldest.map(move |(start_ms, segment)| (start_ms, GroupId(number), segment))
-                });
-                segments.min_by_key(|(start_ms, ..)| *start_ms)
-            });
-            candidates.extend(oldest.await?);
-        }
-        Ok(candidates.into_iter().min_by_key(|(start_ms, ..)| *start_ms))
+        Ok(self.replica.oldest_segment(&ids).await?)
     }
 }

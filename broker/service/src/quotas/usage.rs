@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use cmq_admin::quotas::{NamespaceUsage, QuotaList, Usage};
 use cmq_engine::attributes::QueueId;
+use cmq_replication::figures::SURVEY_QUEUES;
 use cmq_replication::runtime::{HANGS_AFTER, QueryError};
 use tokio::task::coop::consume_budget;
 use tokio::time::timeout;
@@ -14,9 +15,6 @@ use super::Policy;
 use super::ledger::Footprint;
 use crate::types::ServiceError;
 use crate::{Core, Service};
-
-/// Queues times shards in one query. The driver serves requests between two queries.
-const COUNTS_PER_QUERY: usize = 1_024;
 
 impl Service {
     /// Usage and quota of each namespace in the caller's scope.
@@ -54,11 +52,6 @@ impl Service {
 }
 
 impl Core {
-    /// How many queues one query of the driver may look at, on all shards.
-    pub(super) fn queues_per_query(&self) -> usize {
-        COUNTS_PER_QUERY.div_ceil(self.directory.shards().max(1).into())
-    }
-
     /// Checks that a namespace is below its backlog quota, by a new measurement and so many bytes that are on their way to it.
     pub(crate) async fn check_present_backlog(
         &self,
@@ -107,10 +100,9 @@ impl Core {
                 to_measure.extend(ids.iter().map(|id| (*id, namespace)));
             }
         }
-        for page in to_measure.chunks(self.queues_per_query()) {
+        for page in to_measure.chunks(SURVEY_QUEUES) {
             let ids = Vec::from_iter(page.iter().map(|(id, _)| *id));
-            let query =
-                self.node.query(move |driver| Vec::from_iter(ids.iter().map(|id| driver.counts(*id))));
+            let query = self.replica.counts(&ids);
             let counted = timeout(HANGS_AFTER, query).await.unwrap_or(Err(QueryError::Hangs))?;
             for ((_, namespace), counts) in page.iter().zip(counted) {
                 footprints.get_mut(*namespace).expect("it was inserted above").add(&counts);

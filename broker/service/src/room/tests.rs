@@ -5,8 +5,8 @@ const MIB: u64 = 1 << 20;
 const VOLUME_BYTES: u64 = RESERVE_BYTES + 1_024 * MIB;
 
 /// A volume with so many MiB free above the reserve, of live messages, and of trash.
-fn member(node: NodeId, free: i64, live: u64, trash: u64) -> Reading {
-    Reading {
+fn member(node: NodeId, free: i64, live: u64, trash: u64) -> VolumeReading {
+    VolumeReading {
         node,
         shards: vec![0],
         is_present: true,
@@ -25,14 +25,14 @@ struct Bench {
 
 impl Bench {
     /// One whose members have been like this for long.
-    fn after(readings: &[Reading]) -> Self {
+    fn after(readings: &[VolumeReading]) -> Self {
         let mut bench = Self { gauge: Gauge::default(), now: Instant::now() };
         bench.hold(61, readings);
         bench
     }
 
     /// Measures once a second. Returns the MiB of trash that must go from each member then.
-    fn hold(&mut self, seconds: u32, readings: &[Reading]) -> Vec<u64> {
+    fn hold(&mut self, seconds: u32, readings: &[VolumeReading]) -> Vec<u64> {
         for _ in 0..seconds {
             self.now += Duration::from_secs(1);
             self.gauge.record(readings.to_vec(), 0, self.now);
@@ -82,7 +82,7 @@ fn one_full_member_of_three_evicts_and_two_refuse_sends() {
 #[test]
 fn a_member_counts_only_after_it_has_reported_for_a_minute() {
     let full = member(1, -40, 0, 300);
-    let mut bench = Bench::after(&[Reading { is_present: false, ..full.clone() }]);
+    let mut bench = Bench::after(&[VolumeReading { is_present: false, ..full.clone() }]);
     assert_eq!(bench.gauge.latest().volume_bytes(), 1_024 * MIB);
     assert_eq!(bench.gauge.latest().trash_bytes_max(), None);
     assert_eq!(bench.hold(60, std::slice::from_ref(&full)), [0]);

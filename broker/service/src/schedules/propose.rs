@@ -13,8 +13,8 @@ use super::message::message;
 use super::state::State;
 use super::{Problems, rfc3339};
 use crate::directory::Directory;
+use crate::recording::Caller;
 use crate::send::parts;
-use crate::trace::{Caller, Notes};
 use crate::types::ServiceError;
 use crate::{Core, failure};
 
@@ -91,7 +91,8 @@ impl Core {
         }
         let message = message(&state.schedule, &queue.attributes, tick.time_ms());
         let sender = Caller::new(Some(&format!("schedule {}", state.schedule.name)), None, None);
-        let notes = Notes::before_send(self, Some(&sender), queue.id, slice::from_ref(&message));
+        let notes =
+            self.notes(Some(&sender), queue.id).map(|notes| notes.before_send(slice::from_ref(&message)));
         let (mut message, body) = parts(queue, message);
         message.set_tick(tick);
         match self.node.send(queue.id, vec![message], vec![body], Some(state.shard)).await {

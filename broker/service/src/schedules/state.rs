@@ -95,26 +95,19 @@ fn home(queue: &QueueEntry, schedule: &Schedule) -> GroupId {
 impl Core {
     /// The time of day by the clocks of most brokers, or by its own if the driver is busy.
     pub(crate) async fn time_of_day_ms(&self) -> u64 {
-        // A query sees the time of the turn before it, and causes the next one.
-        let read = || self.node.query(|driver| driver.time_of_day_ms());
-        _ = read().await;
-        read().await.unwrap_or(self.clock().0)
+        self.replica.time_of_day_ms().await.unwrap_or(self.clock().0)
     }
 
     /// Fills in what the shards know. It may be stale, which a shard notices when it gets the tick.
     pub(super) async fn read_progress(&self, mut states: Vec<State>) -> Result<Vec<State>, ServiceError> {
-        let read = self.node.query(move |driver| {
-            let (shards, leaders) = (Vec::from_iter(driver.shard_machines()), driver.leaders());
-            let now_ms = driver.time_of_day_ms();
-            for state in &mut states {
-                let at = usize::from(state.shard.0);
-                let Some(shard) = shards.get(at - 1) else { continue };
-                state.progress = shard.schedule_progress(state.queue, key(&state.schedule.name));
-                state.has_leader = leaders[at].is_some();
-                (state.now_ms, state.drift_ms) = (now_ms, driver.drift_ms(state.shard));
-            }
-            states
-        });
-        Ok(read.await?)
+        let keys = Vec::from_iter(states.iter().map(|it| (it.shard, it.queue, key(&it.schedule.name))));
+        for (state, read) in states.iter_mut().zip(self.replica.schedules(&keys).await?) {
+            let Some(read) = read else { continue };
+            state.progress = read.progress;
+            state.has_leader = read.has_leader;
+            state.now_ms = read.now_ms;
+            state.drift_ms = read.drift_ms;
+        }
+        Ok(states)
     }
 }

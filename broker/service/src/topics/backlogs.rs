@@ -9,8 +9,6 @@ use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_engine::shard::Counts;
-use cmq_replication::GroupId;
-use cmq_replication::figures::SURVEY_QUEUES;
 use tokio::task::coop::consume_budget;
 
 use super::bounds::{Bounds, Intake, Space, Usage};
@@ -115,12 +113,8 @@ impl Core {
 
     /// The counts, as far as this broker has heard.
     pub(super) async fn local_backlogs(&self, queues: &[QueueId]) -> Result<Backlogs, ServiceError> {
-        let counted = self.read_queues(queues, SURVEY_QUEUES, |driver, id| {
-            let ledgers = driver.shard_machines().filter_map(|shard| shard.ledger(id));
-            let removals = ledgers.fold(Removals::default(), |sum, ledger| sum.plus(&ledger.removals));
-            ((id, driver.counts(id)), (id, removals))
-        });
-        let (counts, removals) = counted.await?.into_iter().unzip();
+        let all = queues.iter().zip(self.replica.readings(queues).await?);
+        let (counts, removals) = all.map(|(id, read)| ((*id, read.counts), (*id, read.removals))).unzip();
         Ok(Backlogs { counts, removals })
     }
 
@@ -131,7 +125,7 @@ impl Core {
             self.topics.is_pool_full.store(false, Ordering::Relaxed);
             return Ok(());
         }
-        let leads = self.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?;
+        let leads = self.replica.leads_catalogue().await?;
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
         let mut all = Vec::with_capacity(subscriptions.len());
         for subscription in &subscriptions {

@@ -4,7 +4,6 @@
 
 use cmq_engine::catalogue::{CatalogueOperation, DEAD_COPIES_LEASE_MS, QueueEntry};
 use cmq_engine::version::{BOUNDED_FLOORS_SINCE, LEDGER_SINCE};
-use cmq_replication::GroupId;
 
 use crate::Core;
 use crate::operator::{BodyPart, MessageQuery, OperatorError, PAGE_MESSAGES_MAX};
@@ -22,7 +21,7 @@ impl Core {
             _ if queue.keeps_dead_copies() => BOUNDED_FLOORS_SINCE,
             _ => LEDGER_SINCE,
         };
-        if !self.node.query(move |driver| driver.has_reached_engine(since)).await? {
+        if !self.replica.all_groups_support(since).await? {
             return Ok(());
         }
         let kept = self.apply_operation(CatalogueOperation::KeepDeadCopies(queue.id)).await?;
@@ -33,7 +32,7 @@ impl Core {
     pub(crate) async fn end_dead_copies(&self) -> Result<(), ServiceError> {
         let mut marked = self.directory.all();
         marked.retain(|queue| queue.keeps_dead_copies());
-        if marked.is_empty() || !self.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await? {
+        if marked.is_empty() || !self.replica.leads_catalogue().await? {
             return Ok(());
         }
         self.catch_up().await?;

@@ -25,7 +25,7 @@ use super::faults::Fault;
 use super::publication::{Original, sequence_number};
 use super::publish::{Routed, runs, sends_at_once};
 use super::{CopySender, Job, Progress, PublishId, Published, Topic, TopicError};
-use crate::trace::Caller;
+use crate::recording::Caller;
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use crate::uuid::Uuids;
 use crate::{Core, send};

@@ -160,7 +160,8 @@ impl Service {
 impl Core {
     /// Whether the engine version that rules has topics. Until then a member may run a release that cannot decode their commands.
     pub(crate) async fn has_topics(&self) -> Result<bool, ServiceError> {
-        Ok(self.engine().await?.0 >= TOPICS_ENGINE_VERSION || Fault::CommandUnderOldEngine.is_active())
+        Ok(self.replica.catalogue_supports(TOPICS_ENGINE_VERSION).await?
+            || Fault::CommandUnderOldEngine.is_active())
     }
 
     pub(super) fn check_calls_may_create(&self) -> Result<(), TopicError> {

@@ -16,7 +16,6 @@ use super::{
     CopySender, FailureCause, GiveUpReason, Job, MessageKind, Progress, PushMessage, Subscription, traced,
 };
 use crate::Core;
-use crate::trace::Notes;
 use crate::types::BATCH_MESSAGES_MAX;
 
 /// For how long after its first attempt a push is retried at most.
@@ -172,8 +171,7 @@ impl Outbox {
 
     /// Notes an attempt for the trace, with its error if it failed. [`Outbox::ack`] does that for a success.
     pub fn trace_attempt(&self, leased: &Leased, error: Option<&str>) {
-        Notes::begin(self.core(), None, self.consumer.queue())
-            .inspect(|notes| traced::pushed(notes, leased, error));
+        self.core().notes(None, self.consumer.queue()).inspect(|notes| traced::pushed(notes, leased, error));
     }
 
     fn read(&self, received: &Received) -> Option<MessageCopy> {

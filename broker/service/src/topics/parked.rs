@@ -201,8 +201,10 @@ impl Core {
         is_wanted: impl Fn(&StoredMessage) -> bool,
     ) -> Result<(Vec<StoredMessage>, CopiesDone), OperatorError> {
         let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
-        progress.sent_before_ms =
-            query.sent_before_ms.unwrap_or(u64::MAX).min(self.newest_stamp_ms().await? + 1);
+        progress.sent_before_ms = query
+            .sent_before_ms
+            .unwrap_or(u64::MAX)
+            .min(self.replica.newest_stamp_ms().await.map_err(ServiceError::from)? + 1);
         let keeps_order = queue.attributes.kind != QueueKind::Standard && queue.parks_for().is_none();
         (query.visited.in_flight, query.body, query.sent_before_ms) =
             (keeps_order, body, Some(progress.sent_before_ms));
@@ -224,15 +226,6 @@ impl Core {
             !stays
         });
         Ok((page, progress))
-    }
-
-    /// No stored message is newer. The clock of this broker may be behind those of the leaders.
-    async fn newest_stamp_ms(&self) -> Result<u64, ServiceError> {
-        Ok(self
-            .node
-            .query(|driver| driver.shard_machines().map(|shard| shard.stamp_ms()).max())
-            .await?
-            .unwrap_or(0))
     }
 
     /// Past failures do not count: only the next delivery shows that a subscriber is repaired.

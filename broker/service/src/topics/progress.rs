@@ -131,13 +131,7 @@ impl Core {
             if let Some(before) = self.dispatchers_without_work() {
                 let (queues, now_ms) =
                     (Vec::from_iter(before.iter().map(|(it, _)| it.queue)), self.clock().0);
-                let seen = self.node.query(move |driver| {
-                    let has_message =
-                        |queue| driver.shard_machines().any(|it| it.next(queue, now_ms).is_some());
-                    Vec::from_iter(
-                        queues.into_iter().map(|it| (driver.waiting_receives(it) > 0, has_message(it))),
-                    )
-                });
+                let seen = self.replica.receivable(&queues, now_ms);
                 let all = Vec::from_iter(before.iter().zip(seen.await?));
                 // A lease that came and went during the query may have left a message behind.
                 let is_idle = all.iter().all(|((progress, state), (is_receiving, has_message))| {

@@ -1,19 +1,17 @@
 //! A message as it is published, and how it is rendered for each subscription.
 
-use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
-use uuid::{Builder, Uuid};
 
 use super::copy::{MessageCopy, Source};
 use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
 use crate::Core;
 use crate::envelope::{CmqNotification, Notification, Signature, Signer};
 use crate::send::content_id;
-use crate::types::MessageId;
+use crate::types::{MessageId, PublishId};
 
 /// Bytes of a message up to which its envelope is surely small enough, however much of it JSON escapes.
 const SURELY_FITS_BYTES: usize = 64 << 10;
@@ -96,43 +94,6 @@ pub struct Published {
     pub sequence_number: Option<String>,
     /// Subscriptions that get it.
     pub matched: usize,
-}
-
-/// Names a published message in all its copies; displayed as a UUID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct PublishId(Uuid);
-
-impl PublishId {
-    /// A new one.
-    pub fn random() -> Self {
-        let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).expect("the system gave random bytes when the broker started");
-        Self(Builder::from_random_bytes(bytes).into_uuid())
-    }
-
-    /// 63 bits of it, for CMQ.
-    pub fn number(self) -> u64 {
-        let (high, low) = self.0.as_u64_pair();
-        (high ^ low) >> 1
-    }
-
-    pub(crate) fn as_bytes(&self) -> &[u8] {
-        self.0.as_bytes()
-    }
-
-    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        Uuid::from_slice(bytes).ok().map(Self)
-    }
-
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        Uuid::try_parse(text).ok().map(Self)
-    }
-}
-
-impl fmt::Display for PublishId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&self.0, f)
-    }
 }
 
 /// Makes the copies of one message.

@@ -15,7 +15,7 @@ use super::validate::require;
 use super::{CopySender, Publication, PublishId, Published, Subscription, Topic, TopicError, traced};
 use crate::Service;
 use crate::filter::Candidate;
-use crate::trace::{Caller, Notes};
+use crate::recording::Caller;
 use crate::types::{BATCH_MESSAGES_MAX, MessageId, ServiceError};
 
 /// Sends of one fan-out that are on their way at once.
@@ -121,7 +121,7 @@ impl Publisher {
             let subscriptions = self.matching(&original, |subscription| missed.push((at, subscription)))?;
             routed.push(Routed { original, subscriptions });
         }
-        let notes = Notes::begin(core, caller, self.topic.id);
+        let notes = core.notes(caller, self.topic.id);
         let is_admitted = self.admit(&mut routed).map(|suspended| missed.extend(suspended)).is_some();
         let outcomes = match self.topic.settings.fifo {
             _ if !is_admitted => vec![Err(NO_ROOM); routed.len()],

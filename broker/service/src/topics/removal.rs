@@ -135,7 +135,7 @@ impl Core {
         self.resume_queue_subscriptions(topic).await?;
         let id = topic.id;
         let is_fanned_out = topic.settings.fifo.is_none()
-            || self.node.query(move |driver| driver.is_drained(id)).await.map_err(ServiceError::from)?;
+            || self.replica.drained(&[id]).await.map_err(ServiceError::from)?[0].0;
         let backlogs = self.backlogs(&self.queues_of(topic)).await?;
         let subscriptions = self.index().subscriptions_of(topic);
         let cause = |one: &Subscription| self.target_failure(one).map(|failure| failure.cause);

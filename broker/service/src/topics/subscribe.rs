@@ -15,6 +15,7 @@ use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
 use super::removal::Removal;
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
 use crate::directory::Directory;
+use crate::types::ServiceError;
 use crate::{Core, Service};
 
 /// The first engine version that only releases with all conditions of filter policies know.
@@ -243,7 +244,11 @@ impl Service {
         // A broker of 0.3.0 would take the filter for none, and deliver every message.
         if validate::compile(&draft.settings.filter)?.has_new_condition() {
             validate::require(
-                self.core.engine().await?.0 >= FILTER_CONDITIONS_SINCE,
+                self.core
+                    .replica
+                    .catalogue_supports(FILTER_CONDITIONS_SINCE)
+                    .await
+                    .map_err(ServiceError::from)?,
                 "a condition of the filter policy needs engine version 4; finish the upgrade",
             )?;
         }

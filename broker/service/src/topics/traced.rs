@@ -10,7 +10,7 @@ use super::copy::MessageCopy;
 use super::publish::Routed;
 use super::{Leased, PublishId, Published, Subscription, take_origin};
 use crate::Core;
-use crate::trace::{Caller, Kind, Notes, Record, trace_id};
+use crate::recording::{Caller, Kind, Notes, Record, trace_id};
 use crate::types::{MessageId, Outgoing, ServiceError};
 
 /// Notes each message of a publish, and the subscriptions that did not get it.
@@ -70,7 +70,7 @@ impl<'a> CopyNotes<'a> {
         subscription: &'a Subscription,
         queue: &'a QueueEntry,
     ) -> Option<Self> {
-        let [of_topic, of_queue] = [subscription.id, queue.id].map(|place| Notes::begin(core, None, place));
+        let [of_topic, of_queue] = [subscription.id, queue.id].map(|place| core.notes(None, place));
         (of_topic.is_some() || of_queue.is_some()).then_some(Self { subscription, queue, of_topic, of_queue })
     }
 

@@ -7,23 +7,35 @@ use std::time::Duration;
 
 use cmq_engine::browse::Visited;
 use cmq_engine::catalogue::Role;
-use cmq_replication::GroupId;
 use tokio::time::sleep;
 
 use super::copy::{MessageCopy, Source};
-use super::{MessageKind, Subscription};
+use super::{MessageKind, Subscription, subscriber_namespace};
 use crate::operator::{BodyPart, MessageQuery, OperatorError, PAGE_MESSAGES_MAX, StoredMessage};
-use crate::trash::Held;
+use crate::replica::TrashUsage;
 use crate::types::ServiceError;
 use crate::{Core, Service};
 
 /// Pause after a round in which no copy has returned.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
+impl TrashUsage {
+    /// The namespace that may see and undo it.
+    pub(crate) fn tenant(&self) -> Option<&str> {
+        self.entry.queue.tenant().or_else(|| subscriber_namespace(&self.entry.queue.labels))
+    }
+
+    /// The names of the topic and the subscription whose copies it holds.
+    pub(crate) fn subscription(&self) -> Option<(&str, &str)> {
+        let queue = &self.entry.queue;
+        queue.name.split_once(':').filter(|_| queue.role != Role::Queue)?.1.split_once(':')
+    }
+}
+
 impl Core {
     /// The subscription that may get the copies of an entry of the trash, or what the user must do first. It has the name of the deleted
     /// one, or the target from which that name was made up.
-    pub(crate) fn subscription_for(&self, held: &Held) -> Result<Arc<Subscription>, &'static str> {
+    pub(crate) fn subscription_for(&self, held: &TrashUsage) -> Result<Arc<Subscription>, &'static str> {
         let (topic, name) = held.subscription().unwrap_or_default();
         let mut own =
             self.index().topic(topic).map(|it| self.index().subscriptions_of(&it)).unwrap_or_default();
@@ -52,14 +64,14 @@ impl Service {
     /// Does one page of each entry, and says whether any copy has returned.
     async fn return_some_copies(&self) -> Result<bool, ServiceError> {
         let core = &self.core;
-        if !core.tends_trash()
+        if core.undo_time.seconds().is_none()
             || core.index().is_empty()
-            || !core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await?
+            || !core.replica.leads_catalogue().await?
         {
             return Ok(false);
         }
         let mut has_returned = false;
-        for held in core.read_trash(|it| it.returns_to.is_some() && it.queue.role != Role::Queue).await? {
+        for held in core.replica.trash(|it| it.returns_to.is_some() && it.queue.role != Role::Queue).await? {
             if let Ok(subscription) = core.subscription_for(&held) {
                 // A full backlog, for one, is tried again in the next round.
                 has_returned |= self.return_page(&held, &subscription).await.is_ok_and(|copies| copies > 0);
@@ -68,7 +80,11 @@ impl Service {
         Ok(has_returned)
     }
 
-    async fn return_page(&self, held: &Held, subscription: &Subscription) -> Result<usize, OperatorError> {
+    async fn return_page(
+        &self,
+        held: &TrashUsage,
+        subscription: &Subscription,
+    ) -> Result<usize, OperatorError> {
         self.catch_up().await?;
         // Copies in flight were waiting for a retry, and must keep their place in the order.
         let visited = Visited { delayed: false, ..Visited::STORED };

@@ -3,10 +3,10 @@
 use cmq_admin::MessageState;
 use cmq_admin::trace::{Event, Gap, Location, Place, Trace};
 
-use super::caller;
-use super::record::{Kind, Record};
-use super::store::Cause;
 use super::view::View;
+use crate::recording::caller;
+use crate::recording::record::{Kind, Record};
+use crate::recording::store::Cause;
 use crate::types::MessageId;
 
 const OFF: &str = "the trace is off; set spec.trace: true, or without a manifest run `cmq trace --on` with --queue or --topic";

@@ -11,9 +11,9 @@ use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_replication::NodeId;
 use tokio::sync::mpsc;
 
-use super::record::records;
-use super::store::Cause;
 use crate::Core;
+use crate::recording::record::records;
+use crate::recording::store::Cause;
 
 /// Ticks between two heartbeats, which carry the counts of filters.
 const HEARTBEAT_TICKS: u64 = 20;

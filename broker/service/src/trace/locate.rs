@@ -14,11 +14,12 @@ use cmq_replication::GroupId;
 use cmq_replication::browse::{Filter, LookedUp, Stretch, Walk};
 use serde::Deserialize;
 
-use super::record::{Kind, delivery_key};
+use super::AnyId;
 use super::timeline::Timeline;
 use super::view::View;
-use super::{AnyId, caller, consumers};
 use crate::operator::{BodyPart, CALL_LOOKS_MAX, OperatorError, SeenMessage};
+use crate::recording::record::{Kind, delivery_key};
+use crate::recording::{caller, consumers};
 use crate::topics::{Format, Target, take_origin};
 use crate::types::{MessageId, ServiceError, stored};
 use crate::{Service, view};
@@ -33,8 +34,6 @@ const READ_BYTES_MAX: usize = 128 << 20;
 const READ_AT_ONCE_BYTES: usize = 1 << 20;
 /// Copies that are located.
 const LOCATIONS_MAX: usize = 100;
-/// Queues that are counted in one step of the driver.
-const COUNTED_AT_ONCE: usize = 1_024;
 /// Messages in flight that a list of consumers attributes.
 const IN_FLIGHT_MAX: usize = 4_096;
 
@@ -91,14 +90,8 @@ impl<'a> Search<'a> {
         let mut is_message = false;
         if let Some(message) = id.message {
             let (shard, body) = message.place();
-            let applied = self
-                .service
-                .core
-                .node
-                .query(move |driver| driver.hash(shard))
-                .await
-                .map_err(ServiceError::from)?;
-            is_message = shard != GroupId::CATALOGUE && applied.is_some_and(|(index, _)| body.index <= index);
+            let applied = self.service.core.replica.applied_index(shard).await.map_err(ServiceError::from)?;
+            is_message = shard != GroupId::CATALOGUE && applied.is_some_and(|index| body.index <= index);
             let last_seen = timeline.messages.get(&message.0).copied();
             if is_message && !self.find(message, last_seen.into_iter().collect()).await? {
                 self.find(message, self.reach()).await?;
@@ -264,15 +257,9 @@ impl<'a> Search<'a> {
     async fn walks(&self, queues: &BTreeSet<QueueId>) -> Result<Vec<Walk>, ServiceError> {
         let queues = Vec::from_iter(queues.iter().copied().filter(|id| self.view.entry(*id).is_some()));
         let mut parts = BTreeSet::new();
-        for chunk in queues.chunks(COUNTED_AT_ONCE.div_ceil(self.service.shards().max(1).into())) {
-            let ids = chunk.to_vec();
-            let counted = self.service.core.node.query(move |driver| {
-                Vec::from_iter(ids.into_iter().map(|id| (id, driver.counts_by_shard(id))))
-            });
-            for (queue, shards) in counted.await? {
-                let sizes = shards.iter().map(|(shard, counts)| (stored(counts), queue, *shard));
-                parts.extend(sizes.filter(|(messages, ..)| *messages > 0));
-            }
+        for (queue, shards) in queues.iter().zip(self.service.core.replica.counts_by_shard(&queues).await?) {
+            let sizes = shards.iter().map(|(shard, counts)| (stored(counts), *queue, *shard));
+            parts.extend(sizes.filter(|(messages, ..)| *messages > 0));
         }
         Ok(parts.into_iter().map(|(_, queue, shard)| walk(shard, queue, Visited::STORED)).collect())
     }

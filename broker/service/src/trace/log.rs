@@ -10,9 +10,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::describe;
-use super::record::records;
 use super::view::View;
 use crate::Service;
+use crate::recording::record::records;
 
 /// How long a reader that has stalled can delay the end of the process.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);

@@ -12,11 +12,12 @@ use proptest::prelude::*;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use super::consumers::{self, QUEUE_ROWS_MAX};
-use super::record::{Chunk, records};
 use super::*;
 use crate::Rules;
 use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::recording::consumers::{self, QUEUE_ROWS_MAX};
+use crate::recording::record::{Chunk, records};
+use crate::recording::{Kind, Record, caller, recorder, trace_id};
 use crate::testing::TestNode;
 use crate::topics::testing::{queue, topic};
 use crate::types::{IfInUse, Outgoing};

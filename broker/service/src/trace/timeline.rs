@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use cmq_admin::trace::Event;
 use cmq_engine::attributes::QueueId;
 
-use super::record::{Kind, Record};
 use super::view::View;
 use super::{AnyId, EVENTS_MAX, describe};
+use crate::recording::record::{Kind, Record};
 use crate::types::MessageId;
 
 #[derive(Default)]

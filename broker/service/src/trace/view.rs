@@ -10,9 +10,9 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{QueueEntry, Role};
 
 use super::describe;
-use super::record::{Kind, Record, records};
-use super::store::{Cause, Store};
 use crate::Service;
+use crate::recording::record::{Kind, Record, records};
+use crate::recording::store::{Cause, Store};
 use crate::topics::subscriber_namespace;
 use crate::types::ServiceError;
 use crate::uuid::Uuids;

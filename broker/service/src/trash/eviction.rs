@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::Held;
+use crate::replica::TrashUsage;
 use crate::room::Room;
 
 /// Purges and deletions that the trash keeps.
@@ -51,7 +51,7 @@ impl Limit {
         *most
     }
 
-    fn taken_by(&self, held: &Held) -> u64 {
+    fn taken_by(&self, held: &TrashUsage) -> u64 {
         match self {
             Self::Disk { shards, .. } => shards.iter().filter_map(|shard| held.disk_bytes.get(*shard)).sum(),
             Self::Memory { .. } => held.memory_bytes as u64,
@@ -60,12 +60,12 @@ impl Limit {
     }
 
     /// The entries that must go so that the others are within it.
-    fn choose<'a>(&self, kept: &[&'a Held]) -> Vec<&'a Held> {
+    fn choose<'a>(&self, kept: &[&'a TrashUsage]) -> Vec<&'a TrashUsage> {
         let mut sum: u64 = kept.iter().map(|held| self.taken_by(held)).sum();
         if sum <= self.most() {
             return Vec::new();
         }
-        let mut by_tenant: BTreeMap<_, (u64, Vec<&Held>)> = BTreeMap::new();
+        let mut by_tenant: BTreeMap<_, (u64, Vec<&TrashUsage>)> = BTreeMap::new();
         for held in kept {
             let (taken, entries) = by_tenant.entry(held.tenant()).or_default();
             *taken += self.taken_by(held);
@@ -92,7 +92,7 @@ impl Limit {
 }
 
 /// The entries that must go so that the others fit, each with what is short.
-pub(super) fn evictions<'a>(all: &'a [Held], limits: &[Limit]) -> Vec<(&'a Held, &'static str)> {
+pub(super) fn evictions<'a>(all: &'a [TrashUsage], limits: &[Limit]) -> Vec<(&'a TrashUsage, &'static str)> {
     let (mut kept, mut evicted) = (Vec::from_iter(all), BTreeMap::new());
     for limit in limits {
         evicted.extend(limit.choose(&kept).into_iter().map(|held| (held.entry.id, (held, limit.name()))));

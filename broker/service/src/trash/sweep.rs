@@ -5,11 +5,10 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_engine::catalogue::TrashCommand;
-use cmq_replication::GroupId;
 use tokio::time::sleep;
 
-use super::COMMANDS_AT_ONCE;
 use super::eviction::{Limit, evictions};
+use super::{COMMANDS_AT_ONCE, TrashKeeper};
 use crate::Core;
 use crate::types::ServiceError;
 
@@ -33,46 +32,50 @@ impl Drained {
     }
 }
 
-pub(crate) async fn run(core: &Core) {
-    loop {
-        sleep(SWEEP_EVERY).await;
-        // What fails is left for the next sweep.
-        _ = sweep(core).await;
+impl TrashKeeper {
+    pub(crate) async fn run(&self, core: &Core) {
+        loop {
+            sleep(SWEEP_EVERY).await;
+            // What fails is left for the next sweep.
+            _ = self.sweep(core).await;
+        }
     }
-}
 
-pub(crate) async fn sweep(core: &Core) -> Result<(), ServiceError> {
-    if !core.tends_trash() {
-        return Ok(());
-    }
-    // A broker with another setting may have replaced this one's.
-    core.compare_undo_time().await?;
-    if !core.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await? {
-        return Ok(());
-    }
-    let (now_ms, mut commands, mut kept, mut drained) = (core.clock().0, Vec::new(), Vec::new(), Vec::new());
-    for held in core.read_trash(|_| true).await? {
-        let (id, is_empty) = (held.entry.id, held.is_complete && held.messages == 0);
-        match held.entry.returns_to {
-            Some(_) => drained.extend(is_empty.then_some(id)),
-            None if is_empty => commands.push(TrashCommand::Erase { id }),
-            None if held.entry.until_ms() <= now_ms => commands.push(TrashCommand::Expire { id }),
-            // One that a shard has yet to report may be empty, and must not push out another.
-            None => kept.extend((held.messages > 0).then_some(held)),
+    pub(crate) async fn sweep(&self, core: &Core) -> Result<(), ServiceError> {
+        core.undo_time.compare(&core.replica).await?;
+        if core.undo_time.seconds().is_none() || !core.replica.leads_catalogue().await? {
+            return Ok(());
         }
-    }
-    commands.extend(
-        core.trash.drained.overdue(&drained, now_ms).into_iter().map(|id| TrashCommand::Erase { id }),
-    );
-    if !kept.is_empty() {
-        for (held, short_of) in evictions(&kept, &Limit::all_of(&core.measure_room().await?)) {
-            let (name, messages) = (held.name(), held.messages);
-            tracing::warn!(name, messages, short_of, "the trash gives way: this cannot be undone any more");
-            commands.push(TrashCommand::Evict { id: held.entry.id, messages });
+        let (now_ms, mut commands, mut kept, mut drained) =
+            (core.clock().0, Vec::new(), Vec::new(), Vec::new());
+        for held in core.replica.trash(|_| true).await? {
+            let (id, is_empty) = (held.entry.id, held.is_complete && held.messages == 0);
+            match held.entry.returns_to {
+                Some(_) => drained.extend(is_empty.then_some(id)),
+                None if is_empty => commands.push(TrashCommand::Erase { id }),
+                None if held.entry.until_ms() <= now_ms => commands.push(TrashCommand::Expire { id }),
+                // One that a shard has yet to report may be empty, and must not push out another.
+                None => kept.extend((held.messages > 0).then_some(held)),
+            }
         }
+        commands
+            .extend(self.drained.overdue(&drained, now_ms).into_iter().map(|id| TrashCommand::Erase { id }));
+        if !kept.is_empty() {
+            for (held, short_of) in evictions(&kept, &Limit::all_of(&core.room.measure(&core.replica).await?))
+            {
+                let (name, messages) = (held.name(), held.messages);
+                tracing::warn!(
+                    name,
+                    messages,
+                    short_of,
+                    "the trash gives way: this cannot be undone any more"
+                );
+                commands.push(TrashCommand::Evict { id: held.entry.id, messages });
+            }
+        }
+        for some in commands.chunks(COMMANDS_AT_ONCE) {
+            core.apply_operations(some.iter().cloned().map(Into::into).collect()).await?;
+        }
+        Ok(())
     }
-    for some in commands.chunks(COMMANDS_AT_ONCE) {
-        core.apply_operations(some.iter().cloned().map(Into::into).collect()).await?;
-    }
-    Ok(())
 }

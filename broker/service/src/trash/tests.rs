@@ -8,6 +8,7 @@ use cmq_replication::driver::Config;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::iter;
+use std::sync::Arc;
 use tempfile::TempDir;
 
 use super::eviction::{Limit, evictions};
@@ -71,15 +72,15 @@ async fn an_entry_goes_when_it_is_empty_or_its_time_is_over() {
     for _ in 0..2 {
         service.purge_queue("q").await.unwrap();
     }
-    sweep(&service.core).await.unwrap();
-    assert_eq!(service.core.read_trash(|_| true).await.unwrap().len(), 1);
+    service.overseers.trash.sweep(&service.core).await.unwrap();
+    assert_eq!(service.core.replica.trash(|_| true).await.unwrap().len(), 1);
     let [entry] = &listed(&service).await[..] else { panic!("one entry has messages") };
     assert_eq!(
         (entry.kind, entry.messages, entry.until_ms - entry.removed_ms),
         (TrashKind::PurgedQueue, 2, 3_600_000)
     );
     service.advance_clock(HOUR).await.unwrap();
-    sweep(&service.core).await.unwrap();
+    service.overseers.trash.sweep(&service.core).await.unwrap();
     assert_eq!(service.undo(entry.id, None).await, Err(UndoError::Missing(entry.id)));
     assert_eq!(service.trash().await.unwrap().evicted_messages, 0);
 }
@@ -94,8 +95,8 @@ async fn an_entry_outlasts_its_return_so_that_a_backup_of_that_moment_lists_it()
     assert_eq!(bodies(&service, "q", 1).await, ["a"]);
     for entries in [1, 0] {
         assert_eq!(listed(&service).await, []);
-        sweep(&service.core).await.unwrap();
-        assert_eq!(service.core.read_trash(|_| true).await.unwrap().len(), entries);
+        service.overseers.trash.sweep(&service.core).await.unwrap();
+        assert_eq!(service.core.replica.trash(|_| true).await.unwrap().len(), entries);
         service.advance_clock(DRAINED_ENTRY_STAYS).await.unwrap();
     }
 }
@@ -231,7 +232,7 @@ async fn the_copies_of_a_subscription_go_to_its_successor_in_order() {
     let entries = listed(service).await;
     let shown = Vec::from_iter(entries.iter().map(|it| (it.kind, it.name.as_str(), it.messages)));
     assert_eq!(shown, [(TrashKind::Backlog, "t.fifo/q.fifo", 150), (TrashKind::Parked, "t.fifo/q.fifo", 1)]);
-    for held in service.core.read_trash(|_| true).await.unwrap() {
+    for held in service.core.replica.trash(|_| true).await.unwrap() {
         assert!(
             matches!(&held.entry.queue.role, Role::Subscription { settings, .. } if settings.0.is_empty())
         );
@@ -255,14 +256,14 @@ async fn the_tenant_that_holds_most_gives_up_its_oldest_entries_that_help() {
         send(&service, name, &["a"]).await;
         service.purge_queue(name).await.unwrap();
     }
-    let mut all = service.core.read_trash(|_| true).await.unwrap();
+    let mut all = service.core.replica.trash(|_| true).await.unwrap();
     all.sort_by_key(|held| held.entry.id);
     for (held, bytes) in all.iter_mut().zip([[90, 0], [1, 0], [60, 0], [60, 5], [60, 0]]) {
         held.disk_bytes = bytes.into();
     }
     all[4].memory_bytes = 10;
     let evicted = |limit| {
-        let place = |held: &Held| all.iter().position(|it| it.entry.id == held.entry.id).unwrap();
+        let place = |held: &TrashUsage| all.iter().position(|it| it.entry.id == held.entry.id).unwrap();
         Vec::from_iter(evictions(&all, &[limit]).into_iter().map(|(held, _)| place(held)))
     };
     let disk = |shard, bytes| evicted(Limit::Disk { shards: vec![shard], bytes });
@@ -317,11 +318,11 @@ async fn ten_thousand_deleted_queues_leave_a_bounded_trash() {
         service.delete_queue(&name, IfInUse::Refuse).await.unwrap();
     };
     iter(0..10_000).for_each_concurrent(COMMANDS_AT_ONCE, use_queue).await;
-    sweep(&service.core).await.unwrap();
+    service.overseers.trash.sweep(&service.core).await.unwrap();
     let trash = service.trash().await.unwrap();
     assert_eq!((trash.entries.len(), trash.evicted_messages), (TRASH_ENTRIES_KEPT, 1_500));
     assert_eq!(
-        (service.core.read_trash(|_| true).await.unwrap().len(), service.queue_count()),
+        (service.core.replica.trash(|_| true).await.unwrap().len(), service.queue_count()),
         (TRASH_ENTRIES_KEPT, 0)
     );
     let restored = service.undo(trash.entries[0].id, None).await.unwrap();

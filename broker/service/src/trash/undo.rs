@@ -5,8 +5,9 @@ use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::{CatalogueRefusal, Role, TrashCommand};
 use tokio::sync::MutexGuard;
 
-use super::Held;
+use super::TrashKeeper;
 use crate::queues::catalogue_error;
+use crate::replica::TrashUsage;
 use crate::types::ServiceError;
 use crate::{Core, Service, run_to_end};
 
@@ -49,10 +50,10 @@ impl Service {
         (undone.name, undone.messages) = (name, held.messages);
         undone.restored = matches!(command, TrashCommand::Restore { .. });
         let team = held.tenant().filter(|_| self.directory.scope().is_some()).map(str::to_owned);
-        let core = self.core.clone();
+        let (core, overseers) = (self.core.clone(), self.overseers.clone());
         run_to_end(async move {
             let _alone = match team {
-                Some(team) => Some(core.admit_undo(&team, &held, undone.restored).await?),
+                Some(team) => Some(overseers.trash.admit_undo(&core, &team, &held, undone.restored).await?),
                 None => None,
             };
             let Undone { name, messages, restored, .. } = &undone;
@@ -72,7 +73,7 @@ impl Service {
         .await?
     }
 
-    fn restore_as(&self, held: &Held, name: &str) -> Result<TrashCommand, UndoError> {
+    fn restore_as(&self, held: &TrashUsage, name: &str) -> Result<TrashCommand, UndoError> {
         if self.directory.scope().is_some() {
             return Err(ServiceError::OutOfScope("choose the name of a restored queue").into());
         }
@@ -87,7 +88,7 @@ impl Service {
     }
 
     /// The command for the messages of a queue, and the name of the queue that gets them.
-    fn way_back(&self, held: &Held) -> Result<(TrashCommand, String), UndoError> {
+    fn way_back(&self, held: &TrashUsage) -> Result<(TrashCommand, String), UndoError> {
         let (id, origin, all) = (held.entry.id, &held.entry.queue, &self.core.directory);
         match all.find_id(origin.id).or_else(|| all.find(&origin.name)) {
             // A queue of another tenant may have another name by now, which is none of the caller's business.
@@ -106,32 +107,33 @@ impl Service {
     }
 }
 
-impl Core {
+impl TrashKeeper {
     /// Checks a team's quotas by what it stores at this moment, and keeps other undos waiting until the guard is dropped. The trash counts
     /// toward no quota, so a team could otherwise store any amount by turns of purges and undos.
     async fn admit_undo(
         &self,
+        core: &Core,
         team: &str,
-        held: &Held,
+        held: &TrashUsage,
         adds_queue: bool,
     ) -> Result<MutexGuard<'_, ()>, ServiceError> {
-        let alone = self.trash.undoing.lock().await;
+        let alone = self.undoing.lock().await;
         if adds_queue {
-            self.quotas.admit_queue(team, self.directory.queues_charged_to(team))?;
+            core.quotas.admit_queue(team, core.directory.queues_charged_to(team))?;
         }
         if held.entry.returns_to.is_none() {
-            self.catch_up().await?;
+            core.catch_up().await?;
             // Shards count what returns to a queue, but do not know where the copies of a subscription go.
             let copies =
-                self.read_trash(|it| it.returns_to.is_some() && it.queue.role != Role::Queue).await?;
+                core.replica.trash(|it| it.returns_to.is_some() && it.queue.role != Role::Queue).await?;
             let returning = copies.iter().filter(|it| it.tenant() == Some(team)).map(|it| it.bytes).sum();
-            self.check_present_backlog(team, returning).await?;
+            core.check_present_backlog(team, returning).await?;
         }
         Ok(alone)
     }
 }
 
-fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &Held) -> Option<String> {
+fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &TrashUsage) -> Option<String> {
     Some(match refusal {
         CatalogueRefusal::NameTaken => taken(name, held),
         CatalogueRefusal::RedriveTargetMissing => {
@@ -147,14 +149,14 @@ fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &Held) -> Option<Strin
     })
 }
 
-fn taken(name: &str, held: &Held) -> String {
+fn taken(name: &str, held: &TrashUsage) -> String {
     format!(
         "{name} is taken, and messages return only to their own namespace; free the name first{}",
         other_name(held)
     )
 }
 
-fn other_name(held: &Held) -> &'static str {
+fn other_name(held: &TrashUsage) -> &'static str {
     if held.kind() == TrashKind::DeletedQueue {
         ", or have an administrator restore the old queue under a new name"
     } else {

@@ -5,15 +5,15 @@ use cmq_engine::head::Attribute;
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_replication::{GroupId, Received};
 
-use super::Caller;
 use super::consumers::Row;
 use super::record::{Kind, Record, delivery_key};
+use super::{Caller, Recorder};
 use crate::types::{MessageId, Outgoing, ServiceError};
-use crate::{Core, Service};
+use cmq_replication::runtime::NodeHandle;
 
 /// The notes of one call about a traced queue, topic or subscription.
 pub(crate) struct Notes<'a> {
-    core: &'a Core,
+    recorder: &'a Recorder,
     /// None: the broker itself.
     caller: Option<&'a Caller>,
     place: QueueId,
@@ -23,23 +23,22 @@ pub(crate) struct Notes<'a> {
 
 impl<'a> Notes<'a> {
     /// The notes get the time of now. None: the place is not traced.
-    pub(crate) fn begin(core: &'a Core, caller: Option<&'a Caller>, place: QueueId) -> Option<Self> {
-        let is_traced = core.recorder.is_traced(place);
-        is_traced.then(|| Self { core, caller, place, at_ms: core.clock().0, trace_ids: Vec::new() })
+    pub(crate) fn begin(
+        recorder: &'a Recorder,
+        node: &NodeHandle,
+        caller: Option<&'a Caller>,
+        place: QueueId,
+    ) -> Option<Self> {
+        let is_traced = recorder.is_traced(place);
+        is_traced.then(|| Self { recorder, caller, place, at_ms: node.clock().0, trace_ids: Vec::new() })
     }
 
-    /// As [`Notes::begin`], for [`Notes::sent`].
-    pub(crate) fn before_send(
-        core: &'a Core,
-        caller: Option<&'a Caller>,
-        queue: QueueId,
-        messages: &[Outgoing],
-    ) -> Option<Self> {
-        let notes = Self::begin(core, caller, queue)?;
+    /// Remembers what [`Notes::sent`] needs of the messages.
+    pub(crate) fn before_send(self, messages: &[Outgoing]) -> Self {
         let heads = messages.iter().map(|message| message.head.as_deref());
         let ids = heads
             .map(|head| head.map(|it| trace_id(&it.attributes, it.trace.as_deref())).unwrap_or_default());
-        Some(Self { trace_ids: ids.collect(), ..notes })
+        Self { trace_ids: ids.collect(), ..self }
     }
 
     pub(crate) fn sent(&self, shard: GroupId, bodies: &[BodyRef]) {
@@ -60,7 +59,7 @@ impl<'a> Notes<'a> {
     }
 
     pub(crate) fn add<'r>(&self, notes: impl IntoIterator<Item = Record<'r>>) {
-        self.core.recorder.add_notes(notes);
+        self.recorder.add_notes(notes);
     }
 }
 
@@ -74,21 +73,27 @@ pub(crate) fn trace_id(attributes: &[Attribute], aws_header: Option<&str>) -> St
 
 /// A call of a consumer.
 pub(crate) struct Consuming<'a> {
-    service: &'a Service,
+    recorder: &'a Recorder,
+    node: &'a NodeHandle,
+    caller: Option<&'a Caller>,
     queue: QueueId,
     /// The row in which it counts as a waiting receive, until it is dropped.
     waits_as: Option<Caller>,
 }
 
 impl<'a> Consuming<'a> {
-    pub(crate) fn new(service: &'a Service, queue: QueueId) -> Self {
-        Self { service, queue, waits_as: None }
+    pub(crate) fn new(
+        recorder: &'a Recorder,
+        node: &'a NodeHandle,
+        caller: Option<&'a Caller>,
+        queue: QueueId,
+    ) -> Self {
+        Self { recorder, node, caller, queue, waits_as: None }
     }
 
-    pub(crate) fn waiting(service: &'a Service, queue: QueueId) -> Self {
-        let mut call = Self::new(service, queue);
-        call.waits_as = call.update(|row| row.begin_wait());
-        call
+    pub(crate) fn waiting(mut self) -> Self {
+        self.waits_as = self.update(|row| row.begin_wait());
+        self
     }
 
     pub(crate) fn received(mut self, messages: &[Received]) {
@@ -133,15 +138,15 @@ impl<'a> Consuming<'a> {
     }
 
     fn notes(&self) -> Option<Notes<'a>> {
-        Notes::begin(&self.service.core, self.service.caller.as_ref(), self.queue)
+        Notes::begin(self.recorder, self.node, self.caller, self.queue)
     }
 
     /// Ends the wait, changes the caller's row, and returns whose row that is.
     fn update(&mut self, change: impl FnOnce(&mut Row)) -> Option<Caller> {
         let has_waited = self.waits_as.is_some();
-        let caller = self.waits_as.take().or_else(|| self.service.caller.clone())?;
-        let now_ms = self.service.clock().0;
-        Some(self.service.core.recorder.consumers().update(self.queue, caller, now_ms, |row| {
+        let caller = self.waits_as.take().or_else(|| self.caller.cloned())?;
+        let now_ms = self.node.clock().0;
+        Some(self.recorder.consumers().update(self.queue, caller, now_ms, |row| {
             if has_waited {
                 row.end_wait();
             }

@@ -7,8 +7,7 @@ use cmq_engine::trace::{Event, Step};
 use cmq_replication::GroupId;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::topics::PublishId;
-use crate::types::MessageId;
+use crate::types::{MessageId, PublishId};
 
 /// Bytes that are kept of an error.
 const TEXT_BYTES_MAX: usize = 256;
@@ -61,12 +60,12 @@ kinds! {
 }
 
 impl Kind {
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         KINDS[self as usize].1
     }
 
     /// The note that names the caller of such an event. Such a note gives itself.
-    pub(super) fn call(self) -> Option<Self> {
+    pub(crate) fn call(self) -> Option<Self> {
         match self {
             Self::Sent | Self::Deduplicated | Self::SendCall => Some(Self::SendCall),
             Self::Received | Self::ReceiveCall => Some(Self::ReceiveCall),
@@ -76,11 +75,11 @@ impl Kind {
         }
     }
 
-    pub(super) fn is_call(self) -> bool {
+    pub(crate) fn is_call(self) -> bool {
         self.call() == Some(self)
     }
 
-    pub(super) fn is_of_whole_queue(self) -> bool {
+    pub(crate) fn is_of_whole_queue(self) -> bool {
         matches!(self, Self::Purged | Self::Rewound | Self::QueueDeleted)
     }
 }
@@ -125,11 +124,11 @@ impl Record<'_> {
     }
 
     /// The untraced queue that the message came from.
-    pub(super) fn source(&self) -> Option<QueueId> {
+    pub(crate) fn source(&self) -> Option<QueueId> {
         (self.kind == Kind::MovedIn).then_some(QueueId(self.number as u32))
     }
 
-    pub(super) fn of_event(shard: GroupId, event: &Event) -> Option<Self> {
+    pub(crate) fn of_event(shard: GroupId, event: &Event) -> Option<Self> {
         let message = MessageId::of(shard, event.body.unwrap_or(BodyRef::unpacked(0))).0;
         let plain = |kind, number| Self { message, number, ..Self::new(kind, event.queue, event.at_ms) };
         let leased = |kind, id, number| Self { delivery: delivery_key(shard, &id), ..plain(kind, number) };
@@ -161,7 +160,7 @@ impl Record<'_> {
 }
 
 /// Names a delivery in eight bytes.
-pub(super) fn delivery_key(shard: GroupId, id: &DeliveryId) -> u64 {
+pub(crate) fn delivery_key(shard: GroupId, id: &DeliveryId) -> u64 {
     let queue = u64::from(id.queue.queue.0) << 32 | u64::from(id.queue.epoch);
     let words = [queue, id.lane.0, id.sequence, u64::from(shard.0) << 32 | u64::from(id.generation)];
     xxh3_64(words.map(u64::to_le_bytes).as_flattened())
@@ -169,7 +168,7 @@ pub(super) fn delivery_key(shard: GroupId, id: &DeliveryId) -> u64 {
 
 /// Encoded records. Each is written as its difference from the one before, in about 25 bytes.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Chunk {
+pub(crate) struct Chunk {
     out: Writer,
     /// Time, serial and message of the last record.
     last: [u64; 3],
@@ -179,7 +178,7 @@ pub(super) struct Chunk {
 }
 
 impl Chunk {
-    pub(super) fn push(&mut self, record: &Record<'_>) {
+    pub(crate) fn push(&mut self, record: &Record<'_>) {
         let (out, rising) = (&mut self.out, [record.at_ms, record.serial, record.message]);
         out.u8(record.kind as u8).int(record.place.0.into());
         for (value, base) in rising.into_iter().zip(self.last) {
@@ -200,26 +199,26 @@ impl Chunk {
         (self.last, self.newest_ms) = (rising, self.newest_ms.max(record.at_ms));
     }
 
-    pub(super) fn bytes(&self) -> &[u8] {
+    pub(crate) fn bytes(&self) -> &[u8] {
         &self.out.bytes
     }
 
-    pub(super) fn newest_ms(&self) -> u64 {
+    pub(crate) fn newest_ms(&self) -> u64 {
         self.newest_ms
     }
 
     /// With its place in a list, and the overhead of the allocator.
-    pub(super) fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.out.bytes.capacity() + 2 * size_of::<Self>()
     }
 
-    pub(super) fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         self.out.bytes.shrink_to_fit();
     }
 }
 
 /// The records in the bytes of a chunk, without the kinds of newer releases.
-pub(super) fn records(bytes: &[u8]) -> impl Iterator<Item = Record<'_>> {
+pub(crate) fn records(bytes: &[u8]) -> impl Iterator<Item = Record<'_>> {
     let (mut from, mut last) = (Reader::new(bytes, "a trace"), Record::new(Kind::Sent, QueueId(0), 0));
     std::iter::from_fn(move || {
         while !decode(&mut from, &mut last).ok()? {}

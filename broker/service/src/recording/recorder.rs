@@ -20,7 +20,7 @@ use crate::sync::lock;
 /// Bytes of records that wait for the other brokers, and for the log.
 const SPOOL_BYTES_MAX: usize = 2 << 20;
 /// Events of the driver that wait for the store.
-pub(super) const PENDING_EVENTS_MAX: usize = 65_536;
+pub(crate) const PENDING_EVENTS_MAX: usize = 65_536;
 /// Messages of other brokers that wait to be read.
 const HEARD_MAX: usize = 16;
 
@@ -63,10 +63,10 @@ impl Pending {
 
 /// Records on their way out.
 #[derive(Debug, Default)]
-pub(super) struct Spool {
-    pub(super) chunk: Chunk,
+pub(crate) struct Spool {
+    pub(crate) chunk: Chunk,
     /// Those that found no room.
-    pub(super) lost: u64,
+    pub(crate) lost: u64,
 }
 
 impl Spool {
@@ -91,25 +91,25 @@ impl Recorder {
         recorder
     }
 
-    pub(super) fn started_ms(&self) -> u64 {
+    pub(crate) fn started_ms(&self) -> u64 {
         self.started_ms
     }
 
-    pub(super) fn is_traced(&self, place: QueueId) -> bool {
+    pub(crate) fn is_traced(&self, place: QueueId) -> bool {
         self.traced.read().unwrap_or_else(PoisonError::into_inner).contains(&place)
     }
 
-    pub(super) fn store(&self) -> MutexGuard<'_, Store> {
+    pub(crate) fn store(&self) -> MutexGuard<'_, Store> {
         let mut store = lock(&self.store);
         self.take_pending(&mut store);
         store
     }
 
-    pub(super) fn consumers(&self) -> &Consumers {
+    pub(crate) fn consumers(&self) -> &Consumers {
         &self.consumers
     }
 
-    pub(super) fn add_notes<'a>(&self, notes: impl IntoIterator<Item = Record<'a>>) {
+    pub(crate) fn add_notes<'a>(&self, notes: impl IntoIterator<Item = Record<'a>>) {
         let (mut store, mut log, mut peers) = (self.store(), lock(&self.for_log), lock(&self.for_peers));
         for note in notes.into_iter().filter(|note| store.add(note)) {
             log.iter_mut().chain([&mut *peers]).for_each(|spool| spool.push(&note));
@@ -117,18 +117,18 @@ impl Recorder {
     }
 
     /// Takes the notes for the other brokers. A broker without any collects them too: it may have peers by the next call.
-    pub(super) fn take_for_peers(&self) -> Spool {
+    pub(crate) fn take_for_peers(&self) -> Spool {
         std::mem::take(&mut *lock(&self.for_peers))
     }
 
     /// Takes the records for the log. They are collected from the first call on.
-    pub(super) fn take_for_log(&self) -> Spool {
+    pub(crate) fn take_for_log(&self) -> Spool {
         let _current = self.store();
         lock(&self.for_log).replace(Spool::default()).unwrap_or_default()
     }
 
     /// The gossip of other brokers, for the first who asks.
-    pub(super) fn listen(&self) -> mpsc::Receiver<(NodeId, Bytes)> {
+    pub(crate) fn listen(&self) -> mpsc::Receiver<(NodeId, Bytes)> {
         let (sender, receiver) = mpsc::channel(HEARD_MAX);
         _ = self.heard.set(sender);
         receiver

@@ -21,7 +21,7 @@ const GAPS_MAX: usize = 8;
 
 /// Why events may be missing; the expected causes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Cause {
+pub(crate) enum Cause {
     Off,
     NotStarted,
     Evicted,
@@ -32,12 +32,12 @@ pub(super) enum Cause {
 
 /// A queue, topic or subscription that is traced, or was.
 #[derive(Clone, Debug)]
-pub(super) struct Subject {
-    pub(super) entry: Arc<QueueEntry>,
+pub(crate) struct Subject {
+    pub(crate) entry: Arc<QueueEntry>,
     /// Whose history has its records: its own, or that of its topic.
-    pub(super) root: QueueId,
-    pub(super) since_ms: u64,
-    pub(super) ended_ms: Option<u64>,
+    pub(crate) root: QueueId,
+    pub(crate) since_ms: u64,
+    pub(crate) ended_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -50,7 +50,7 @@ struct History {
 
 /// A clone copies no records.
 #[derive(Clone, Debug)]
-pub(super) struct Store {
+pub(crate) struct Store {
     subjects: Arc<BTreeMap<QueueId, Subject>>,
     histories: BTreeMap<QueueId, History>,
     /// Those of all histories.
@@ -61,21 +61,21 @@ pub(super) struct Store {
 }
 
 impl Store {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let (subjects, histories, gaps) = Default::default();
         Self { subjects, histories, gaps, serial: 0, bytes: 0, bytes_max: MEMORY_BYTES_DEFAULT }
     }
 
-    pub(super) fn without_records(&self) -> Self {
+    pub(crate) fn without_records(&self) -> Self {
         Self { subjects: self.subjects.clone(), ..Self::new() }
     }
 
-    pub(super) fn set_limit(&mut self, bytes: usize) {
+    pub(crate) fn set_limit(&mut self, bytes: usize) {
         self.bytes_max = bytes;
     }
 
     /// Takes all that is traced from now on, in the order of ids.
-    pub(super) fn set_traced(&mut self, entries: Vec<Arc<QueueEntry>>, now_ms: u64) {
+    pub(crate) fn set_traced(&mut self, entries: Vec<Arc<QueueEntry>>, now_ms: u64) {
         let subjects = Arc::make_mut(&mut self.subjects);
         for (id, subject) in subjects.iter_mut() {
             if entries.binary_search_by_key(id, |entry| entry.id).is_err() {
@@ -92,7 +92,7 @@ impl Store {
     }
 
     /// Forgets the traces that ended long ago.
-    pub(super) fn expire(&mut self, now_ms: u64) {
+    pub(crate) fn expire(&mut self, now_ms: u64) {
         let mut ended = Vec::from_iter(self.subjects.iter().filter_map(|(id, it)| Some((it.ended_ms?, *id))));
         ended.sort_unstable();
         let old = ended.partition_point(|(ended_ms, _)| ended_ms + ENDED_KEPT_MS <= now_ms);
@@ -103,7 +103,7 @@ impl Store {
     }
 
     /// Returns whether the record belongs to a trace.
-    pub(super) fn add(&mut self, record: &Record<'_>) -> bool {
+    pub(crate) fn add(&mut self, record: &Record<'_>) -> bool {
         let Some(subject) = self.subjects.get(&record.place).filter(|it| concerns(&it.entry, record)) else {
             return false;
         };
@@ -120,7 +120,7 @@ impl Store {
         true
     }
 
-    pub(super) fn add_gap(&mut self, cause: Cause, from_ms: u64, to_ms: u64) {
+    pub(crate) fn add_gap(&mut self, cause: Cause, from_ms: u64, to_ms: u64) {
         let gaps = self.gaps.entry(cause).or_default();
         let union = |one: (u64, u64), other: (u64, u64)| (one.0.min(other.0), one.1.max(other.1));
         let merged =
@@ -132,16 +132,16 @@ impl Store {
         }
     }
 
-    pub(super) fn subjects(&self) -> &BTreeMap<QueueId, Subject> {
+    pub(crate) fn subjects(&self) -> &BTreeMap<QueueId, Subject> {
         &self.subjects
     }
 
-    pub(super) fn chunks(&self, root: QueueId) -> impl Iterator<Item = &Arc<Chunk>> {
+    pub(crate) fn chunks(&self, root: QueueId) -> impl Iterator<Item = &Arc<Chunk>> {
         self.histories.get(&root).into_iter().flat_map(|history| &history.chunks)
     }
 
     /// The gaps of a history, each with its start and end if it has them.
-    pub(super) fn gaps(&self, root: QueueId) -> Vec<(Cause, Option<u64>, Option<u64>)> {
+    pub(crate) fn gaps(&self, root: QueueId) -> Vec<(Cause, Option<u64>, Option<u64>)> {
         let Some(subject) = self.subjects.get(&root) else { return vec![(Cause::Off, None, None)] };
         let (cause, since_ms) = match self.histories.get(&root).and_then(|history| history.evicted_ms) {
             Some(evicted_ms) if evicted_ms >= subject.since_ms => (Cause::Evicted, evicted_ms),

@@ -16,11 +16,11 @@ use crate::types::MessageId;
 use crate::uuid::Uuids;
 
 /// How long a row without a message in flight outlasts its last call.
-pub(super) const IDLE_MS: u64 = 300_000;
+pub(crate) const IDLE_MS: u64 = 300_000;
 /// Callers of one queue at one broker. Further ones share a row.
-pub(super) const QUEUE_ROWS_MAX: usize = 256;
+pub(crate) const QUEUE_ROWS_MAX: usize = 256;
 /// The same for all queues.
-pub(super) const ROWS_MAX: usize = 10_000;
+pub(crate) const ROWS_MAX: usize = 10_000;
 /// Rows that a queue gets whatever the others use.
 const QUEUE_ROWS_MIN: usize = 4;
 /// Leases that a row remembers.
@@ -31,7 +31,7 @@ const SENT_ROWS_MAX: usize = 512;
 const WAIT_MS_MAX: u64 = 35_000;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Row {
+pub(crate) struct Row {
     waiting: u64,
     received: u64,
     deleted: u64,
@@ -42,21 +42,21 @@ pub(super) struct Row {
 }
 
 impl Row {
-    pub(super) fn begin_wait(&mut self) {
+    pub(crate) fn begin_wait(&mut self) {
         self.waiting += 1;
     }
 
-    pub(super) fn end_wait(&mut self) {
+    pub(crate) fn end_wait(&mut self) {
         self.waiting = self.waiting.saturating_sub(1);
     }
 
-    pub(super) fn receive(&mut self, key: u64, until_ms: u64) {
+    pub(crate) fn receive(&mut self, key: u64, until_ms: u64) {
         self.received += 1;
         self.hold(key, until_ms);
     }
 
     /// Takes a new visibility timeout, or with None a delete.
-    pub(super) fn settle(&mut self, key: u64, hidden_ms: Option<u64>) {
+    pub(crate) fn settle(&mut self, key: u64, hidden_ms: Option<u64>) {
         if let Some(at) = self.leases.iter().position(|(held, _)| *held == key) {
             self.leases.remove(at);
         }
@@ -77,7 +77,7 @@ impl Row {
         self.leases.push_back((key, until_ms));
     }
 
-    pub(super) fn held(&self, now_ms: u64) -> impl Iterator<Item = u64> {
+    pub(crate) fn held(&self, now_ms: u64) -> impl Iterator<Item = u64> {
         self.leases.iter().filter(move |(_, until_ms)| *until_ms > now_ms).map(|(key, _)| *key)
     }
 
@@ -87,7 +87,7 @@ impl Row {
 }
 
 /// Stands for all callers beyond a limit.
-pub(super) fn others() -> Caller {
+pub(crate) fn others() -> Caller {
     Caller::new(Some("others"), None, None)
 }
 
@@ -135,7 +135,7 @@ impl Table {
 
 /// The calls of known callers share the table, and each locks only its own row.
 #[derive(Debug, Default)]
-pub(super) struct Consumers {
+pub(crate) struct Consumers {
     own: RwLock<Table>,
     /// The own rows that have changed, the earliest first. No other lock is taken while this one is held.
     unsent: Mutex<VecDeque<(QueueId, Caller)>>,
@@ -144,7 +144,7 @@ pub(super) struct Consumers {
 
 impl Consumers {
     /// Counts a call, and returns in whose row.
-    pub(super) fn update(
+    pub(crate) fn update(
         &self,
         queue: QueueId,
         mut caller: Caller,
@@ -171,7 +171,7 @@ impl Consumers {
         caller
     }
 
-    pub(super) fn expire(&self, now_ms: u64) {
+    pub(crate) fn expire(&self, now_ms: u64) {
         self.own_mut().expire(now_ms);
         lock(&self.peers).retain(|_, table| {
             table.expire(now_ms);
@@ -180,14 +180,14 @@ impl Consumers {
     }
 
     /// The rows of a queue at all brokers.
-    pub(super) fn rows(&self, queue: QueueId) -> Vec<(Caller, Row)> {
+    pub(crate) fn rows(&self, queue: QueueId) -> Vec<(Caller, Row)> {
         let mut rows = Vec::from_iter(lock(&self.peers).values().flat_map(|table| table.rows(queue)));
         rows.extend(self.own().rows(queue));
         rows
     }
 
     /// Encodes changed rows for [`Consumers::merge`].
-    pub(super) fn take_unsent(&self) -> Vec<u8> {
+    pub(crate) fn take_unsent(&self) -> Vec<u8> {
         let changed =
             Vec::from_iter(std::iter::from_fn(|| lock(&self.unsent).pop_front()).take(SENT_ROWS_MAX));
         let (table, mut out) = (self.own(), Writer::default());
@@ -201,7 +201,7 @@ impl Consumers {
         out.bytes
     }
 
-    pub(super) fn merge(&self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
+    pub(crate) fn merge(&self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
         let (mut peers, mut from) = (lock(&self.peers), Reader::new(rows, "the consumers of another broker"));
         while !from.is_empty() {
             let (queue, mut caller) = (QueueId(from.int32()?), Caller::from_bytes(from.blob()?));
@@ -228,7 +228,7 @@ impl Consumers {
 }
 
 /// One consumer for each caller. `in_flight` has messages by their delivery keys.
-pub(super) fn summed(
+pub(crate) fn summed(
     rows: Vec<(Caller, Row)>,
     in_flight: &HashMap<u64, MessageId>,
     uuids: &Uuids,

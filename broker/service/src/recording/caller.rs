@@ -6,8 +6,6 @@ use std::sync::Arc;
 use cmq_admin::trace as admin;
 use cmq_engine::codec::{Reader, Writer};
 
-use crate::Service;
-
 /// The longest `NAMESPACE/NAME`.
 const NAME_BYTES_MAX: usize = 63 + 1 + 253;
 
@@ -58,12 +56,7 @@ impl Caller {
         Self(out.bytes.into())
     }
 
-    /// The same service, whose calls are this caller's in traces and lists of consumers.
-    pub fn calling(self, service: &Service) -> Service {
-        Service { caller: Some(self), ..service.clone() }
-    }
-
-    pub(super) fn from_bytes(bytes: &[u8]) -> Self {
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Self {
         Self(bytes.into())
     }
 
@@ -72,11 +65,11 @@ impl Caller {
     }
 
     /// Its bytes without the program, which would double the memory of a trace.
-    pub(super) fn traced_bytes(&self) -> &[u8] {
+    pub(crate) fn traced_bytes(&self) -> &[u8] {
         &self.0[..self.0.len() - self.program_bytes().len()]
     }
 
-    pub(super) fn program(&self) -> Program<'_> {
+    pub(crate) fn program(&self) -> Program<'_> {
         let mut from = Reader::new(self.program_bytes(), "a program");
         Program { key_id: from.text_option().ok().flatten(), user_agent: from.text_option().ok().flatten() }
     }
@@ -95,7 +88,7 @@ fn write_texts(out: &mut Writer, texts: [Option<&str>; 2], bytes_max: usize) {
 }
 
 /// None: the bytes are empty, as those of a record without a caller.
-pub(super) fn shown(bytes: &[u8]) -> Option<admin::Caller> {
+pub(crate) fn shown(bytes: &[u8]) -> Option<admin::Caller> {
     let (mut from, mut caller) = (Reader::new(bytes, "a caller"), admin::Caller::default());
     caller.name = from.text_option().ok()?.unwrap_or("anonymous").into();
     caller.pod = from.text_option().ok()?.map(Into::into);
