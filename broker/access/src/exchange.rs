@@ -11,9 +11,10 @@ mod token;
 use std::collections::HashMap;
 use std::fmt;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use cmq_admin::access::{FORMER_ISSUERS_MAX, ISSUER_KEYS_MAX, Identity, Issuer, TokenPolicy};
+use parking_lot::RwLock;
 use subtle::ConstantTimeEq;
 
 use crate::Key;
@@ -135,7 +136,7 @@ impl Exchange {
 
     /// The key that a request names. None: it was not issued under these files, has expired, or its public key is gone.
     pub fn temporary_key(&self, id: &str, session_token: &str, now_s: u64) -> Option<Arc<Key>> {
-        if let Some(cached) = self.cache.read().unwrap_or_else(PoisonError::into_inner).get(id) {
+        if let Some(cached) = self.cache.read().get(id) {
             let is_same = bool::from(cached.session_token.as_bytes().ct_eq(session_token.as_bytes()));
             return (is_same && now_s < cached.expires_s).then(|| cached.key.clone());
         }
@@ -147,7 +148,7 @@ impl Exchange {
             return None;
         }
         let key = Arc::new(Key::temporary(id, &secret, holder));
-        let mut cache = self.cache.write().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.write();
         if cache.len() >= CACHED_KEYS_MAX {
             cache.clear();
         }

@@ -6,7 +6,8 @@
 //! clients do, and a client that signs in a form of its own is still understood at its first call.
 
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// Forms at most that a protocol has.
 pub const FORMS_MAX: u32 = 31;
@@ -68,7 +69,7 @@ impl KnownForms {
 
     /// Takes credit for hashing `bytes` in a form that was never right. Whether there was enough.
     pub fn pay(&self, bytes: u64, now_s: u64) -> bool {
-        let mut credit = self.credit.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut credit = self.credit.lock();
         let back = now_s.saturating_sub(credit.at_s).saturating_mul(TRIAL_BYTES_PER_SECOND);
         credit.bytes = credit.bytes.saturating_add(back).min(TRIAL_BYTES_MAX);
         credit.at_s = now_s;

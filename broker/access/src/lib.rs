@@ -18,9 +18,10 @@ pub mod settings;
 #[doc(hidden)]
 pub mod testing;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 
 pub use file::{Error, read};
 pub use keys::{Key, Keys, Secret};
@@ -82,7 +83,7 @@ impl std::panic::RefUnwindSafe for Guarded {}
 
 impl Guarded {
     fn change_keys(&self, change: impl FnOnce(&Keys) -> Keys) {
-        let _changing = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _changing = self.changing.lock();
         self.keys.store(Arc::new(change(&self.keys.load())));
     }
 }

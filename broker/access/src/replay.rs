@@ -13,7 +13,8 @@
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 pub use cmq_metrics::GuardFigures;
 
@@ -69,22 +70,18 @@ impl ReplayGuard {
 
     /// Remembers a call whose time stamp is inside the window.
     pub(super) fn admit(&self, call: &Signed, now_s: u64) -> Result<(), Repeated> {
-        lock(&self.shards[self.hasher.hash_one(call.signature) as usize % SHARDS]).admit(call, now_s)
+        self.shards[self.hasher.hash_one(call.signature) as usize % SHARDS].lock().admit(call, now_s)
     }
 
     pub(super) fn figures(&self) -> GuardFigures {
         let mut figures = GuardFigures { signatures: 0, overflows: 0 };
-        for shard in self.shards.iter().map(lock) {
+        for shard in self.shards.iter().map(Mutex::lock) {
             figures.signatures += shard.newer.signatures.len() + shard.older.signatures.len();
             // The shards fill at the same pace, so a sum would count each overflow many times.
             figures.overflows = figures.overflows.max(shard.overflows);
         }
         figures
     }
-}
-
-fn lock(shard: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
-    shard.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[derive(Debug)]

@@ -1,11 +1,11 @@
 //! What every action of SQS, SNS and CMQ must state about itself. The protocols' tables of actions do not compile without it.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
 
 use cmq_access::Key;
 use cmq_service::Service;
 use cmq_service::types::ServiceError;
+use parking_lot::Mutex;
 
 pub(crate) use cmq_admin::access::Right;
 
@@ -60,7 +60,7 @@ pub(crate) fn restrict(
 /// Logs each text once, since frameworks set their attributes at every start.
 pub(crate) fn warn_once(text: &'static str) {
     static LOGGED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
-    if LOGGED.lock().unwrap_or_else(PoisonError::into_inner).insert(text) {
+    if LOGGED.lock().insert(text) {
         tracing::warn!("{text}");
     }
 }

@@ -5,13 +5,13 @@ pub(crate) mod message;
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 use cmq_base::text::escape;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle, WeakProgressBar};
+use parking_lot::Mutex;
 use serde::Serialize;
 use tabwriter::TabWriter;
 
@@ -101,7 +101,7 @@ pub(crate) fn write(bytes: &[u8]) -> Result<()> {
 
 /// Prints a line that is not part of the result.
 pub(crate) fn note(line: impl Display) {
-    let bar = PROGRESS.lock().ok().and_then(|bar| bar.as_ref()?.upgrade());
+    let bar = PROGRESS.lock().as_ref().and_then(WeakProgressBar::upgrade);
     bar.unwrap_or_else(ProgressBar::hidden).suspend(|| _ = writeln!(stderr(), "{}", escape(line)));
 }
 
@@ -130,9 +130,7 @@ pub(crate) fn progress(template: &str) -> ProgressBar {
     let style = ProgressStyle::with_template(&format!("{{spinner}} {template}, {{elapsed}}"));
     let bar = ProgressBar::new(0).with_style(style.expect("the templates are constants"));
     bar.enable_steady_tick(Duration::from_millis(200));
-    if let Ok(mut latest) = PROGRESS.lock() {
-        *latest = Some(bar.downgrade());
-    }
+    *PROGRESS.lock() = Some(bar.downgrade());
     bar.with_finish(ProgressFinish::AndClear)
 }
 

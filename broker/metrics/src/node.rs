@@ -4,12 +4,13 @@
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use cmq_replication::figures::DriverFigures;
 use cmq_replication::runtime::RuntimeFigures;
 use cmq_storage::budget::MemoryBudget;
 use cmq_storage::pressure::StorePressure;
+use parking_lot::Mutex;
 use prometheus::core::{Collector, Desc};
 use prometheus::proto::MetricFamily;
 
@@ -111,7 +112,7 @@ impl NodeMetrics {
         let Some(source) = self.shared.source.get() else { return };
         let _looking = self.shared.looking.lock().await;
         let figures = source().await.map(Arc::new);
-        *self.shared.latest.lock().unwrap_or_else(PoisonError::into_inner) = figures;
+        *self.shared.latest.lock() = figures;
     }
 }
 
@@ -122,7 +123,7 @@ impl Collector for NodeMetrics {
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
-        let latest = self.shared.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let latest = self.shared.latest.lock().clone();
         let Some(NodeReport { figures, delivery, owners, schedules, problems }) = latest.as_deref() else {
             return Vec::new();
         };
@@ -223,12 +224,12 @@ mod tests {
         let source = Arc::new(Mutex::new(Some(figures())));
         let asked = source.clone();
         metrics.node.set_source(Box::new(move || {
-            let figures = asked.lock().unwrap().clone();
+            let figures = asked.lock().clone();
             Box::pin(async { figures })
         }));
         metrics.node.refresh().await;
         assert!(page(&metrics).contains("cmq_queue_messages"));
-        *source.lock().unwrap() = None;
+        *source.lock() = None;
         metrics.node.refresh().await;
         assert!(!page(&metrics).contains("cmq_queue_messages"));
     }

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use cmq_net::tls::PeerCertificates;
 use cmq_replication::runtime::NodeHandle;
 use cmq_replication::{NodeId, PeerMessage};
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -61,7 +62,7 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
             let Ok(Ok(Some((stream, shown, peer, node)))) = greeted else { return };
             {
                 // Greetings end in any order.
-                let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut newest = newest.lock();
                 let known = newest.entry(peer).or_insert((number, from));
                 *known = (number, from).max(*known);
             }
@@ -69,7 +70,7 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
             let own = cluster.own().unwrap_or_default();
 let note_liveness = |message: &PeerMessage| cluster.liveness.note(peer, own, message);
             let on_messages = || {
-                let newest = newest.lock().unwrap_or_else(PoisonError::into_inner).get(&peer).copied();
+                let newest = newest.lock().get(&peer).copied();
                 if let Some((_, other)) = newest.filter(|(newest, _)| *newest != number)
                     && overlap.shows_twin(Instant::now())
                 {
@@ -82,7 +83,7 @@ let note_liveness = |message: &PeerMessage| cluster.liveness.note(peer, own, mes
                 end = receive(stream, peer, &node, note_liveness, on_messages) => end,
                 () = disowned => Err(invalid("its certificate is not trusted any more")),
             };
-            let mut newest = newest.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut newest = newest.lock();
             if newest.get(&peer) == Some(&(number, from)) {
                 newest.remove(&peer);
                 tracing::debug!(peer, reason = ?end, "another broker is gone");
@@ -126,7 +127,7 @@ struct Refusals(Mutex<Option<Instant>>);
 
 impl Refusals {
     fn log(&self, from: SocketAddr, reason: &str) {
-        let mut last = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.0.lock();
         if last.is_none_or(|last| last.elapsed() >= REFUSALS_PAUSE) {
             *last = Some(Instant::now());
             // It may hold words of the caller.

@@ -1,10 +1,11 @@
 //! Where the other brokers are: by `--peers`, by the catalogue, and by their own word.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cmq_engine::catalogue::Seat;
 use cmq_replication::NodeId;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{Members, PeerAddress};
@@ -71,7 +72,7 @@ impl Contacts {
     pub(super) fn addresses(&self, contact: &Contact) -> Vec<PeerAddress> {
         let place = (Seat::slot_of(contact.node), contact.address.clone());
         let listed = self.listed(place.0).filter(|listed| **listed != contact.address);
-        let outdated = self.outdated.lock().unwrap_or_else(PoisonError::into_inner);
+        let outdated = self.outdated.lock();
         let is_outdated = listed.is_some() && outdated.iter().flatten().any(|old| *old == place);
         let ordered = (!is_outdated).then_some(&contact.address);
         ordered.into_iter().chain(listed).chain(&contact.claimed).cloned().collect()
@@ -80,7 +81,7 @@ impl Contacts {
     fn note_outdated(&self, seats: &[Seat]) {
         let place = |seat: &Seat| Some((seat.member.slot, seat.member.address.parse().ok()?));
         let places = Places::from_iter(seats.iter().filter(|seat| seat.is_wanted).filter_map(place));
-        let mut outdated = self.outdated.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut outdated = self.outdated.lock();
         match &mut *outdated {
             Some(outdated) => outdated.retain(|old| places.contains(old)),
             None if places.is_empty() => {}

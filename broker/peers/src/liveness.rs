@@ -5,11 +5,11 @@
 //! restarted elsewhere sends them on a connection of its own.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cmq_engine::catalogue::Seat;
 use cmq_replication::{NodeId, PeerBody, PeerMessage};
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
 /// Time after which a connection is replaced, if the other broker has not confirmed that it hears this one. It is used until the new one is
@@ -24,7 +24,7 @@ impl Liveness {
     /// Notes what a message of `peer` proves about the connection from the node `own` to it.
     pub(super) fn note(&self, peer: NodeId, own: NodeId, message: &PeerMessage) {
         if matches!(&message.body, PeerBody::Pulse(pulse) if pulse.hears.has(own)) {
-            self.lock().insert(Seat::slot_of(peer), Instant::now());
+            self.0.lock().insert(Seat::slot_of(peer), Instant::now());
         }
     }
 
@@ -33,15 +33,11 @@ impl Liveness {
         let mut since = Instant::now();
         loop {
             sleep_until(since + CONFIRMED_WITHIN).await;
-            match self.lock().get(&Seat::slot_of(peer)) {
+            match self.0.lock().get(&Seat::slot_of(peer)) {
                 Some(confirmed) if *confirmed > since => since = *confirmed,
                 _ => return,
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u8, Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -12,9 +12,10 @@ mod file;
 mod survivor;
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cmq_engine::catalogue::Seat;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use super::PeerAddress;
@@ -160,7 +161,7 @@ impl Members {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn remember(&self, state: &mut State, memory: Memory) -> Result<(), StoreError> {

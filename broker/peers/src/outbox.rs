@@ -3,13 +3,14 @@
 //! Snapshots need no connection of their own: only about four pages of 1 MiB are in transit, so an entry waits behind no more.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Instant;
 
 use cmq_engine::message::BodyRef;
 use cmq_replication::copy::relay::{Relay, Word};
 use cmq_replication::transfer::Transfer;
 use cmq_replication::{GroupId, NodeId, PeerBody, PeerMessage};
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use raft::eraftpb::MessageType;
 use tokio::sync::Notify;
 
@@ -218,7 +219,7 @@ struct Line {
 
 impl Line {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }
 
@@ -234,7 +235,7 @@ impl Outbox {
         if messages.is_empty() {
             return;
         }
-        for (node, line) in self.lines.read().unwrap_or_else(PoisonError::into_inner).iter() {
+        for (node, line) in self.lines.read().iter() {
             // All at once, so that they leave in one write.
             let mut own = messages.extract_if(.., |(to, _)| to == node).peekable();
             if own.peek().is_some() {
@@ -250,7 +251,7 @@ impl Outbox {
     /// There is a connection now, which takes what waits.
     pub(super) fn open(&self, to: NodeId) -> Open {
         let line = Arc::new(Line::default());
-        self.lines.write().unwrap_or_else(PoisonError::into_inner).insert(to, line.clone());
+        self.lines.write().insert(to, line.clone());
         Open { outbox: self.clone(), to, line }
     }
 }
@@ -291,7 +292,7 @@ impl Open {
 
 impl Drop for Open {
     fn drop(&mut self) {
-        let mut lines = self.outbox.lines.write().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.outbox.lines.write();
         // Another connection may have taken its place.
         if lines.get(&self.to).is_some_and(|line| Arc::ptr_eq(line, &self.line)) {
             lines.remove(&self.to);

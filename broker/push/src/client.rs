@@ -4,7 +4,7 @@
 mod tests;
 
 use std::error::Error;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +17,7 @@ use hyper::{Method, Request, StatusCode, Uri};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::Mutex;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
@@ -131,7 +132,7 @@ impl Client {
     }
 
     fn pool(&self) -> Arc<Pool> {
-        let mut current = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.pool.lock();
         current.take_if(|(_, created)| created.elapsed() > POOL_AGE_MAX);
         let (pool, _) = current.get_or_insert_with(|| {
             let pool = legacy::Client::builder(TokioExecutor::new())

@@ -6,9 +6,10 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use dns_lookup::{AddrInfoHints, getaddrinfo};
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SetOnce};
 
 /// Concurrent lookups: half of tokio's blocking threads.
@@ -46,7 +47,7 @@ impl Resolver {
     }
 
     fn join_or_start(&self, host: &str) -> Arc<SetOnce<Resolved>> {
-        let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pending = self.pending.lock();
         let start = || {
             tokio::spawn(self.clone().run(host.to_owned()));
             Arc::default()
@@ -59,7 +60,7 @@ impl Resolver {
         tokio::task::spawn_blocking(move || {
             let resolved = (self.lookup)(&host).map_err(|error| format!("cannot resolve {host}: {error}"));
             drop(thread);
-            if let Some(result) = self.pending.lock().unwrap_or_else(PoisonError::into_inner).remove(&host) {
+            if let Some(result) = self.pending.lock().remove(&host) {
                 _ = result.set(resolved);
             }
         });

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Seat};
 use cmq_replication::NodeId;
+use parking_lot::RwLock;
 use tokio::sync::futures::Notified;
 use tokio::sync::{Notify, watch};
 
@@ -101,7 +102,7 @@ impl Directory {
     pub(super) fn apply(&self, event: CatalogueEvent) {
         self.shared.holdings.apply(&event);
         let Some(event) = self.shared.topics.apply(event) else { return };
-        let mut queues = self.shared.queues.write().unwrap_or_else(PoisonError::into_inner);
+        let mut queues = self.shared.queues.write();
         if queues.affects_schedules(&event) {
             self.shared.schedule_changes.send_replace(());
         }
@@ -261,6 +262,6 @@ impl Directory {
     }
 
     fn read<R>(&self, look: impl FnOnce(&Queues) -> R) -> R {
-        look(&self.shared.queues.read().unwrap_or_else(PoisonError::into_inner))
+        look(&self.shared.queues.read())
     }
 }

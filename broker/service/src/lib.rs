@@ -48,7 +48,6 @@ pub mod schedules;
 mod scope;
 pub mod send;
 pub mod stats;
-mod sync;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod testing;

@@ -13,10 +13,11 @@ mod shares;
 mod tests;
 mod usage;
 
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use cmq_engine::catalogue::QueueEntry;
 use cmq_metrics::quotas::QuotaStats;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use crate::Core;
@@ -36,11 +37,11 @@ pub(crate) struct Quotas(OnceLock<Mutex<Ledger>>);
 
 impl Quotas {
     pub(crate) fn set_policy(&self, policy: Policy) {
-        lock(self.0.get_or_init(Mutex::default)).set_policy(policy);
+        self.0.get_or_init(Mutex::default).lock().set_policy(policy);
     }
 
     fn ledger(&self) -> Option<MutexGuard<'_, Ledger>> {
-        self.0.get().map(lock)
+        self.0.get().map(Mutex::lock)
     }
 
     /// Checks that a namespace with `existing` queues may have one more.
@@ -69,10 +70,6 @@ impl Quotas {
     pub(crate) fn stats(&self) -> Vec<QuotaStats> {
         self.ledger().map(|ledger| ledger.stats()).unwrap_or_default()
     }
-}
-
-fn lock(ledger: &Mutex<Ledger>) -> MutexGuard<'_, Ledger> {
-    ledger.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Core {

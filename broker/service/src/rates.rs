@@ -3,14 +3,13 @@
 
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::Mutex;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::limits::QUEUES_MAX;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::directory::Directory;
-use crate::sync::lock;
 
 /// The calls of one of so many parts of a second may come at once.
 const BURST_SHARE: u32 = 10;
@@ -86,7 +85,7 @@ impl Pace {
 
 impl Queues {
     fn take(&self, queue: QueueId, now: u64, take: impl FnOnce(&mut Meters) -> bool) -> bool {
-        let mut meters = lock(&self.meters);
+        let mut meters = self.meters.lock();
         if meters.len() >= METERS_MAX && !meters.contains_key(&queue) {
             // A full bucket is as good as none.
             meters.retain(|_, meters| meters.send.max(meters.receive) > now);
@@ -109,7 +108,7 @@ impl Limiter {
     /// Whether another management call may be done.
     pub(super) fn manage(&self) -> bool {
         let Some((pace, full_at)) = &self.manage else { return true };
-        pace.shared_by(self.directory.wanted()).take(&mut lock(full_at), self.now())
+        pace.shared_by(self.directory.wanted()).take(&mut full_at.lock(), self.now())
     }
 
     /// Whether another send to the queue may be done.
@@ -164,7 +163,7 @@ mod tests {
         let limiter = Limiter::new(Rates { queue: None, manage: NonZeroU32::new(1) }, Directory::default());
         limiter.directory.apply(CatalogueEvent::Members((1..=5).map(seat).collect()));
         assert!(limiter.manage(), "a third of a call a second is not none");
-        let next = *lock(&limiter.manage.as_ref().unwrap().1);
+        let next = *limiter.manage.as_ref().unwrap().1.lock();
         assert!((3 * SECOND..=limiter.now() + 3 * SECOND).contains(&next), "{next}");
     }
 
@@ -185,7 +184,7 @@ mod tests {
         for queue in 0..3 * METERS_MAX as u32 {
             assert!(limiter.send(QueueId(queue)));
         }
-        let kept = lock(&limiter.queues.as_ref().unwrap().meters).len();
+        let kept = limiter.queues.as_ref().unwrap().meters.lock().len();
         assert!(kept <= METERS_MAX, "{kept}");
     }
 }

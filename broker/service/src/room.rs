@@ -8,12 +8,12 @@
 mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cmq_replication::NodeId;
 use cmq_replication::runtime::QueryError;
 use cmq_storage::options::{RESERVE_BYTES, RESERVE_HYSTERESIS_BYTES, VOLUME_BYTES_MIN};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::replica::{Replica, VolumeReading};
@@ -156,7 +156,7 @@ pub(crate) struct Gauge(Mutex<(Room, BTreeMap<NodeId, History>)>);
 
 impl Gauge {
     pub(crate) fn latest(&self) -> Room {
-        self.lock().0.clone()
+        self.0.lock().0.clone()
     }
 
     /// Judges by this broker's replicas, and by what the members have reported.
@@ -166,14 +166,10 @@ impl Gauge {
     }
 
     fn record(&self, readings: Vec<VolumeReading>, memory_bytes: u64, now: Instant) -> Room {
-        let (room, histories) = &mut *self.lock();
+        let (room, histories) = &mut *self.0.lock();
         histories.retain(|node, _| readings.iter().any(|reading| reading.node == *node));
         let judge = |reading: VolumeReading| histories.entry(reading.node).or_default().judge(reading, now);
         *room = Room { members: readings.into_iter().map(judge).collect(), memory_bytes };
         room.clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (Room, BTreeMap<NodeId, History>)> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

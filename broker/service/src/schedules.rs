@@ -16,9 +16,9 @@ mod timer;
 mod validate;
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cmq_engine::attributes::QueueId;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Semaphore;
 
 pub use cron::{Cron, rfc3339};
@@ -50,6 +50,6 @@ impl Default for Shared {
 
 impl Shared {
     fn problems(&self) -> MutexGuard<'_, HashMap<QueueId, Problems>> {
-        self.problems.lock().unwrap_or_else(PoisonError::into_inner)
+        self.problems.lock()
     }
 }

@@ -7,7 +7,7 @@ mod series;
 mod snapshot;
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::triage::MarkedHistory;
@@ -17,6 +17,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::time::{interval, sleep};
 
 use crate::problems::RemovalLog;
@@ -229,6 +230,6 @@ impl Monitor {
     }
 
     fn recorder(&self) -> MutexGuard<'_, Recorder> {
-        self.recorder.lock().unwrap_or_else(PoisonError::into_inner)
+        self.recorder.lock()
     }
 }

@@ -3,10 +3,11 @@
 //! Parameters would not tell: a request can name a queue that its action ignores.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use cmq_admin::topics::Target;
 use cmq_engine::attributes::QueueId;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::Service;
 use crate::types::NAME_BYTES_MAX;
@@ -67,7 +68,7 @@ impl Trail {
     }
 
     fn lock(&self) -> MutexGuard<'_, Notes> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

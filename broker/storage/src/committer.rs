@@ -11,10 +11,12 @@ mod queue;
 mod syncers;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, Thread};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::disk::DiskStore;
 use super::keeper::Keeper;
@@ -47,12 +49,12 @@ struct Reporter {
 
 impl Reporter {
     fn committed(&self, newest: u64, took: Duration, bytes: usize, overlaps: bool) {
-        self.gauge.lock().unwrap_or_else(PoisonError::into_inner).observe(took, bytes, overlaps);
+        self.gauge.lock().observe(took, bytes, overlaps);
         self.report(CommitEvent::Committed(newest));
     }
 
     fn report(&self, event: CommitEvent) {
-        (self.on_commit.lock().unwrap_or_else(PoisonError::into_inner))(event);
+        (self.on_commit.lock())(event);
     }
 }
 
@@ -114,7 +116,7 @@ impl Committer {
 
     /// How the latest commits went.
     pub fn sync_speed(&self) -> SyncSpeed {
-        self.reporter.gauge.lock().unwrap_or_else(PoisonError::into_inner).speed()
+        self.reporter.gauge.lock().speed()
     }
 
     /// Sets whether up to [`SYNCS_MAX`](super::options::SYNCS_MAX) commits may be synced at once. A power cut can then tear several, which

@@ -6,7 +6,8 @@
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::StoreError;
 use super::files::{io_error, sync_name};
@@ -33,7 +34,7 @@ impl DamageMark {
 
     /// A read has met damage. No scrub of this process takes that back: it does not check what the rows hold.
     pub(super) fn met(&self) {
-        let mut is_met = self.is_met.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_met = self.is_met.lock();
         if !std::mem::replace(&mut *is_met, true) {
             self.set(true);
         }
@@ -41,7 +42,7 @@ impl DamageMark {
 
     /// The scrub has found a damaged file, or none in a whole pass.
     pub(super) fn scrubbed(&self, is_sound: bool) {
-        let is_met = self.is_met.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_met = self.is_met.lock();
         self.set(*is_met || !is_sound);
     }
 

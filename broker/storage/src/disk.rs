@@ -17,9 +17,11 @@ mod read;
 mod tests;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, LockResult, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
+
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::budget::MemoryBudget;
 use super::damage::DamageMark;
@@ -76,11 +78,6 @@ struct Inner {
     damage: DamageMark,
     /// Dropped last: nobody else may open the directory before the tables are closed.
     lock: DirLock,
-}
-
-/// What a panic of another thread left under a lock of ours is whole: every change is one step.
-fn entered<G>(lock: LockResult<G>) -> G {
-    lock.unwrap_or_else(PoisonError::into_inner)
 }
 
 impl DiskStore {
@@ -261,17 +258,17 @@ impl DiskStore {
     }
 
     pub(super) fn recent(&self) -> RwLockReadGuard<'_, Recent> {
-        entered(self.inner.recent.read())
+        self.inner.recent.read()
     }
 
     pub(super) fn recent_mut(&self) -> RwLockWriteGuard<'_, Recent> {
-        entered(self.inner.recent.write())
+        self.inner.recent.write()
     }
 
     /// The right to move rows to the tables.
     pub(super) fn moving(&self) -> MutexGuard<'_, ()> {
-        let _next = entered(self.inner.next_to_move.lock());
-        entered(self.inner.moving.lock())
+        let _next = self.inner.next_to_move.lock();
+        self.inner.moving.lock()
     }
 
     /// Lets what is written from now on go into a new life, so that the one before can be moved.
@@ -293,7 +290,7 @@ impl DiskStore {
 
     /// Changes what the side file remembers.
     pub(super) fn remember(&self, change: impl FnOnce(&mut Durable)) -> Result<(), StoreError> {
-        let mut file = entered(self.inner.side_file.lock());
+        let mut file = self.inner.side_file.lock();
         let mut durable = file.durable();
         change(&mut durable);
         let old = file.durable();

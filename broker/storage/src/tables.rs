@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use fjall::{AbstractTree, Database, Keyspace, Slice};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::files::{io_error, read_error};
 use super::options::{KEY_BYTES_MAX, OPEN_FILES_MAX, SHARED_VALUE_BYTES_MIN, TABLE_BYTES};
@@ -213,7 +213,7 @@ impl Tables {
     }
 
     fn state(&self, tree: Tree) -> MutexGuard<'_, FullCompaction> {
-        self.full_compactions[tree as usize].lock().unwrap_or_else(PoisonError::into_inner)
+        self.full_compactions[tree as usize].lock()
     }
 
     /// Does the next merge that is due, if `spare_bytes` of the volume stay free during it.

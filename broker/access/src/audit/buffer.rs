@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 use std::mem::take;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cmq_base::wall_clock;
+use parking_lot::Mutex;
 use prometheus::IntCounter;
 
 use super::{Event, Level, OK};
@@ -51,7 +51,7 @@ impl Buffer {
 
     pub(super) fn add(&self, event: Event, request_id: Option<String>, level: Level) {
         let limit = if level == Level::All { LINES_MAX - RESERVED_FOR_CHANGES } else { LINES_MAX };
-        let mut pending = self.lock();
+        let mut pending = self.pending.lock();
         if pending.lines.len() < limit {
             pending.lines.push((event, Occurrence::now(request_id, 1)));
         } else {
@@ -61,7 +61,7 @@ impl Buffer {
     }
 
     pub(super) fn add_failure(&self, event: Event, request_id: Option<String>) {
-        let mut pending = self.lock();
+        let mut pending = self.pending.lock();
         if let Some(occurrence) = pending.failures.get_mut(&event) {
             occurrence.count += 1;
         } else if pending.failures.len() < FAILURES_MAX {
@@ -73,12 +73,12 @@ impl Buffer {
     }
 
     pub(super) fn take_lines(&self) -> Vec<(Event, Occurrence)> {
-        take(&mut self.lock().lines)
+        take(&mut self.pending.lock().lines)
     }
 
     /// The summed failures, and a line about those that did not fit.
     pub(super) fn take_sums(&self) -> Vec<(Event, Occurrence)> {
-        let mut pending = self.lock();
+        let mut pending = self.pending.lock();
         let mut sums = Vec::from_iter(pending.failures.drain());
         if pending.lost > 0 {
             let event = Event { api: "broker", action: "LinesLost", result: OK.into(), ..Event::default() };
@@ -89,9 +89,5 @@ impl Buffer {
 
     pub(super) fn count_lost(&self) {
         self.lost_total.iter().for_each(IntCounter::inc);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

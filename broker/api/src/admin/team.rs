@@ -4,7 +4,7 @@
 //! protection: whoever may request the token may also edit them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cmq_access::Access;
 use cmq_access::exchange::Holder;
@@ -12,6 +12,7 @@ use cmq_admin::access::{CONSOLE_ACCOUNT, Identity, TokenPolicy};
 use cmq_base::wall_clock;
 use cmq_service::{Scope, Service};
 use hyper::StatusCode;
+use parking_lot::Mutex;
 
 use super::error::ApiError;
 use super::route::Route;
@@ -88,7 +89,7 @@ pub(super) struct Shares(Mutex<HashMap<String, Share>>);
 impl Shares {
     pub(super) fn enter(&self, namespace: &str) -> Result<Share, ApiError> {
         let calls = |share: &Share| Arc::strong_count(share) - 1;
-        let mut shares = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shares = self.0.lock();
         shares.retain(|_, share| calls(share) > 0);
         let share = shares.entry(namespace.into()).or_default();
         if calls(share) >= TEAM_CALLS_MAX {
@@ -110,6 +111,6 @@ mod tests {
         assert!(shares.enter("bank").is_ok());
         drop(calls);
         assert!(shares.enter("shop").is_ok());
-        assert_eq!(shares.0.lock().unwrap().len(), 1);
+        assert_eq!(shares.0.lock().len(), 1);
     }
 }

@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 use std::num::NonZeroU64;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use cmq_access::Access;
 use cmq_access::audit::{Event, Level};
@@ -19,6 +19,7 @@ use cmq_service::{Scope, Service};
 use hyper::header::{CONNECTION, HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode, Version};
+use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::admin::bearer_token;
@@ -91,7 +92,7 @@ impl Scaler {
             refused("send a ServiceAccount token as bearer token; in KEDA, set authModes: bearer")
         })?;
         let now_s = wall_clock::now().as_secs();
-        if !self.throttle.lock().unwrap_or_else(PoisonError::into_inner).admit(address, now_s) {
+        if !self.throttle.lock().admit(address, now_s) {
             let message = "too many queries from this address; poll less often";
             return Err(Error::new(StatusCode::TOO_MANY_REQUESTS, message));
         }

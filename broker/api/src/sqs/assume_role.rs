@@ -5,13 +5,13 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, PoisonError};
 
 use cmq_access::Access;
 use cmq_access::audit::{Event, Level};
 use cmq_access::exchange::{KEY_SECONDS, TokenError};
 use cmq_base::wall_clock;
 use cmq_service::Service;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -57,7 +57,7 @@ impl TokenService {
             let text = "this broker exchanges no tokens; set spec.access.serviceAccounts of the Broker, or --identity";
             return Err(Error::new(Kind::AccessDenied, text));
         };
-        if !self.throttle.lock().unwrap_or_else(PoisonError::into_inner).admit(address, now_s) {
+        if !self.throttle.lock().admit(address, now_s) {
             let text = format!(
                 "more than {EXCHANGES_PER_SECOND_MAX} exchanges a second from this address; reuse SDK clients"
             );

@@ -9,10 +9,11 @@ mod giving_way;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicIsize, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cmq_base::answers::{AnswerMemory, AnswerShare, WaitList};
+use parking_lot::{Mutex, MutexGuard};
 use prometheus::IntCounter;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -114,8 +115,7 @@ impl Callers {
 
 impl Port {
     fn open(&self) -> MutexGuard<'_, Open> {
-        // A panic while it was held left a whole table.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 
     fn now_ms(&self) -> u64 {

@@ -3,11 +3,12 @@
 //! Messages may get lost, so the borrower asks for each block until it comes. Either side gives up when the other falls silent.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_engine::limits::SHARDS_MAX;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -68,7 +69,7 @@ pub(crate) struct Lines(Arc<Mutex<Listeners>>);
 
 impl Lines {
     fn lock(&self) -> MutexGuard<'_, Listeners> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

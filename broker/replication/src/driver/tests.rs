@@ -8,13 +8,13 @@ mod overlap;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
 use cmq_engine::command::{NewMessage, StaleHandle};
 use cmq_storage::{Batch, ScanLimit, StoreError, Tree, Write};
+use parking_lot::Mutex;
 use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::*;
@@ -45,7 +45,7 @@ struct Memory {
 
 impl Memory {
     fn with<R>(&self, with: impl FnOnce(&mut Rows) -> R) -> R {
-        with(&mut self.rows.lock().unwrap_or_else(PoisonError::into_inner))
+        with(&mut self.rows.lock())
     }
 
     fn check(&self, tree: Tree, key: &[u8]) -> Result<(), StoreError> {
@@ -86,12 +86,12 @@ impl Store for Memory {
         let is_full = found.len() == limit.rows
             || found.iter().map(|(key, row)| key.len() + row.len()).sum::<usize>() * 2 > limit.bytes;
         let end = found.last().filter(|_| is_full).map_or(range.end, |(key, _)| (tree, key.clone()));
-        self.passed_max.fetch_max(self.deleted.lock().unwrap().range(range.start..end).count(), Relaxed);
+        self.passed_max.fetch_max(self.deleted.lock().range(range.start..end).count(), Relaxed);
         Ok(found)
     }
 
     fn part_end(&self, tree: Tree, from: &[u8]) -> Option<Bytes> {
-        let deleted = self.deleted.lock().unwrap();
+        let deleted = self.deleted.lock();
         let (_, last) = deleted.range((tree, Bytes::copy_from_slice(from))..).nth(TABLE_ROWS - 1)?;
         // As after a rewrite, the table does not end with the key of a row.
         Some(keys::after(last))
@@ -140,7 +140,7 @@ impl<T: Token> BenchOf<T> {
                     Write::Delete(tree, key) => {
                         rows.remove(&(tree, key.clone()));
                         if tree == Tree::Log && keys::KeyPrefix::body_of(&key).is_some() {
-                            self.disk.deleted.lock().unwrap().insert((tree, key));
+                            self.disk.deleted.lock().insert((tree, key));
                         }
                     }
                 }

@@ -6,13 +6,14 @@
 use std::collections::HashMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, fence};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
 use cmq_storage::StoreError;
 use crossbeam_queue::SegQueue;
 use foldhash::fast::FixedState;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::counters::Counters;
@@ -183,8 +184,7 @@ impl Inbox {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Mail> {
-        // A panic of another thread while it held the lock left the mail as it was: a list of whole inputs.
-        self.collect(self.mail.lock().unwrap_or_else(PoisonError::into_inner))
+        self.collect(self.mail.lock())
     }
 
     fn collect<'a>(&self, mut mail: MutexGuard<'a, Mail>) -> MutexGuard<'a, Mail> {
@@ -234,12 +234,10 @@ impl Inbox {
         mail.waiting = wants;
         self.set_busy(wants == Waiting::Urgent);
         if wants == Waiting::Urgent || self.posted.is_empty() {
-            mail = match timeout {
-                Some(timeout) => {
-                    self.arrived.wait_timeout(mail, timeout).unwrap_or_else(PoisonError::into_inner).0
-                }
-                None => self.arrived.wait(mail).unwrap_or_else(PoisonError::into_inner),
-            };
+            match timeout {
+                Some(timeout) => _ = self.arrived.wait_for(&mut mail, timeout),
+                None => self.arrived.wait(&mut mail),
+            }
         }
         mail.waiting = Waiting::No;
         self.set_busy(true);

@@ -1,11 +1,12 @@
 //! The threads that run the driver's [cold reads](ColdRead).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use cmq_storage::StoreError;
 use cmq_storage::disk::DiskStore;
+use parking_lot::Mutex;
 
 use super::inbox::{Inbox, Urgency};
 use crate::bodies::ColdRead;
@@ -65,7 +66,7 @@ impl Drop for Readers {
 }
 
 fn serve(reads: &Mutex<mpsc::Receiver<ColdRead>>, store: &DiskStore, inbox: &Inbox) {
-    let next = || reads.lock().unwrap_or_else(PoisonError::into_inner).recv();
+    let next = || reads.lock().recv();
     while let Ok(mut read) = next() {
         if inbox.lock().is_over {
             continue;

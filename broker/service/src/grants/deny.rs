@@ -1,9 +1,9 @@
 //! Identities that the owner of the broker refuses, whatever their grants.
 
 use std::collections::BTreeSet;
-use std::sync::{PoisonError, RwLock};
 
 use cmq_admin::access::{Identity, Subject};
+use parking_lot::RwLock;
 
 use crate::Service;
 use crate::types::ServiceError;
@@ -14,19 +14,19 @@ pub(crate) struct DenyList(RwLock<BTreeSet<String>>);
 
 impl DenyList {
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+        self.0.read().is_empty()
     }
 
     /// Whether it names this subject, or its namespace.
     pub(crate) fn has(&self, subject: &str) -> bool {
-        let entries = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.0.read();
         entries.contains(subject) || subject.find('/').is_some_and(|at| entries.contains(&subject[..=at]))
     }
 
     /// Whether it names any identity that a subject stands for.
     pub(crate) fn overlaps(&self, subject: &str) -> bool {
         let Some(prefix) = subject.strip_suffix('*') else { return self.has(subject) };
-        let entries = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.0.read();
         entries.range(prefix.to_owned()..).next().is_some_and(|entry| entry.starts_with(prefix))
     }
 
@@ -41,14 +41,14 @@ impl Service {
     pub fn deny(&self, subjects: &[Subject]) {
         let entries =
             subjects.iter().map(|subject| subject.as_str().trim_end_matches('*').to_owned()).collect();
-        *self.core.denied.0.write().unwrap_or_else(PoisonError::into_inner) = entries;
+        *self.core.denied.0.write() = entries;
         self.directory.announce_rights_change();
         self.directory.topics().announce_change();
     }
 
     /// The deny list, sorted.
     pub fn denied(&self) -> Vec<String> {
-        let entries = self.core.denied.0.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.core.denied.0.read();
         entries
             .iter()
             .map(|entry| if entry.ends_with('/') { format!("{entry}*") } else { entry.clone() })

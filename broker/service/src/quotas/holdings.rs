@@ -2,11 +2,11 @@
 
 use std::array;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Role};
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX, tenant_share};
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::topics::subscriber_namespace;
 
@@ -130,7 +130,7 @@ impl Holdings {
     }
 
     fn lock(&self) -> MutexGuard<'_, Tally> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -3,15 +3,14 @@
 //! A row is sent whole, so the caller's next call makes up for a message that was lost.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use cmq_admin::trace::Consumer;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_replication::NodeId;
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use super::caller::{self, Caller};
-use crate::sync::lock;
 use crate::types::MessageId;
 use crate::uuid::Uuids;
 
@@ -118,13 +117,17 @@ impl Table {
     }
 
     fn rows(&self, queue: QueueId) -> impl Iterator<Item = (Caller, Row)> {
-        self.queues.get(&queue).into_iter().flatten().map(|(caller, row)| (caller.clone(), lock(row).clone()))
+        self.queues
+            .get(&queue)
+            .into_iter()
+            .flatten()
+            .map(|(caller, row)| (caller.clone(), row.lock().clone()))
     }
 
     fn expire(&mut self, now_ms: u64) {
         self.queues.retain(|_, rows| {
             rows.retain(|_, row| {
-                let row = lock(row);
+                let row = row.lock();
                 row.is_unsent || row.idle_ms(now_ms) < IDLE_MS || row.held(now_ms).next().is_some()
             });
             !rows.is_empty()
@@ -152,7 +155,7 @@ impl Consumers {
         change: impl FnOnce(&mut Row),
     ) -> Caller {
         let count = |row: &Mutex<Row>| {
-            let mut row = lock(row);
+            let mut row = row.lock();
             row.last_call_ms = now_ms;
             change(&mut row);
             std::mem::replace(&mut row.is_unsent, true)
@@ -166,14 +169,14 @@ impl Consumers {
             }
         };
         if !was_unsent {
-            lock(&self.unsent).push_back((queue, caller.clone()));
+            self.unsent.lock().push_back((queue, caller.clone()));
         }
         caller
     }
 
     pub(crate) fn expire(&self, now_ms: u64) {
         self.own_mut().expire(now_ms);
-        lock(&self.peers).retain(|_, table| {
+        self.peers.lock().retain(|_, table| {
             table.expire(now_ms);
             table.len > 0
         });
@@ -181,7 +184,7 @@ impl Consumers {
 
     /// The rows of a queue at all brokers.
     pub(crate) fn rows(&self, queue: QueueId) -> Vec<(Caller, Row)> {
-        let mut rows = Vec::from_iter(lock(&self.peers).values().flat_map(|table| table.rows(queue)));
+        let mut rows = Vec::from_iter(self.peers.lock().values().flat_map(|table| table.rows(queue)));
         rows.extend(self.own().rows(queue));
         rows
     }
@@ -189,10 +192,10 @@ impl Consumers {
     /// Encodes changed rows for [`Consumers::merge`].
     pub(crate) fn take_unsent(&self) -> Vec<u8> {
         let changed =
-            Vec::from_iter(std::iter::from_fn(|| lock(&self.unsent).pop_front()).take(SENT_ROWS_MAX));
+            Vec::from_iter(std::iter::from_fn(|| self.unsent.lock().pop_front()).take(SENT_ROWS_MAX));
         let (table, mut out) = (self.own(), Writer::default());
         for (queue, caller) in changed {
-            let Some(mut row) = table.get(queue, &caller).map(lock) else { continue };
+            let Some(mut row) = table.get(queue, &caller).map(Mutex::lock) else { continue };
             row.is_unsent = false;
             out.int(queue.0.into()).blob(caller.bytes());
             out.int(row.waiting).int(row.received).int(row.deleted).int(row.last_call_ms);
@@ -202,7 +205,7 @@ impl Consumers {
     }
 
     pub(crate) fn merge(&self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
-        let (mut peers, mut from) = (lock(&self.peers), Reader::new(rows, "the consumers of another broker"));
+        let (mut peers, mut from) = (self.peers.lock(), Reader::new(rows, "the consumers of another broker"));
         while !from.is_empty() {
             let (queue, mut caller) = (QueueId(from.int32()?), Caller::from_bytes(from.blob()?));
             let row = Row {
@@ -213,17 +216,17 @@ impl Consumers {
                 leases: from.list(rows.len(), |from| Ok((from.int()?, from.int()?)))?.into(),
                 is_unsent: false,
             };
-            *lock(peers.entry(peer).or_default().row(queue, &mut caller)) = row;
+            *peers.entry(peer).or_default().row(queue, &mut caller).lock() = row;
         }
         Ok(())
     }
 
     fn own(&self) -> RwLockReadGuard<'_, Table> {
-        self.own.read().unwrap_or_else(PoisonError::into_inner)
+        self.own.read()
     }
 
     fn own_mut(&self) -> RwLockWriteGuard<'_, Table> {
-        self.own.write().unwrap_or_else(PoisonError::into_inner)
+        self.own.write()
     }
 }
 

@@ -3,19 +3,19 @@
 //! The driver never waits for the store. It leaves its reports in a bounded list, and whoever locks the store next takes them in.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
 use cmq_replication::NodeId;
 use cmq_replication::runtime::{NodeHandle, Observer};
 use cmq_replication::trace::Report;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::mpsc;
 
 use super::consumers::Consumers;
 use super::record::{Chunk, Kind, Record};
 use super::store::{Cause, Store};
-use crate::sync::lock;
 
 /// Bytes of records that wait for the other brokers, and for the log.
 const SPOOL_BYTES_MAX: usize = 2 << 20;
@@ -96,11 +96,11 @@ impl Recorder {
     }
 
     pub(crate) fn is_traced(&self, place: QueueId) -> bool {
-        self.traced.read().unwrap_or_else(PoisonError::into_inner).contains(&place)
+        self.traced.read().contains(&place)
     }
 
     pub(crate) fn store(&self) -> MutexGuard<'_, Store> {
-        let mut store = lock(&self.store);
+        let mut store = self.store.lock();
         self.take_pending(&mut store);
         store
     }
@@ -110,7 +110,7 @@ impl Recorder {
     }
 
     pub(crate) fn add_notes<'a>(&self, notes: impl IntoIterator<Item = Record<'a>>) {
-        let (mut store, mut log, mut peers) = (self.store(), lock(&self.for_log), lock(&self.for_peers));
+        let (mut store, mut log, mut peers) = (self.store(), self.for_log.lock(), self.for_peers.lock());
         for note in notes.into_iter().filter(|note| store.add(note)) {
             log.iter_mut().chain([&mut *peers]).for_each(|spool| spool.push(&note));
         }
@@ -118,13 +118,13 @@ impl Recorder {
 
     /// Takes the notes for the other brokers. A broker without any collects them too: it may have peers by the next call.
     pub(crate) fn take_for_peers(&self) -> Spool {
-        std::mem::take(&mut *lock(&self.for_peers))
+        std::mem::take(&mut *self.for_peers.lock())
     }
 
     /// Takes the records for the log. They are collected from the first call on.
     pub(crate) fn take_for_log(&self) -> Spool {
         let _current = self.store();
-        lock(&self.for_log).replace(Spool::default()).unwrap_or_default()
+        self.for_log.lock().replace(Spool::default()).unwrap_or_default()
     }
 
     /// The gossip of other brokers, for the first who asks.
@@ -135,9 +135,9 @@ impl Recorder {
     }
 
     fn take_pending(&self, store: &mut Store) {
-        let Pending { reports, lost, .. } = std::mem::take(&mut *lock(&self.pending));
+        let Pending { reports, lost, .. } = std::mem::take(&mut *self.pending.lock());
         // It is locked only under the store's lock, so the driver does not wait here either.
-        let mut log = lock(&self.for_log);
+        let mut log = self.for_log.lock();
         if let Some((from_ms, to_ms, count)) = lost {
             store.add_gap(Cause::Snapshot, from_ms, to_ms);
             log.iter_mut().for_each(|log| log.lost += count);
@@ -170,12 +170,11 @@ impl Observer for Recorder {
     fn trace(&self, reports: Vec<Report>) {
         for report in reports {
             if let Report::Traced { queues, .. } = &report {
-                *self.traced.write().unwrap_or_else(PoisonError::into_inner) =
-                    queues.iter().map(|entry| entry.id).collect();
+                *self.traced.write() = queues.iter().map(|entry| entry.id).collect();
             }
-            lock(&self.pending).push(report);
+            self.pending.lock().push(report);
         }
-        if let Ok(mut store) = self.store.try_lock() {
+        if let Some(mut store) = self.store.try_lock() {
             self.take_pending(&mut store);
         }
     }

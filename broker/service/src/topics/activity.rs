@@ -5,11 +5,12 @@ mod record;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use cmq_admin::topics::Failure;
 use cmq_engine::catalogue::{DeliveryFailure, Health, QueueEntry};
 use cmq_metrics::topics::{GivenUp, TopicTotals};
+use parking_lot::{Mutex, MutexGuard};
 
 use super::FailureCause;
 use super::bounds::{Allowance, Intake, Usage};
@@ -303,7 +304,7 @@ impl Activity {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -6,7 +6,7 @@
 //!
 //! The engine stores the barrier as the entry [`FENCE_NAME`].
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
@@ -14,6 +14,7 @@ use cmq_engine::catalogue::{
     CatalogueCommand, CatalogueRefusal, FENCE_NAME, Labels, QueueEntry, Settings, TopicCommand, TopicPut,
 };
 use cmq_replication::{Reply, Request};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use super::entry::hidden_queue;
@@ -36,7 +37,7 @@ pub(super) struct BarrierTimer {
 
 impl BarrierTimer {
     fn first_seen(&self, barrier: QueueId) -> Instant {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         seen.take_if(|(id, _)| *id != barrier);
         seen.get_or_insert_with(|| (barrier, Instant::now())).1
     }

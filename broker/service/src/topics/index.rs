@@ -3,10 +3,11 @@
 //! A periodic scan over them calls `consume_budget` for each. Otherwise one team's thousands would block a worker that serves all teams.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueEvent, ObjectRef, QueueEntry, Role};
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::watch;
 use tokio::task::coop::consume_budget;
 
@@ -42,7 +43,7 @@ struct Tables {
 impl Index {
     /// Takes what a change of the catalogue says of topics, and returns the rest.
     pub(crate) fn apply(&self, event: CatalogueEvent) -> Option<CatalogueEvent> {
-        let mut tables = self.tables.write().unwrap_or_else(PoisonError::into_inner);
+        let mut tables = self.tables.write();
         match event {
             CatalogueEvent::Put(entry) if entry.role != Role::Queue => self.put(&mut tables, &entry),
             CatalogueEvent::Removed(entry) if entry.role != Role::Queue => self.remove(&mut tables, entry.id),
@@ -235,7 +236,7 @@ impl Index {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Tables> {
-        self.tables.read().unwrap_or_else(PoisonError::into_inner)
+        self.tables.read()
     }
 }
 

@@ -3,13 +3,14 @@
 //! Only the broker that takes a publish runs the filters. So each one counts in memory and tells its peers, which costs no write.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::limits::SUBSCRIPTIONS_MAX;
 use cmq_replication::NodeId;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
@@ -53,7 +54,7 @@ pub(super) struct PeerTallies(Mutex<HashMap<NodeId, (Instant, Report)>>);
 
 impl PeerTallies {
     fn current(&self) -> MutexGuard<'_, HashMap<NodeId, (Instant, Report)>> {
-        let mut reports = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reports = self.0.lock();
         reports.retain(|_, (arrived, _)| arrived.elapsed() < REPORT_LIFETIME);
         reports
     }

@@ -1,15 +1,14 @@
 //! Bounds the bytes of the messages that dispatchers hold, and shares them so that no subscription, topic or namespace can take all.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_base::answers::{AnswerMemory, WaitList};
 use cmq_engine::attributes::QueueId;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
-
-use crate::sync::lock;
 
 /// Bytes of one pool: leased messages, and what receives on their way have reserved. Pushes and deliveries to queues have one each.
 ///
@@ -90,7 +89,7 @@ impl Account {
 
     /// Changes the account, and the sums of the pool with it.
     fn update<R>(&self, change: impl FnOnce(&mut Own, &Taken) -> R) -> R {
-        let (mut taken, mut own) = (lock(&self.pool.0), lock(&self.own));
+        let (mut taken, mut own) = (self.pool.0.lock(), self.own.lock());
         let stalled_bytes = |own: &Own| if own.is_stalled { own.bytes } else { 0 };
         let (before, stalled_before) = (own.bytes, stalled_bytes(&own));
         let result = change(&mut own, &taken);

@@ -3,17 +3,17 @@
 //! A dispatcher is idle when it holds no lease, and either waits in a receive on a queue that has no message for it, or pauses.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueId;
 use cmq_replication::runtime::QueryError;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::Job;
 use crate::Core;
-use crate::sync::lock;
 
 /// Pause between two looks at dispatchers that are busy.
 const LOOK_PAUSE: Duration = Duration::from_millis(1);
@@ -98,7 +98,7 @@ impl Progress {
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         change(&mut state);
         state.changes += 1;
     }
@@ -107,7 +107,7 @@ impl Progress {
 impl Dispatchers {
     /// Has a dispatcher waited for until the result is dropped.
     pub(crate) fn enter(&self, progress: Arc<Progress>) -> Arc<Running> {
-        let (entry, mut running) = (Arc::new(Running(progress)), lock(&self.running));
+        let (entry, mut running) = (Arc::new(Running(progress)), self.running.lock());
         running.retain(|entry| entry.strong_count() > 0);
         running.push(Arc::downgrade(&entry));
         entry
@@ -115,11 +115,11 @@ impl Dispatchers {
 
     /// Says which jobs have a dispatcher. None: the supervisor has ended.
     pub(crate) fn set_jobs(&self, jobs: Option<BTreeMap<QueueId, Job>>) {
-        *lock(&self.jobs) = jobs;
+        *self.jobs.lock() = jobs;
     }
 
     pub(crate) fn are_supervised(&self) -> bool {
-        lock(&self.jobs).is_some()
+        self.jobs.lock().is_some()
     }
 }
 
@@ -135,7 +135,7 @@ impl Core {
                 let all = Vec::from_iter(before.iter().zip(seen.await?));
                 // A lease that came and went during the query may have left a message behind.
                 let is_idle = all.iter().all(|((progress, state), (is_receiving, has_message))| {
-                    *lock(&progress.state) == *state
+                    *progress.state.lock() == *state
                         && (state.pause.is_some() || *is_receiving && !has_message)
                 });
                 if is_idle {
@@ -154,14 +154,14 @@ impl Core {
     fn dispatchers_without_work(&self) -> Option<Vec<(Arc<Progress>, State)>> {
         let Dispatchers { steps, jobs, running } = &self.dispatchers;
         let (step, wanted) = (*steps.borrow(), self.jobs());
-        if lock(jobs).as_ref().is_some_and(|jobs| *jobs != wanted) {
+        if jobs.lock().as_ref().is_some_and(|jobs| *jobs != wanted) {
             return None;
         }
         let without_work = |entry: Arc<Running>| {
-            let state = *lock(&entry.0.state);
+            let state = *entry.0.state.lock();
             (state.leases == 0 && state.pause.is_none_or(|pause| pause.step == step))
                 .then(|| (entry.0.clone(), state))
         };
-        lock(running).iter().filter_map(Weak::upgrade).map(without_work).collect()
+        running.lock().iter().filter_map(Weak::upgrade).map(without_work).collect()
     }
 }

@@ -1,10 +1,9 @@
 //! A message as it is published, and how it is rendered for each subscription.
 
-use std::sync::{Mutex, PoisonError};
-
 use bytes::Bytes;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, MessageHead};
+use parking_lot::Mutex;
 
 use super::copy::{MessageCopy, Source};
 use super::{Format, MessageKind, PushMessage, Subscription, Target, Topic, TopicError};
@@ -220,7 +219,7 @@ impl Original {
     }
 
     fn signature(&self, notification: &Notification<'_>, body: &Bytes, signer: &Signer) -> Option<Signature> {
-        let mut made = self.signatures.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut made = self.signatures.lock();
         if let Some((.., signature)) =
             made.iter().find(|(arn, of, _)| arn == notification.topic_arn && of == body)
         {

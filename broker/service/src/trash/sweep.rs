@@ -1,10 +1,10 @@
 //! Which entries leave the trash. Once a second, the catalogue's leader drops those that are empty or too old, and then makes room.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_engine::catalogue::TrashCommand;
+use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::eviction::{Limit, evictions};
@@ -24,7 +24,7 @@ pub(super) struct Drained(Mutex<BTreeMap<u64, u64>>);
 impl Drained {
     /// Takes all entries that are drained now, and returns those that have been for long enough.
     fn overdue(&self, ids: &[u64], now_ms: u64) -> Vec<u64> {
-        let mut since = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.0.lock();
         *since = ids.iter().map(|id| (*id, since.get(id).copied().unwrap_or(now_ms))).collect();
         let has_stayed =
             |since_ms: u64| Duration::from_millis(now_ms.saturating_sub(since_ms)) >= DRAINED_ENTRY_STAYS;

@@ -1,7 +1,8 @@
 //! What waits for the committer: bounded in bytes, and closed by the first failure.
 
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard};
+
+use parking_lot::{Condvar, Mutex};
 
 use super::super::options::{COMMIT_QUEUE_BYTES_MAX, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use super::super::{Batch, StoreError, Write};
@@ -35,19 +36,15 @@ impl Queue {
         Self { state: Mutex::new(state), work: Condvar::new(), room: Condvar::new() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no panic happens under this lock")
-    }
-
     pub(super) fn push(&self, batch: Batch) {
         let bytes = batch.bytes();
         let longest = batch.writes.iter().map(|write| write.key().len()).max().unwrap_or(0);
         assert!(longest <= KEY_BYTES_MAX, "a key of {longest} bytes is too long");
         let largest = batch.writes.iter().map(Write::value_bytes).max().unwrap_or(0);
         assert!(largest <= VALUE_BYTES_MAX, "a value of {largest} bytes is too long");
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         while state.bytes >= COMMIT_QUEUE_BYTES_MAX && !state.is_dead {
-            state = self.room.wait(state).expect("no panic happens under this lock");
+            self.room.wait(&mut state);
         }
         if state.is_dead {
             return;
@@ -69,7 +66,7 @@ impl Queue {
     /// # Errors
     /// What failed elsewhere.
     pub(super) fn take(&self, into: &mut Vec<Batch>, bytes_max: usize) -> Result<bool, StoreError> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         loop {
             if let Some(error) = state.failure.take() {
                 return Err(error);
@@ -80,7 +77,7 @@ impl Queue {
             if state.is_closed {
                 return Ok(false);
             }
-            state = self.work.wait(state).expect("no panic happens under this lock");
+            self.work.wait(&mut state);
         }
         let mut taken = 0;
         while let Some(batch) = state.batches.pop_front() {
@@ -100,12 +97,12 @@ impl Queue {
 
     /// Fails with what failed elsewhere.
     pub(super) fn check(&self) -> Result<(), StoreError> {
-        self.lock().failure.take().map_or(Ok(()), Err)
+        self.state.lock().failure.take().map_or(Ok(()), Err)
     }
 
     /// Makes the committer report a failure that happened elsewhere, once.
     pub(in super::super) fn fail(&self, error: StoreError) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if !state.is_dead && state.failure.is_none() {
             state.failure = Some(error);
             self.work.notify_one();
@@ -113,23 +110,23 @@ impl Queue {
     }
 
     pub(super) fn kill(&self) {
-        self.lock().die();
+        self.state.lock().die();
         self.room.notify_all();
     }
 
     pub(super) fn close(&self) {
-        self.lock().is_closed = true;
+        self.state.lock().is_closed = true;
         self.work.notify_one();
     }
 
     /// Whether nothing more will be committed than what waits.
     pub(in super::super) fn is_over(&self) -> bool {
-        let state = self.lock();
+        let state = self.state.lock();
         state.is_closed || state.is_dead
     }
 
     pub(super) fn is_dead(&self) -> bool {
-        self.lock().is_dead
+        self.state.lock().is_dead
     }
 }
 

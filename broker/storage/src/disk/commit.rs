@@ -1,10 +1,11 @@
 //! A commit writes batches to the log, syncs them, and only then publishes them: to readers, to the mover and to the side file.
 
-use std::sync::MutexGuard;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use super::{DiskStore, entered};
+use parking_lot::MutexGuard;
+
+use super::DiskStore;
 use crate::log::overlap::Unsynced;
 use crate::log::{Log, Written};
 use crate::options::SYNCS_MAX;
@@ -63,7 +64,7 @@ impl DiskStore {
 
     /// Writes batches as one while earlier commits may still be syncing. None: they need [`Self::commit`].
     pub(crate) fn begin_commit(&self, batches: &[Batch]) -> Result<Option<Begun>, StoreError> {
-        let mut log = entered(self.inner.log.lock());
+        let mut log = self.inner.log.lock();
         let unsynced = self.inner.in_flight.wait_for_fewer_than(SYNCS_MAX)?;
         let Some(summary) = Summary::of(batches).filter(|_| !self.is_life_long(&log)) else {
             return Ok(None);
@@ -86,7 +87,7 @@ impl DiskStore {
 
     /// The log, once all that is written to it is published.
     pub(crate) fn synced_log(&self) -> Result<MutexGuard<'_, Log>, StoreError> {
-        let log = entered(self.inner.log.lock());
+        let log = self.inner.log.lock();
         self.inner.in_flight.wait_for_fewer_than(1)?;
         Ok(log)
     }

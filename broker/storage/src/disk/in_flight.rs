@@ -1,9 +1,9 @@
 //! Overlapping commits finish in the order in which they began, and none succeeds after one has failed.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Condvar, Mutex, MutexGuard};
 
-use super::entered;
+use parking_lot::{Condvar, Mutex, MutexGuard};
+
 use crate::StoreError;
 
 /// The commits that have begun and not finished.
@@ -23,7 +23,7 @@ struct State {
 impl InFlight {
     /// Returns the ticket for [`Self::finish`].
     pub(super) fn begin(&self) -> u64 {
-        let mut state = entered(self.state.lock());
+        let mut state = self.state.lock();
         state.begun += 1;
         state.begun
     }
@@ -51,7 +51,8 @@ impl InFlight {
 
     fn wait_until(&self, is_due: impl Fn(&State) -> bool) -> Result<MutexGuard<'_, State>, StoreError> {
         let waits = |state: &mut State| state.failure.is_none() && !is_due(state);
-        let state = entered(self.changed.wait_while(entered(self.state.lock()), waits));
+        let mut state = self.state.lock();
+        self.changed.wait_while(&mut state, waits);
         state.failure.clone().map_or(Ok(state), Err)
     }
 }
@@ -66,7 +67,7 @@ mod tests {
         let tickets = Vec::from_iter((0..8).map(|_| in_flight.begin()));
         let finish = &|ticket| {
             let finished = in_flight.finish(ticket, || {
-                published.lock().unwrap().push(ticket);
+                published.lock().push(ticket);
                 if ticket == 5 { Err(StoreError::Io("sync", "made by the test".to_owned())) } else { Ok(()) }
             });
             assert_eq!(finished.is_ok(), ticket < 5);
@@ -74,7 +75,7 @@ mod tests {
         std::thread::scope(|scope| {
             tickets.into_iter().rev().for_each(|ticket| _ = scope.spawn(move || finish(ticket)))
         });
-        assert_eq!(*published.lock().unwrap(), [1, 2, 3, 4, 5]);
+        assert_eq!(*published.lock(), [1, 2, 3, 4, 5]);
         assert!(in_flight.wait_for_fewer_than(8).is_err(), "nothing more may be written");
     }
 }

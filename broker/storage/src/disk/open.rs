@@ -1,8 +1,10 @@
 //! Opening a volume: every state that it can be in ends in an open store or in an error that says what to do.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, RwLock};
+
+use parking_lot::{Mutex, RwLock};
 
 use super::super::damage::DamageMark;
 use super::super::files::{DirLock, io_error, sync_dir};

@@ -1,7 +1,9 @@
 //! The files of the log: those that wait for a life, and those whose last reader has not let go.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::super::StoreError;
 use super::super::files::{io_error, sync_dir};
@@ -46,10 +48,6 @@ impl Files {
         Self { dir, segment_bytes, max, state: Mutex::new(state) }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(in super::super) fn segment_bytes(&self) -> u64 {
         self.segment_bytes
     }
@@ -61,24 +59,24 @@ impl Files {
 
     /// Files that can be had without going over the bound.
     pub(in super::super) fn available(&self) -> usize {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.collect();
         state.free.len() + self.max.saturating_sub(state.all)
     }
 
     /// Bytes of all files.
     pub(in super::super) fn bytes(&self) -> u64 {
-        self.lock().all as u64 * self.segment_bytes
+        self.state.lock().all as u64 * self.segment_bytes
     }
 
     /// Bytes of the files that may still be made.
     pub(in super::super) fn unmade_bytes(&self) -> u64 {
-        self.max.saturating_sub(self.lock().all) as u64 * self.segment_bytes
+        self.max.saturating_sub(self.state.lock().all) as u64 * self.segment_bytes
     }
 
     /// A file for the next life, made if there is none.
     pub(super) fn take(&self) -> Result<SegmentFile, StoreError> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.collect();
         match state.free.pop() {
             Some(file) => Ok(file),
@@ -89,7 +87,7 @@ impl Files {
     /// Makes a file ahead if none is free, so that the next life need not wait and syncs cheaply.
     pub(in super::super) fn prepare(&self, pace: &mut Pace<'_>) {
         let path = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             state.collect();
             if !state.free.is_empty() || state.all >= self.max {
                 return;
@@ -100,7 +98,7 @@ impl Files {
         };
         // Without the lock, for the writer may need a file meanwhile.
         let made = SegmentFile::create(path, self.segment_bytes, Some(pace));
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         match made {
             Ok(file) => state.free.push(file),
             // Without a file ahead, the writer makes one, and reports what hinders it.
@@ -121,7 +119,7 @@ impl Files {
 
     /// Takes lives that nobody needs any more.
     pub(in super::super) fn end(&self, segments: Vec<Arc<Segment>>) -> Result<(), StoreError> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.ended.extend(segments);
         state.shrink(self.max)?;
         drop(state);
@@ -130,7 +128,7 @@ impl Files {
 
     /// Gives the room of the free files back to the volume, except for `kept` of them.
     pub(in super::super) fn delete_free(&self, kept: usize) -> Result<(), StoreError> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.collect();
         let in_use = state.all - state.free.len();
         state.shrink(in_use + kept)
@@ -138,7 +136,7 @@ impl Files {
 
     /// No file that is there now gets another life. A life need not fill its file, so only this gets rid of all that earlier ones wrote.
     pub(in super::super) fn retire_all(&self) -> Result<(), StoreError> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.reused_from = self.path(state.next_name);
         for file in std::mem::take(&mut state.free) {
             state.give_back(file);
@@ -150,7 +148,7 @@ impl Files {
     /// Deletes the retired files whose last reader has let go.
     pub(in super::super) fn delete_retired(&self) -> Result<(), StoreError> {
         let retired = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             state.collect();
             std::mem::take(&mut state.retired)
         };

@@ -4,12 +4,13 @@
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Keyspace, SeqNo};
 use lsm_tree::compaction::{Choice, CompactionStrategy};
+use parking_lot::Mutex;
 
 use super::super::options::{LOG_BYTES_MAX, TABLE_BYTES};
 use super::super::space::Volume;
@@ -52,10 +53,7 @@ struct Shared {
 
 impl Shared {
     fn step(&self, tree: Tree, spare_bytes: u64) -> Result<Merge, StoreError> {
-        let turn = self.turns[tree as usize].try_lock();
-        if matches!(turn, Err(TryLockError::WouldBlock)) {
-            return Ok(Merge::Busy);
-        }
+        let Some(_turn) = self.turns[tree as usize].try_lock() else { return Ok(Merge::Busy) };
         let keyspace = &self.trees[tree as usize];
         let Some(bytes) = next_merge_bytes(keyspace) else { return Ok(Merge::NothingDue) };
         let may_wait = bytes > 0 && keyspace.tree.l0_run_count() < PILED_RUNS_MAX;
@@ -140,7 +138,7 @@ impl Compactor {
 
     /// Waits until nobody else replaces tables of a tree, and runs a compaction of the caller's.
     pub(super) fn exclusively<T>(&self, tree: Tree, compaction: impl FnOnce() -> T) -> T {
-        let _turn = self.shared.turns[tree as usize].lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = self.shared.turns[tree as usize].lock();
         self.shared.counted(compaction)
     }
 

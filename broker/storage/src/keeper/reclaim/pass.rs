@@ -1,8 +1,9 @@
 //! What a pass can do, whether for space or to erase: choose tables that can be rewritten together, and rewrite them.
 
 use std::cell::Cell;
-use std::sync::MutexGuard;
 use std::time::{Duration, Instant};
+
+use parking_lot::MutexGuard;
 
 use crate::committer::Queue;
 use crate::disk::DiskStore;

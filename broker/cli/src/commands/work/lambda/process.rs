@@ -4,9 +4,10 @@ use std::collections::HashMap;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, kill_process_group, wait};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -33,7 +34,7 @@ impl Reaper {
         let children = reaper.children.clone();
         tokio::spawn(async move {
             while exits.recv().await.is_some() {
-                let mut children = children.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut children = children.lock();
                 while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG) {
                     if let Some(child) = children.remove(&pid) {
                         child.send_replace(Some(status));
@@ -46,7 +47,7 @@ impl Reaper {
 
     pub(super) fn spawn(&self, mut command: Command) -> io::Result<Child> {
         // The lock keeps a child that ends at once from being reaped before it is listed.
-        let mut children = self.children.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut children = self.children.lock();
         let pid = Pid::from_child(&command.stdin(Stdio::null()).process_group(0).spawn()?);
         let (sender, status) = watch::channel(None);
         children.insert(pid, sender);
