@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use cmq_admin::ApplyAction;
 use cmq_admin::names::Naming;
-use cmq_base::follow::{self, Follower};
+use cmq_base::file_watch::{self, FileWatcher};
 use cmq_engine::catalogue::Realm;
 use cmq_manifests::{self as manifests, ManifestError, Manifests, Texts};
 use cmq_metrics::ManifestMetrics;
@@ -85,7 +85,7 @@ impl Loaded {
         Self { grace, ..self }
     }
 
-    /// Declares the queues for the first time. What cannot be done for the moment is left to [`Declarer::follow`].
+    /// Declares the queues for the first time. What cannot be done for the moment is left to [`Declarer::watch`].
     ///
     /// # Errors
     /// The manifests would change what cannot be changed.
@@ -121,9 +121,9 @@ impl Loaded {
 impl Declarer {
     /// Follows the files until `stop` turns true, tries again what could not be done, and deletes closed queues when they
     /// are empty.
-    pub async fn follow(mut self, service: Service, stop: watch::Receiver<bool>) {
+    pub async fn watch(mut self, service: Service, stop: watch::Receiver<bool>) {
         let (files, texts) = (self.path.clone(), self.path.clone());
-        let mut follower = Follower::new(
+        let mut watcher = FileWatcher::new(
             self.fingerprint,
             move || {
                 // The directory itself changes when an entry comes that is skipped.
@@ -135,9 +135,9 @@ impl Declarer {
         );
         // Manifests that are right by themselves, but not for the queues that exist. Clients may change these.
         let mut refused = None;
-        while follow::pause(&stop).await {
-            let (back, change) = follow::look(follower).await;
-            follower = back;
+        while file_watch::pause(&stop).await {
+            let (back, change) = file_watch::look(watcher).await;
+            watcher = back;
             if let Some(change) = change {
                 refused = None;
                 let parse = |texts| {
@@ -153,14 +153,14 @@ impl Declarer {
                     },
                     Err(error) => self.refuse(&error),
                 }
-            } else if follower.is_settled()
+            } else if watcher.is_settled()
                 && let Some((manifests, texts)) =
                     refused.take_if(|(manifests, texts)| self.check(&service, texts, manifests).is_ok())
             {
                 self.take(manifests, &texts);
             }
             // Files that are changing may be about to cancel what is due.
-            if !follower.is_settled() || self.is_settled {
+            if !watcher.is_settled() || self.is_settled {
                 continue;
             }
             match self.reconcile(&service).await {
@@ -169,6 +169,12 @@ impl Declarer {
                 Err(error) => tracing::debug!(%error, "the queues were not reconciled"),
             }
         }
+    }
+
+    /// The released name of [`Self::watch`].
+    #[deprecated(since = "0.5.0", note = "use `watch`")]
+    pub async fn follow(self, service: Service, stop: watch::Receiver<bool>) {
+        self.watch(service, stop).await;
     }
 
     /// Plans, and does what need not wait.

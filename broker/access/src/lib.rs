@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 pub use file::{Error, read};
 pub use keys::{Key, Keys, Secret};
 pub use known_forms::{FORMS_MAX, KnownForms, TRIAL_BYTES_MAX};
-pub use reload::follow;
+pub use reload::{watch_keys, watch_keys as follow};
 pub use replay::{GuardFigures, Repeated, SIGNATURES_MAX, Signed};
 
 use audit::Audit;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cmq_base::follow::{self, Follower};
+use cmq_base::file_watch::{self, FileWatcher};
 use cmq_metrics::AccessMetrics;
 use tokio::sync::watch;
 
@@ -10,18 +10,18 @@ use super::{Access, file};
 
 /// Follows the file of the keys until `stop` turns true: a good change takes the place of the keys, a bad one is
 /// reported once, and the keys stay.
-pub async fn follow(access: Access, path: PathBuf, metrics: AccessMetrics, stop: watch::Receiver<bool>) {
+pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, stop: watch::Receiver<bool>) {
     let Some((keys, _)) = access.keys() else { return };
     metrics.file.took(keys.count());
     let (files, text) = (path.clone(), path.clone());
-    let mut follower = Follower::new(
+    let mut watcher = FileWatcher::new(
         keys.fingerprint(),
         move || Ok(vec![files.clone()]),
         move || file::text(&text),
         |text: &String| file::fingerprint(text),
     );
     let mut overflows = 0;
-    while follow::pause(&stop).await {
+    while file_watch::pause(&stop).await {
         if let Some(figures) = access.guard_figures() {
             metrics.show_guard(&figures);
             if figures.overflows > overflows {
@@ -33,8 +33,8 @@ pub async fn follow(access: Access, path: PathBuf, metrics: AccessMetrics, stop:
                 overflows = figures.overflows;
             }
         }
-        let (back, change) = follow::look(follower).await;
-        follower = back;
+        let (back, change) = file_watch::look(watcher).await;
+        watcher = back;
         match change.map(|text| text.and_then(|text| file::parse(&path, &text))) {
             None => {}
             Some(Ok(keys)) => {
@@ -77,7 +77,7 @@ mod tests {
             let access = Access::signed(file::read(path).unwrap(), LENIENT);
             let metrics = Metrics::new().access;
             let (stop, stopped) = watch::channel(false);
-            let task = tokio::spawn(follow(access.clone(), path.to_owned(), metrics.clone(), stopped));
+            let task = tokio::spawn(watch_keys(access.clone(), path.to_owned(), metrics.clone(), stopped));
             Self { access, metrics, stop, task }
         }
 
@@ -123,7 +123,7 @@ mod tests {
         }
         std::fs::remove_file(&path).unwrap();
         following.until("the missing file", |it| it.metrics.file.reloads.errors.get() == 5).await;
-        sleep(3 * follow::PERIOD).await;
+        sleep(3 * file_watch::PERIOD).await;
         assert_eq!(following.metrics.file.reloads.errors.get(), 5);
         assert!(following.knows("c"));
         assert_eq!(following.metrics.file.reloads.is_refused.get(), 1);

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use cmq_admin::access::{ISSUER_FILE, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, Subject, TOKEN_POLICY_FILE};
-use cmq_base::follow::{self, Follower};
+use cmq_base::file_watch::{self, FileWatcher};
 use cmq_base::text::{self, yaml};
 use cmq_metrics::FileMetrics;
 use serde::de::DeserializeOwned;
@@ -98,18 +98,18 @@ impl<T> Source<T> {
     }
 
     /// Calls `apply` with each valid change until `stop` turns true. An invalid change is reported once, and has no effect.
-    pub async fn follow(self, apply: impl Fn(T), metrics: FileMetrics, stop: watch::Receiver<bool>) {
+    pub async fn watch(self, apply: impl Fn(T), metrics: FileMetrics, stop: watch::Receiver<bool>) {
         metrics.took(self.items);
         let (watched, read) = (self.paths.clone(), self.paths.clone());
-        let mut follower = Follower::new(
+        let mut watcher = FileWatcher::new(
             self.fingerprint,
             move || Ok(watched.clone()),
             move || read_all(&read),
             |files: &Vec<Content>| fingerprint(files),
         );
-        while follow::pause(&stop).await {
+        while file_watch::pause(&stop).await {
             let change;
-            (follower, change) = follow::look(follower).await;
+            (watcher, change) = file_watch::look(watcher).await;
             match change.map(|files| (self.parse)(&files?)) {
                 None => {}
                 Some(Ok(value)) => {
@@ -124,6 +124,12 @@ impl<T> Source<T> {
                 }
             }
         }
+    }
+
+    /// The released name of [`Self::watch`].
+    #[deprecated(since = "0.5.0", note = "use `watch`")]
+    pub async fn follow(self, apply: impl Fn(T), metrics: FileMetrics, stop: watch::Receiver<bool>) {
+        self.watch(apply, metrics, stop).await;
     }
 }
 

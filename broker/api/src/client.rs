@@ -64,7 +64,7 @@ pub async fn serve(
     let api3_actions = v3::ACTIONS.iter().map(|action| action.name);
     let sqs_actions = sqs::ACTIONS.iter().copied();
     let sns_actions = sns::ACTIONS.iter().copied();
-    let port = Port(Arc::new(Shared {
+    let port = Port(Arc::new(PortState {
         tokens: TokenService::new(access.clone(), service.clone()),
         scaler: Scaler::new(access.clone(), service.clone()),
         service,
@@ -81,9 +81,9 @@ pub async fn serve(
 }
 
 #[derive(Clone)]
-struct Port(Arc<Shared>);
+struct Port(Arc<PortState>);
 
-struct Shared {
+struct PortState {
     service: Service,
     access: Access,
     is_tls: bool,

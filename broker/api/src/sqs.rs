@@ -5,12 +5,12 @@ mod action;
 pub(super) mod assume_role;
 mod attributes;
 mod batch;
+mod bounded_list;
+mod completion;
 mod delete;
 mod digest;
 mod error;
 mod extra;
-mod few;
-mod follow;
 pub(super) mod form;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;
@@ -393,4 +393,4 @@ mod conformance_tests;
 mod delay_tests;
 
 #[cfg(test)]
-mod follow_tests;
+mod completion_tests;

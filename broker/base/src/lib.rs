@@ -7,9 +7,9 @@
 pub mod answers;
 pub mod chains;
 pub mod checksum;
+pub mod file_watch;
 pub mod filter_policy;
 pub mod flags;
-pub mod follow;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -22,3 +22,6 @@ pub mod sigv4;
 pub mod testing;
 pub mod text;
 pub mod wall_clock;
+
+// Its released name.
+pub use file_watch as follow;

@@ -13,6 +13,7 @@ mod history;
 mod import;
 mod load;
 mod manage;
+mod move_messages;
 mod peek;
 mod queues;
 mod receive;
@@ -26,7 +27,6 @@ mod status;
 mod test_filter;
 mod topics;
 mod trace;
-mod transfer;
 mod trash;
 mod undo;
 mod upgrade;
@@ -116,7 +116,7 @@ pub(crate) enum Command {
     /// Print the queues, topics and subscriptions of an SQS and SNS endpoint as manifests
     Import(import::Import),
     /// Move the messages of an SQS queue into a queue of this broker, or the other way
-    Move(transfer::Move),
+    Move(move_messages::Move),
     /// Print the completion script for a shell
     Completions {
         /// Print the script for this shell

@@ -127,7 +127,7 @@ pub(crate) async fn erase_named(
 }
 
 /// The sentence that ends the question before a purge or deletion of so many messages. The trash keeps nothing that is empty.
-pub(crate) async fn prospect(client: &Client, messages: u64, erases: bool) -> Result<String> {
+pub(crate) async fn undo_notice(client: &Client, messages: u64, erases: bool) -> Result<String> {
     /// A broker from before the trash lacks the field.
     #[derive(Default, Deserialize)]
     #[serde(default, rename_all = "camelCase")]

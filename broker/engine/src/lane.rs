@@ -122,7 +122,7 @@ pub(crate) type ReadyKey = (u8, u64, LaneId);
 
 /// What the messages of a lane are to their queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Role {
+pub(crate) enum LaneKind {
     /// Messages that were not deleted yet.
     #[default]
     Live,
@@ -146,7 +146,7 @@ pub(crate) enum Role {
     },
 }
 
-impl Role {
+impl LaneKind {
     /// Whether an untouched message is still deleted, and only came back with its segment.
     pub(crate) fn puts_back(&self, slot: &Slot) -> bool {
         matches!(self, Self::Rewound { from_ms, .. } if slot.sent_ms < *from_ms)
@@ -155,7 +155,7 @@ impl Role {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lane {
-    pub(crate) role: Role,
+    pub(crate) role: LaneKind,
     /// Name of the message group; None for the lane of messages without one.
     pub(crate) group: Option<Box<str>>,
     /// Sequence of the first message that was never touched.
@@ -181,13 +181,13 @@ impl Lane {
 
     /// A segment for deleted messages, the first of which was sent at `sent_ms`.
     pub(crate) fn segment(sent_ms: u64) -> Self {
-        let role = Role::Kept { start_ms: sent_ms, end_ms: sent_ms + 1, is_sorted: true };
+        let role = LaneKind::Kept { start_ms: sent_ms, end_ms: sent_ms + 1, is_sorted: true };
         Self { role, ..Self::default() }
     }
 
     /// Whether its messages are stored: neither deleted nor given up.
     pub(crate) fn is_stored(&self) -> bool {
-        matches!(self.role, Role::Live | Role::Rewound { .. })
+        matches!(self.role, LaneKind::Live | LaneKind::Rewound { .. })
     }
 
     /// The memory of a message group, without its records and what receives add. A queue has few other lanes, and they are not counted.
@@ -270,7 +270,7 @@ impl Lane {
 
     /// Appends a deleted message to a segment; answers the row of the chunk that it closed, if it did.
     pub(crate) fn keep(&mut self, slot: Slot) -> Option<(u64, Vec<u8>)> {
-        if let Role::Kept { is_sorted, .. } = &mut self.role {
+        if let LaneKind::Kept { is_sorted, .. } = &mut self.role {
             *is_sorted &=
                 self.open.back().is_none_or(|back| (back.sent_ms, back.body) <= (slot.sent_ms, slot.body));
         }
@@ -287,14 +287,14 @@ impl Lane {
 
     /// Makes the span of a segment hold a stamp.
     pub(crate) fn span(&mut self, sent_ms: u64) {
-        if let Role::Kept { start_ms, end_ms, .. } = &mut self.role {
+        if let LaneKind::Kept { start_ms, end_ms, .. } = &mut self.role {
             (*start_ms, *end_ms) = (sent_ms.min(*start_ms), (sent_ms + 1).max(*end_ms));
         }
     }
 
     /// Puts the open chunk of a segment in the order of the sends. Only there a sequence does not name a message.
     pub(crate) fn sort_open(&mut self) {
-        let Role::Kept { is_sorted, .. } = &mut self.role else { return };
+        let LaneKind::Kept { is_sorted, .. } = &mut self.role else { return };
         if !std::mem::replace(is_sorted, true) {
             self.open.sort();
         }
@@ -390,7 +390,8 @@ impl Lane {
 
     /// Whether it goes before all other lanes: a rewind brought it back, and it has a message ready that is not parked.
     pub(crate) fn goes_first(&self) -> bool {
-        matches!(self.role, Role::Rewound { .. }) && (self.has_fresh() || !self.records.returned().is_empty())
+        matches!(self.role, LaneKind::Rewound { .. })
+            && (self.has_fresh() || !self.records.returned().is_empty())
     }
 
     /// Moves `fresh` over the first message that was never handed out, whose slot is `slot`, and over finished ones. In a

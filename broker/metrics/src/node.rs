@@ -82,11 +82,11 @@ pub type Reporter = Box<dyn Fn() -> Pin<Box<dyn Future<Output = Option<NodeRepor
 /// The metrics of the node; clones show the same.
 #[derive(Clone, Default)]
 pub struct NodeMetrics {
-    shared: Arc<Shared>,
+    shared: Arc<CollectorState>,
 }
 
 #[derive(Default)]
-struct Shared {
+struct CollectorState {
     source: OnceLock<Reporter>,
     /// One look at a time, however many ask.
     looking: tokio::sync::Mutex<()>,

@@ -31,7 +31,7 @@ use usable::Own;
 
 pub use files::{Error, FILE_BYTES_MAX};
 pub use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
-pub use reload::follow;
+pub use reload::{watch_files, watch_files as follow};
 
 /// What the peers of a port show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,10 +47,10 @@ pub enum Peers {
 /// The TLS of one port; cheap to clone.
 #[derive(Clone)]
 pub struct Tls {
-    shared: Arc<Shared>,
+    shared: Arc<TlsState>,
 }
 
-struct Shared {
+struct TlsState {
     dir: PathBuf,
     peers: Peers,
     state: watch::Sender<Arc<State>>,
@@ -89,7 +89,7 @@ impl Tls {
     pub fn open(dir: &Path, peers: Peers) -> Result<Self, Error> {
         let state = State::new(&Files::read(dir, peers)?, peers)?;
         let state = watch::Sender::new(Arc::new(state));
-        Ok(Self { shared: Arc::new(Shared { dir: dir.to_owned(), peers, state }) })
+        Ok(Self { shared: Arc::new(TlsState { dir: dir.to_owned(), peers, state }) })
     }
 
     /// How the next connection is served.

@@ -133,7 +133,7 @@ impl Contacts {
     }
 
     /// Takes the brokers that the catalogue names, those that leave among them.
-    pub fn follow(&self, seats: &[Seat]) {
+    pub fn on_seats(&self, seats: &[Seat]) {
         self.note_outdated(seats);
         self.known.send_if_modified(|known| {
             let before = known.clone();
@@ -157,5 +157,11 @@ impl Contacts {
             }
             *known != before
         });
+    }
+
+    /// The released name of [`Self::on_seats`].
+    #[deprecated(since = "0.5.0", note = "use `on_seats`")]
+    pub fn follow(&self, seats: &[Seat]) {
+        self.on_seats(seats);
     }
 }

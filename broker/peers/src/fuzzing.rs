@@ -5,10 +5,10 @@ use cmq_base::fuzzing::Target;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::{Command, NewMessage};
 use cmq_engine::message::BodyRef;
+use cmq_replication::bodies::fetch::{BodyFetch, Page, Range};
 use cmq_replication::copy::relay::{Relay, Word};
 use cmq_replication::pulse::{DiskState, Pulse, Slots};
 use cmq_replication::tails::Report;
-use cmq_replication::transfer::{Page, Range, Transfer};
 use cmq_replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -72,7 +72,7 @@ pub(super) fn messages() -> Vec<PeerBody> {
     let (from, next) = (BodyRef { index: 7, position: 0 }, BodyRef { index: 1 << 40, position: 4_095 });
     let (range, rows) =
         (Range { from, last: 9 }, vec![(from, b"row".to_vec().into()), (next, Default::default())]);
-    let transfer = |transfer| PeerBody::Transfer(Box::new(transfer));
+    let fetch = |fetch| PeerBody::Transfer(Box::new(fetch));
     let relay = |word| PeerBody::Relay(Box::new(Relay { id: u64::MAX, word }));
     vec![
         PeerBody::Raft(Box::new(raft(&[]))),
@@ -125,11 +125,11 @@ pub(super) fn messages() -> Vec<PeerBody> {
             asks: true,
             accepts_loss: false,
         })),
-        transfer(Transfer::Ask(vec![from, next])),
-        transfer(Transfer::Rows(rows.clone())),
-        transfer(Transfer::AskPage(range)),
-        transfer(Transfer::Page(Page { range, rows, next: Some(next), deleted_to: 8 })),
-        transfer(Transfer::Filled(9)),
+        fetch(BodyFetch::Ask(vec![from, next])),
+        fetch(BodyFetch::Rows(rows.clone())),
+        fetch(BodyFetch::AskPage(range)),
+        fetch(BodyFetch::Page(Page { range, rows, next: Some(next), deleted_to: 8 })),
+        fetch(BodyFetch::Filled(9)),
         relay(Word::Begin(5)),
         relay(Word::Next(1)),
         relay(Word::Wait),

@@ -235,7 +235,7 @@ impl Members {
     ///
     /// # Errors
     /// It cannot be written.
-    pub fn follow(&self, seats: &[Seat]) -> Result<(), StoreError> {
+    pub fn on_seats(&self, seats: &[Seat]) -> Result<(), StoreError> {
         let mut state = self.lock();
         let Some(identity) = &state.memory.identity else { return Ok(()) };
         // A newcomer reads of the node before it in its slot.
@@ -248,6 +248,12 @@ impl Members {
         }
         let memory = Memory { has_others, ..state.memory.clone() };
         self.remember(&mut state, memory)
+    }
+
+    /// The released name of [`Self::on_seats`].
+    #[deprecated(since = "0.5.0", note = "use `on_seats`")]
+    pub fn follow(&self, seats: &[Seat]) -> Result<(), StoreError> {
+        self.on_seats(seats)
     }
 
     /// Begins a cluster of this broker alone, as the node of a number. Doing it twice is doing it once.

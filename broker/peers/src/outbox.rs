@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use cmq_engine::message::BodyRef;
+use cmq_replication::bodies::fetch::BodyFetch;
 use cmq_replication::copy::relay::{Relay, Word};
-use cmq_replication::transfer::Transfer;
 use cmq_replication::{GroupId, NodeId, PeerBody, PeerMessage};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use raft::eraftpb::MessageType;
@@ -52,8 +52,8 @@ impl Subject {
                 _ => return None,
             },
             PeerBody::Transfer(transfer) => match &**transfer {
-                Transfer::Rows(rows) => Self::Lent(rows.first()?.0, rows.len()),
-                Transfer::Page(page) => Self::Fill(page.range.from, page.range.last),
+                BodyFetch::Rows(rows) => Self::Lent(rows.first()?.0, rows.len()),
+                BodyFetch::Page(page) => Self::Fill(page.range.from, page.range.last),
                 _ => return None,
             },
             _ => return None,

@@ -189,7 +189,7 @@ fn lost(dir: &Path, members: u8) -> bool {
     let first = Members::open(dir, None, 7).unwrap();
     first.found(1).unwrap();
     let seats = (1..=members).map(|slot| seat(slot, 0, "", true));
-    first.follow(&seats.collect::<Vec<_>>()).unwrap();
+    first.on_seats(&seats.collect::<Vec<_>>()).unwrap();
     begin_anew(dir, 99).unwrap()
 }
 
@@ -200,7 +200,7 @@ fn others_are_forgotten_when_they_leave_and_not_by_rows_from_before_they_came() 
     first.found(1).unwrap();
     for (seats, wanted, known) in [(3, 3, Others::Present), (1, 1, Others::Present), (3, 1, Others::Unknown)]
     {
-        first.follow(&Vec::from_iter((1..=seats).map(|slot| seat(slot, 0, "", slot <= wanted)))).unwrap();
+        first.on_seats(&Vec::from_iter((1..=seats).map(|slot| seat(slot, 0, "", slot <= wanted)))).unwrap();
         assert_eq!(others(dir.path()).unwrap(), known, "{wanted} of {seats}");
     }
 }
@@ -210,7 +210,7 @@ fn the_node_before_in_the_same_slot_is_no_other() {
     let dir = tempfile::tempdir().unwrap();
     let second = Members::open(dir.path(), None, 7).unwrap();
     second.answer_to(2 | 1 << 8, 7, &Card { volume: 1, founders: vec![(1, 1)] }).unwrap();
-    second.follow(&[seat(1, 0, "", true), seat(2, 0, "", true)]).unwrap();
+    second.on_seats(&[seat(1, 0, "", true), seat(2, 0, "", true)]).unwrap();
     assert_eq!(others(dir.path()).unwrap(), Others::Former);
 }
 
@@ -235,7 +235,7 @@ fn a_member_without_useful_data_is_another_node() {
     assert_eq!(members.answer_to(1 | 1 << 8, 99, &card), Ok(()));
     assert!(!members.is_lost() && !members.replaces(7));
     assert!(dir.path().join("replaced/db").exists() && !dir.path().join("db").exists());
-    members.follow(&[seat(1, 1, "", true), seat(2, 0, "", true), seat(3, 0, "", true)]).unwrap();
+    members.on_seats(&[seat(1, 1, "", true), seat(2, 0, "", true), seat(3, 0, "", true)]).unwrap();
     assert_eq!(others(dir.path()).unwrap(), Others::Present, "it could not begin anew once more");
     let again = open();
     assert_eq!((again.volume(), again.is_lost(), node(&again)), (99, false, Some(257)), "it is written down");
@@ -252,7 +252,7 @@ fn a_member_that_others_cannot_replace_keeps_its_data() {
     trust_again(dir.path()).unwrap();
     let repaired = Members::open(dir.path(), None, 8).unwrap();
     assert_eq!((repaired.volume(), node(&repaired)), (7, Some(1)));
-    repaired.follow(&Vec::from_iter((1..=3).map(|slot| seat(slot, 0, "", slot == 1)))).unwrap();
+    repaired.on_seats(&Vec::from_iter((1..=3).map(|slot| seat(slot, 0, "", slot == 1)))).unwrap();
     let again = Members::open(dir.path(), None, 8).unwrap();
     assert!(repaired.accepts_loss() && again.accepts_loss(), "it would vote as if it lacked nothing");
     again.caught_up().unwrap();
@@ -282,11 +282,11 @@ fn a_member_that_is_replaced_stays_in_reach_until_another_has_its_address() {
     let contacts = Contacts::new(&["a:1".parse().unwrap(), "b:1".parse().unwrap(), "c:1".parse().unwrap()]);
     let address = |node| contacts.address(node);
     let first = || seat(1, 0, "a:1", true);
-    contacts.follow(&[first(), seat(2, 1, "d:1", true), seat(3, 0, "c:1", false)]);
+    contacts.on_seats(&[first(), seat(2, 1, "d:1", true), seat(3, 0, "c:1", false)]);
     let (old, new) = (2, 2 | 1 << 8);
     assert_eq!((address(old), address(new)), (Some("b:1".into()), Some("d:1".into())));
     assert_eq!(address(3), Some("c:1".into()), "it still has to hand over");
-    contacts.follow(&[first(), seat(2, 1, "b:1", true)]);
+    contacts.on_seats(&[first(), seat(2, 1, "b:1", true)]);
     assert_eq!((address(old), address(new)), (None, Some("b:1".into())));
 }
 
@@ -300,10 +300,10 @@ fn a_leader_that_has_moved_can_be_answered_before_the_catalogue_says_so() {
     // Older orders come first, also before it is known at all.
     for _ in 0..2 {
         contacts.meet(1, 1, "new:1");
-        contacts.follow(&before);
+        contacts.on_seats(&before);
         assert_eq!(tried(), ["old:1", "new:1"]);
     }
-    contacts.follow(&[seat(1, 0, "new:1", true)]);
+    contacts.on_seats(&[seat(1, 0, "new:1", true)]);
     assert_eq!(tried(), ["new:1"]);
 }
 
@@ -314,10 +314,10 @@ fn a_newcomer_can_answer_a_leader_that_its_catalogue_does_not_know_yet() {
     contacts.meet(leader, 2, "a:1");
     // It reads the log from the beginning.
     for life in [0, 1] {
-        contacts.follow(&[seat(1, life, "a:1", true)]);
+        contacts.on_seats(&[seat(1, life, "a:1", true)]);
         assert_eq!(contacts.address(leader), Some("a:1".into()));
     }
-    contacts.follow(&[seat(1, 2, "a:1", true)]);
+    contacts.on_seats(&[seat(1, 2, "a:1", true)]);
     assert_eq!(contacts.address(leader), None);
 }
 
@@ -460,7 +460,7 @@ fn a_broker_is_looked_for_where_catalogue_and_flag_say() {
     let addresses = |node| contacts.addresses(&contacts.known.borrow()[&node].0);
     // The second one has replaced the data of the first.
     for moved in [0, 1].map(|life| seat(1, life, "old:1", true)) {
-        contacts.follow(&[moved.clone(), seat(2, 0, "b:1", true)]);
+        contacts.on_seats(&[moved.clone(), seat(2, 0, "b:1", true)]);
         assert_eq!(addresses(moved.node()), [at("old:1"), at("new:1")]);
         assert_eq!(addresses(2), [at("b:1")]);
     }
@@ -469,7 +469,7 @@ fn a_broker_is_looked_for_where_catalogue_and_flag_say() {
 #[test]
 fn a_copy_of_a_cluster_at_new_addresses_does_not_call_the_original() {
     let contacts = Contacts::new(&["new:1", "new:2", "new:3"].map(|text| text.parse().unwrap()));
-    contacts.follow(&[]);
+    contacts.on_seats(&[]);
     let cases = [
         (["old:1", "old:2", "old:3"], "new:1, new:2, new:3"),
         (["new:1", "old:2", "old:3"], "new:1, new:2, new:3"),
@@ -477,8 +477,9 @@ fn a_copy_of_a_cluster_at_new_addresses_does_not_call_the_original() {
         (["new:1", "old:2", "old:3"], "new:1, old:2 new:2, new:3"),
     ];
     for (ordered, called) in cases {
-        contacts
-            .follow(&Vec::from_iter((1..).zip(ordered).map(|(slot, address)| seat(slot, 0, address, true))));
+        contacts.on_seats(&Vec::from_iter(
+            (1..).zip(ordered).map(|(slot, address)| seat(slot, 0, address, true)),
+        ));
         let of = |node| {
             let addresses = contacts.addresses(&contacts.known.borrow()[&node].0);
             Vec::from_iter(addresses.iter().map(PeerAddress::to_string)).join(" ")
@@ -506,9 +507,9 @@ fn only_a_new_list_keeps_a_broker_from_the_ordered_addresses() {
             listed.iter().flat_map(|host| [1, 2].map(|port| format!("{host}:{port}").parse().unwrap()));
         let members = Members::open(dir.path(), None, 1).unwrap();
         let contacts = Contacts::open(members, &list.collect::<Vec<PeerAddress>>());
-        contacts.follow(&[]);
+        contacts.on_seats(&[]);
         for host in ordered.split(' ') {
-            contacts.follow(&[1, 2].map(|slot| seat(slot, 0, &format!("{host}:{slot}"), true)));
+            contacts.on_seats(&[1, 2].map(|slot| seat(slot, 0, &format!("{host}:{slot}"), true)));
         }
         let addresses = contacts.addresses(&contacts.known.borrow()[&2].0);
         assert_eq!(Vec::from_iter(addresses.into_iter().map(|it| it.host)).join(" "), called, "run {run}");
@@ -521,9 +522,13 @@ fn a_move_of_all_members_leaves_removed_ones_out_and_survives_a_wrong_order() {
     for unused in ["unused:2", "old:2"] {
         let contacts = Contacts::new(&["new:1", unused, "new:3"].map(at));
         let first = |node| contacts.addresses(&contacts.known.borrow()[&node].0).remove(0);
-        contacts.follow(&[seat(1, 0, "old:1", true), seat(2, 0, "old:2", false), seat(3, 0, "old:3", true)]);
+        contacts.on_seats(&[
+            seat(1, 0, "old:1", true),
+            seat(2, 0, "old:2", false),
+            seat(3, 0, "old:3", true),
+        ]);
         assert_eq!(first(1), at("new:1"));
-        contacts.follow(&[seat(1, 0, "old:1", true), seat(2, 1, "old:2", true), seat(3, 0, "new:1", true)]);
+        contacts.on_seats(&[seat(1, 0, "old:1", true), seat(2, 1, "old:2", true), seat(3, 0, "new:1", true)]);
         assert_eq!((first(1), first(2 | 1 << 8)), (at("new:1"), at("old:2")));
     }
 }

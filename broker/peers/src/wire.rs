@@ -11,10 +11,10 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
 use cmq_engine::message::BodyRef;
+use cmq_replication::bodies::fetch::{BodyFetch, Page, Range};
 use cmq_replication::copy::relay::{Relay, Word};
 use cmq_replication::pulse::{DiskSpace, DiskState, Pulse, Slots};
 use cmq_replication::tails::Report;
-use cmq_replication::transfer::{Page, Range, Transfer};
 use cmq_replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };
@@ -74,7 +74,7 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
                 }
             }
         }
-        PeerBody::Transfer(transfer) => bodies = put_transfer(out.u8(9).int(group), *transfer),
+        PeerBody::Transfer(fetch) => bodies = put_fetch(out.u8(9).int(group), *fetch),
         PeerBody::Relay(relay) => {
             out.u8(10).int(group).int(relay.id);
             match relay.word {
@@ -138,21 +138,21 @@ pub(super) fn encode(message: PeerMessage) -> Vec<Bytes> {
 }
 
 /// Writes all except the rows, which it gives back.
-fn put_transfer(out: &mut Writer, transfer: Transfer) -> Vec<Bytes> {
-    let (addresses, rows) = match transfer {
-        Transfer::Ask(addresses) => {
+fn put_fetch(out: &mut Writer, fetch: BodyFetch) -> Vec<Bytes> {
+    let (addresses, rows) = match fetch {
+        BodyFetch::Ask(addresses) => {
             out.u8(0);
             (addresses, Vec::new())
         }
-        Transfer::Rows(rows) => {
+        BodyFetch::Rows(rows) => {
             out.u8(1);
             rows.into_iter().unzip()
         }
-        Transfer::AskPage(Range { from, last }) => {
+        BodyFetch::AskPage(Range { from, last }) => {
             out.u8(2).int(from.packed()).int(last);
             Default::default()
         }
-        Transfer::Page(Page { range, rows, next, deleted_to }) => {
+        BodyFetch::Page(Page { range, rows, next, deleted_to }) => {
             out.u8(3)
                 .int(range.from.packed())
                 .int(range.last)
@@ -160,7 +160,7 @@ fn put_transfer(out: &mut Writer, transfer: Transfer) -> Vec<Bytes> {
                 .int(deleted_to);
             rows.into_iter().unzip()
         }
-        Transfer::Filled(since) => {
+        BodyFetch::Filled(since) => {
             out.u8(4).int(since);
             Default::default()
         }
@@ -170,7 +170,7 @@ fn put_transfer(out: &mut Writer, transfer: Transfer) -> Vec<Bytes> {
     rows
 }
 
-fn get_transfer(frame: &Bytes, from: &mut Reader<'_>) -> Result<Transfer, DecodeError> {
+fn get_fetch(frame: &Bytes, from: &mut Reader<'_>) -> Result<BodyFetch, DecodeError> {
     let address = |from: &mut Reader<'_>| BodyRef::checked(from.int()?).ok_or(from.error());
     let range = |from: &mut Reader<'_>| Ok(Range { from: address(from)?, last: from.int()? });
     let rows = |from: &mut Reader<'_>| {
@@ -178,16 +178,16 @@ fn get_transfer(frame: &Bytes, from: &mut Reader<'_>) -> Result<Transfer, Decode
         (addresses.len() == rows.len()).then(|| addresses.into_iter().zip(rows).collect()).ok_or(from.error())
     };
     Ok(match from.u8()? {
-        0 => Transfer::Ask(from.list(frame.len(), address)?),
-        1 => Transfer::Rows(rows(from)?),
-        2 => Transfer::AskPage(range(from)?),
+        0 => BodyFetch::Ask(from.list(frame.len(), address)?),
+        1 => BodyFetch::Rows(rows(from)?),
+        2 => BodyFetch::AskPage(range(from)?),
         3 => {
             let range = range(from)?;
             let next =
                 from.int_option()?.map(|next| BodyRef::checked(next).ok_or(from.error())).transpose()?;
-            Transfer::Page(Page { range, next, deleted_to: from.int()?, rows: rows(from)? })
+            BodyFetch::Page(Page { range, next, deleted_to: from.int()?, rows: rows(from)? })
         }
-        4 => Transfer::Filled(from.int()?),
+        4 => BodyFetch::Filled(from.int()?),
         _ => return Err(from.error()),
     })
 }
@@ -307,7 +307,7 @@ pub(super) fn decode(frame: &Bytes, crc: u32) -> Result<PeerMessage, DecodeError
             },
         }),
         8 => PeerBody::Report(Box::new(Report::decode(&mut from)?)),
-        9 => PeerBody::Transfer(Box::new(get_transfer(frame, &mut from)?)),
+        9 => PeerBody::Transfer(Box::new(get_fetch(frame, &mut from)?)),
         10 => {
             let id = from.int()?;
             let word = match from.u8()? {

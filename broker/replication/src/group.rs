@@ -30,7 +30,7 @@ use crate::integrity::hashes::{Hashes, StateHash};
 use crate::integrity::tails::Report;
 use crate::leadership::capacity;
 use crate::leadership::lag::Lag;
-use crate::leadership::transfer::Offers;
+use crate::leadership::leader_transfer::Offers;
 use crate::log::GroupLog;
 use crate::log::keys::KeyPrefix;
 use crate::membership::Membership;
@@ -142,7 +142,7 @@ impl<T: Token> Group<T> {
                 self.hashes.hear(from, StateHash { index, hash });
                 self.compare_hashes(index, shared)?;
             }
-            PeerBody::Transfer(transfer) => self.take_transfer(from, *transfer, shared)?,
+            PeerBody::Transfer(transfer) => self.take_fetch(from, *transfer, shared)?,
             PeerBody::Call(call) => self.take_call(from, *call, shared),
             PeerBody::Rejected { term, number, rejection } => {
                 if let Some(call) = shared.forwarder.settle_rejected(number, term) {

@@ -350,7 +350,7 @@ pub enum PeerBody {
     /// A client of the sender asks for something that the receiver can do, as the group's leader.
     Call(Box<PeerCall>),
     /// About bodies that one of the two does not store.
-    Transfer(Box<bodies::transfer::Transfer>),
+    Transfer(Box<bodies::fetch::BodyFetch>),
     /// About the copy of a shard for a backup. The driver only sends these.
     Relay(Box<backup::relay::Relay>),
     /// A call was not done, and the sender will not do it.

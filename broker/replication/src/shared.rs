@@ -19,7 +19,7 @@ use crate::random::Random;
 use crate::requests::barrier::{Read, ReadBarrier};
 use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Forwarder};
 use crate::requests::operations::Operations;
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::requests::receives::Receives;
 use crate::requests::waiters::Waiter;
 use crate::snapshot::Activity;
@@ -121,16 +121,16 @@ impl<T: Token> Shared<T> {
     }
 
     /// Tells a local client that its request did not take effect, or that the outcome is unknown.
-    pub(crate) fn fail(&mut self, caller: Caller<T>, reply: Reply) {
+    pub(crate) fn fail(&mut self, caller: ReplyTo<T>, reply: Reply) {
         match caller {
-            Caller::Own | Caller::Gone | Caller::Elsewhere(_) => {}
-            Caller::Client(token) => self.reply(token, reply),
+            ReplyTo::Own | ReplyTo::Gone | ReplyTo::Elsewhere(_) => {}
+            ReplyTo::Client(token) => self.reply(token, reply),
             // It took nothing, and its client has only asked to wait.
-            Caller::Receive(waiter) if waiter.speculates_until_ms.is_some() && reply != Reply::Unknown => {
+            ReplyTo::Receive(waiter) if waiter.speculates_until_ms.is_some() && reply != Reply::Unknown => {
                 self.receives.release(&waiter);
                 self.wait_on(waiter);
             }
-            Caller::Receive(waiter) => {
+            ReplyTo::Receive(waiter) => {
                 self.receives.release(&waiter);
                 self.reply(waiter.token, reply);
             }
@@ -140,9 +140,9 @@ impl<T: Token> Shared<T> {
     /// Has a local request routed again that certainly did not take effect.
     pub(crate) fn reroute(&mut self, call: Call<T>) {
         match call.caller {
-            Caller::Own | Caller::Gone | Caller::Elsewhere(_) => {}
-            Caller::Client(_) => self.forwarder.reroute(call),
-            Caller::Receive(waiter) => {
+            ReplyTo::Own | ReplyTo::Gone | ReplyTo::Elsewhere(_) => {}
+            ReplyTo::Client(_) => self.forwarder.reroute(call),
+            ReplyTo::Receive(waiter) => {
                 self.receives.release(&waiter);
                 self.receives.retry(waiter);
             }
@@ -178,14 +178,14 @@ impl<T: Token> Shared<T> {
     }
 
     /// Passes on a command that the catalogue has applied.
-    pub(crate) fn follow_catalogue(&mut self, catalogue: &Catalogue, event: Option<CatalogueEvent>) {
-        self.topology.follow(catalogue, event.as_ref(), self.now_ms());
+    pub(crate) fn on_catalogue_event(&mut self, catalogue: &Catalogue, event: Option<CatalogueEvent>) {
+        self.topology.on_catalogue_event(catalogue, event.as_ref(), self.now_ms());
         match &event {
             Some(CatalogueEvent::Removed(queue)) => self.receives.wake(queue.id),
             Some(CatalogueEvent::Reloaded(_)) => self.receives.wake_all(),
             _ => {}
         }
-        event.iter().for_each(|event| self.tracing.follow(event));
+        event.iter().for_each(|event| self.tracing.on_catalogue_event(event));
         self.out.events.extend(event);
     }
 
@@ -197,7 +197,7 @@ impl<T: Token> Shared<T> {
         self.out.events.push(CatalogueEvent::Members(catalogue.seats().to_vec()));
         self.out.events.push(CatalogueEvent::Shards(catalogue.shards()));
         let reloaded = catalogue.reloaded();
-        self.tracing.follow(&reloaded);
+        self.tracing.on_catalogue_event(&reloaded);
         self.out.events.push(reloaded);
     }
 

@@ -75,7 +75,7 @@ impl Tracing {
     }
 
     /// Notes whether a change of the catalogue may change what is traced.
-    pub(crate) fn follow(&mut self, event: &CatalogueEvent) {
+    pub(crate) fn on_catalogue_event(&mut self, event: &CatalogueEvent) {
         self.is_current &= match event {
             CatalogueEvent::Put(entry) | CatalogueEvent::Removed(entry) => {
                 !self.selector.is_some_and(|selects| selects(entry))

@@ -16,10 +16,10 @@ use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use crate::directory::Directory;
 use crate::handle::Handles;
-use crate::operator::WALKS_MAX;
 use crate::rates::Limiter;
 use crate::recording::{Caller, Notes, Recorder};
 use crate::replica::Replica;
+use crate::triage::WALKS_MAX;
 use crate::types::ServiceError;
 use crate::undo_time::UndoTime;
 use crate::uuid::Uuids;
@@ -44,13 +44,13 @@ pub(crate) struct Core {
     pub(crate) grant_observer: OnceLock<Arc<dyn grants::GrantObserver>>,
     pub(crate) credentials: OnceLock<Arc<dyn grants::Credentials>>,
     pub(crate) is_leaving: AtomicBool,
-    pub(crate) topics: topics::Shared,
+    pub(crate) topics: topics::TopicsState,
     pub(crate) dispatchers: topics::Dispatchers,
     /// Held during a clean-up of backlogs, because two at once would dead-letter the same copies.
     pub(crate) cleaning: Mutex<()>,
     /// Written during an advance of the manual clock, which alone decides at which of its stops ticks are sent.
     pub(crate) advancing: RwLock<()>,
-    pub(crate) schedules: schedules::Shared,
+    pub(crate) schedules: schedules::SchedulesState,
     pub(crate) room: room::Gauge,
     pub(crate) undo_time: UndoTime,
     pub(crate) recorder: Arc<Recorder>,
@@ -73,11 +73,11 @@ impl Core {
             grant_observer: OnceLock::new(),
             credentials: OnceLock::new(),
             is_leaving: AtomicBool::new(false),
-            topics: topics::Shared::default(),
+            topics: topics::TopicsState::default(),
             dispatchers: topics::Dispatchers::default(),
             cleaning: Mutex::default(),
             advancing: RwLock::default(),
-            schedules: schedules::Shared::default(),
+            schedules: schedules::SchedulesState::default(),
             room: room::Gauge::default(),
             undo_time: UndoTime::default(),
         }

@@ -20,13 +20,13 @@ use super::types::{QueuePage, QueueSummary};
 /// The catalogue as one caller sees it: the queues by name and number, without those outside of its scope; cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Directory {
-    shared: Arc<Shared>,
+    shared: Arc<DirectoryState>,
     /// None: all queues.
     scope: Option<Arc<Scope>>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct DirectoryState {
     queues: RwLock<Queues>,
     rights_changes: Notify,
     schedule_changes: watch::Sender<()>,

@@ -47,7 +47,7 @@ pub async fn run<F: Future<Output = ()> + Send + 'static>(
         Supervisor { sender: sender.clone(), running: BTreeMap::new(), tasks: JoinSet::new() };
     tokio::select! {
         biased;
-        () = supervisor.follow(push) => {}
+        () = supervisor.supervise(push) => {}
         () = measure(core) => {}
         () = clean_up(&sender) => {}
         () = report(core) => {}
@@ -71,7 +71,7 @@ struct Supervisor {
 }
 
 impl Supervisor {
-    async fn follow<F: Future<Output = ()> + Send + 'static>(
+    async fn supervise<F: Future<Output = ()> + Send + 'static>(
         &mut self,
         push: impl Fn(Outbox, PushSettings) -> F,
     ) {

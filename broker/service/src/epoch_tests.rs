@@ -148,11 +148,8 @@ async fn an_operator_sees_what_another_broker_has_acknowledged() {
     nodes[0].service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
     for sent in 1..=60 {
         nodes[sent % 3].service.send_all(&["a"]).await;
-        let page = nodes[(sent + 1) % 3]
-            .service
-            .messages("q", super::operator::MessageQuery::all(100))
-            .await
-            .unwrap();
+        let page =
+            nodes[(sent + 1) % 3].service.messages("q", super::triage::MessageQuery::all(100)).await.unwrap();
         assert_eq!(page.messages.len(), sent);
     }
 }

@@ -6,10 +6,10 @@ use cmq_engine::message::{DeliveryId, LaneId, QueueEpoch};
 use cmq_replication::GroupId;
 
 use super::handle::Handles;
-use super::operator::DECODED_BYTES_MAX;
-use super::operator::decode::Decoder;
 use super::quotas::Policy;
 use super::recording;
+use super::triage::DECODED_BYTES_MAX;
+use super::triage::decode::Decoder;
 
 pub const TARGETS: &[Target] = &[
     Target {

@@ -11,6 +11,7 @@ pub mod autoscaling;
 pub mod backup;
 mod cluster;
 mod cmq_rules;
+pub mod completion;
 mod core;
 pub mod declare;
 mod directory;
@@ -20,7 +21,6 @@ pub mod envelope;
 mod epoch_tests;
 mod figures;
 pub mod filter;
-pub mod follow;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -32,7 +32,6 @@ pub mod members;
 mod messages;
 pub mod names;
 pub mod node;
-pub mod operator;
 mod place;
 pub mod problems;
 mod queues;
@@ -55,6 +54,7 @@ pub mod topics;
 pub mod trace;
 pub mod trail;
 pub mod trash;
+pub mod triage;
 pub mod types;
 mod undo_time;
 pub mod upgrade;
@@ -80,6 +80,8 @@ use types::ServiceError;
 pub use account::{AccountId, InvalidAccountId};
 pub use rates::Rates;
 pub use scope::Scope;
+// The released names of these modules.
+pub use {completion as follow, triage as operator};
 
 /// What the service is told about the catalogue, before it can serve: hand [`Feed::apply`] to the driver.
 #[derive(Clone, Debug, Default)]

@@ -247,8 +247,8 @@ fn open(
             let (members, outbox, contacts) = (members.clone(), outbox.clone(), contacts.clone());
             let events = move |event| {
                 if let CatalogueEvent::Members(seats) = &event {
-                    contacts.follow(seats);
-                    if let Err(error) = members.follow(seats) {
+                    contacts.on_seats(seats);
+                    if let Err(error) = members.on_seats(seats) {
                         tracing::error!(%error, "cannot note that there are other brokers");
                     }
                 }

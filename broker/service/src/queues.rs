@@ -389,8 +389,8 @@ mod tests {
     use futures_util::FutureExt;
 
     use crate::Rules;
-    use crate::operator::{MessageName, MessageQuery};
     use crate::testing::TestNode;
+    use crate::triage::{MessageName, MessageQuery};
     use crate::types::Outgoing;
 
     /// The first poll only gives the connection a turn.

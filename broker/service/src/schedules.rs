@@ -37,18 +37,18 @@ type Problems = HashMap<String, String>;
 
 /// What the tasks of one broker share.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct SchedulesState {
     places: Semaphore,
     problems: Mutex<HashMap<QueueId, Problems>>,
 }
 
-impl Default for Shared {
+impl Default for SchedulesState {
     fn default() -> Self {
         Self { places: Semaphore::new(QUEUES_AT_ONCE), problems: Mutex::default() }
     }
 }
 
-impl Shared {
+impl SchedulesState {
     fn problems(&self) -> MutexGuard<'_, HashMap<QueueId, Problems>> {
         self.problems.lock()
     }

@@ -173,8 +173,8 @@ mod tests {
 
     use super::*;
     use crate::Rules;
-    use crate::operator::MessageQuery;
     use crate::testing::TestNode;
+    use crate::triage::MessageQuery;
 
     #[tokio::test]
     async fn too_many_delayed_messages_do_not_fail_the_others_of_a_batch() {

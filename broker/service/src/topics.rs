@@ -140,7 +140,7 @@ pub trait Endpoints: Debug + Send + Sync {
 
 /// What all handles of a service share for topics, beside the [`Index`].
 #[derive(Debug, Default)]
-pub(super) struct Shared {
+pub(super) struct TopicsState {
     signer: Signer,
     client_url: OnceLock<String>,
     region: OnceLock<Region>,

@@ -23,10 +23,10 @@ use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::Service;
-use crate::operator::OperatorError;
 use crate::recording::consumers;
 use crate::topics::{PublishId, TopicError};
 use crate::trail::Object;
+use crate::triage::TriageError;
 use crate::types::{MessageId, ServiceError};
 use gossip::Gossip;
 use locate::Search;
@@ -129,7 +129,7 @@ impl<'a> Tracer<'a> {
     ///
     /// # Errors
     /// The broker cannot take the call now.
-    pub async fn message(&self, id: AnyId, within: Option<QueueId>) -> Result<Trace, OperatorError> {
+    pub async fn message(&self, id: AnyId, within: Option<QueueId>) -> Result<Trace, TriageError> {
         let _permit = self.service.core.walk_permit()?;
         let (view, timeline) = self.scan(move |view| Timeline::of_id(view, id)).await?;
         let mut search = Search::new(self.service, &view, within);
@@ -169,7 +169,7 @@ impl<'a> Tracer<'a> {
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn consumers(&self, queue: &str) -> Result<Consumers, OperatorError> {
+    pub async fn consumers(&self, queue: &str) -> Result<Consumers, TriageError> {
         let (queue, recorder) = (self.service.find(queue).await?.id, &self.service.core.recorder);
         let in_flight = locate::in_flight(self.service, queue).await?;
         let mut list = Consumers::default();

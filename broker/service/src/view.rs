@@ -15,7 +15,7 @@ use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
 use cmq_replication::browse::LookedUp;
 
-use crate::operator::{BodyPart, SeenMessage};
+use crate::triage::{BodyPart, SeenMessage};
 
 /// The counts of a queue, with the age of its oldest message at `now_ms`.
 pub fn counts(counts: &Counts, now_ms: u64) -> admin::MessageCounts {

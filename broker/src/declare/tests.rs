@@ -63,7 +63,7 @@ impl Place {
         let (stop, stopped) = watch::channel(false);
         match loaded.with_grace(self.grace).start(&service, metrics.clone()).await {
             Ok(declarer) => {
-                let following = tokio::spawn(declarer.follow(service.clone(), stopped));
+                let following = tokio::spawn(declarer.watch(service.clone(), stopped));
                 Ok(Running { service, metrics, node, stop, following })
             }
             Err(error) => {
@@ -206,7 +206,7 @@ async fn queues_that_disappear_follow_their_policy() {
     ));
     // What is in flight is not gone.
     let held = broker.service.receive("full", 1, None, None, &mut share()).await.unwrap().remove(0);
-    sleep(3 * follow::PERIOD).await;
+    sleep(3 * file_watch::PERIOD).await;
     assert_eq!(broker.names(), ["by-call", "full", "letters"]);
     assert_eq!(broker.metrics.closing.get(), 2);
     broker
@@ -235,7 +235,7 @@ async fn no_queue_leaves_while_the_files_are_refused() {
     broker.until("the refusal", |it| it.metrics.files.reloads.errors.get() == 1).await;
     broker.receive_and_delete("full").await;
     // Long enough for one more try.
-    sleep(3 * follow::PERIOD + 2 * RETRY_PAUSE).await;
+    sleep(3 * file_watch::PERIOD + 2 * RETRY_PAUSE).await;
     assert_eq!(broker.names(), ["full", "letters"]);
     assert_eq!(broker.metrics.pending.get(), 1, "the end of the dead-letter queue is still to come");
     place.write("a.yaml", "# none\n");
@@ -259,7 +259,7 @@ async fn with_refused_files(place: &Place) -> Running {
 async fn refused_files_are_taken_when_the_queue_in_their_way_is_gone() {
     let place = Place::new();
     let broker = with_refused_files(&place).await;
-    sleep(2 * follow::PERIOD).await;
+    sleep(2 * file_watch::PERIOD).await;
     assert_eq!(broker.names(), ["a", "jobs.fifo"]);
     broker.service.delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
     broker.until("the change", |it| it.names().contains(&"other".to_owned())).await;
@@ -293,7 +293,7 @@ async fn a_closed_queue_can_be_declared_again() {
     broker.send("a").await.unwrap();
     broker.receive_and_delete("a").await;
     broker.receive_and_delete("a").await;
-    sleep(2 * follow::PERIOD).await;
+    sleep(2 * file_watch::PERIOD).await;
     assert_eq!(broker.names(), ["a"]);
     broker.end().await;
 }

@@ -79,13 +79,13 @@ impl AccessFiles {
         let mut tasks = Vec::new();
         if let Some(source) = identity {
             let apply = move |exchange| access.set_exchange(exchange);
-            tasks.push(tokio::spawn(source.follow(apply, metrics.identity.clone(), stop.clone())));
+            tasks.push(tokio::spawn(source.watch(apply, metrics.identity.clone(), stop.clone())));
         }
         if let Some((denied, source)) = deny_list {
             let service = service.clone();
             let apply = move |denied: Vec<Subject>| service.deny(&denied);
             apply(denied);
-            tasks.push(tokio::spawn(source.follow(apply, metrics.deny_list.clone(), stop.clone())));
+            tasks.push(tokio::spawn(source.watch(apply, metrics.deny_list.clone(), stop.clone())));
         }
         tasks
     }

@@ -128,8 +128,8 @@ impl Parts {
             (&inputs.peer_tls, &self.metrics.peer_tls),
         ];
         for (tls, metrics) in ports {
-            let follow = |tls: &Tls| tls::follow(tls.clone(), metrics.clone(), self.stop.subscribe());
-            self.tasks.extend(tls.as_ref().map(follow).map(tokio::spawn));
+            let watch = |tls: &Tls| tls::watch_files(tls.clone(), metrics.clone(), self.stop.subscribe());
+            self.tasks.extend(tls.as_ref().map(watch).map(tokio::spawn));
         }
         let (metrics, ready, stop) = (self.metrics.clone(), self.ready.subscribe(), self.stop.subscribe());
         let served = console.clone();
@@ -297,11 +297,11 @@ impl Parts {
             version = env!("CARGO_PKG_VERSION"),
             "cmq-broker serves"
         );
-        let declaring = declarer.map(|declarer| declarer.follow(service.clone(), self.stop.subscribe()));
+        let declaring = declarer.map(|declarer| declarer.watch(service.clone(), self.stop.subscribe()));
         self.tasks.extend(declaring.map(tokio::spawn));
         if let Some(path) = self.config.access_keys.clone() {
             let metrics = self.metrics.access.clone();
-            self.tasks.push(tokio::spawn(access::follow(access, path, metrics, self.stop.subscribe())));
+            self.tasks.push(tokio::spawn(access::watch_keys(access, path, metrics, self.stop.subscribe())));
         }
     }
 
@@ -322,7 +322,7 @@ impl Parts {
         announcement: Option<Announcement>,
         signals: &mut Signals,
     ) -> Result<(), Failure> {
-        let following = tokio::spawn(follow_node(node.handle(), recovered, self.ready.clone()));
+        let following = tokio::spawn(report_readiness(node.handle(), recovered, self.ready.clone()));
         let (stop_dispatching, dispatching) = self.dispatch(service);
 
         let handle = node.handle();
@@ -421,7 +421,11 @@ pub(super) async fn join(node: Node) -> Result<(), Failure> {
 }
 
 /// Has `/readyz` say whether the node serves: without a majority or its disk it does not, and clients are better off elsewhere.
-async fn follow_node(node: NodeHandle, mut serves: watch::Receiver<bool>, ready: watch::Sender<Readiness>) {
+async fn report_readiness(
+    node: NodeHandle,
+    mut serves: watch::Receiver<bool>,
+    ready: watch::Sender<Readiness>,
+) {
     let (mut looks, mut hangs) = (interval(HANG_LOOKS_EVERY), false);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -509,7 +513,7 @@ mod tests {
         let node = TestNode::start(1, Rules::default()).await;
         let (_serving, serves) = watch::channel(true);
         let (tell, ready) = watch::channel(Err(NotReady::Starting));
-        tokio::spawn(follow_node(node.handle.clone(), serves, tell));
+        tokio::spawn(report_readiness(node.handle.clone(), serves, tell));
         until("being ready", || ready.borrow().is_ok()).await;
         let held = hold_driver(&node.handle).await;
         assert!(node.service.figures(1).await.is_none(), "the page of metrics goes without them");

@@ -108,7 +108,7 @@ fn an_altered_or_expired_key_is_refused_whether_cached_or_not() {
         }
         assert!(broker.temporary_key("ASIA00", &session_token, NOW_S).is_none());
         assert!(broker.temporary_key(&id, &session_token, NOW_S + 1).is_none());
-        assert_eq!(broker.cache.read().unwrap().len(), cached_keys);
+        assert_eq!(broker.cache.read().len(), cached_keys);
         assert!(broker.temporary_key(&id, &session_token, NOW_S).is_some());
     }
 }

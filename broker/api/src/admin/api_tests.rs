@@ -8,7 +8,7 @@ use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, 
 use cmq_engine::command::StaleHandle;
 use cmq_replication::browse::STEP_LOOKS_MAX;
 use cmq_replication::figures::SurveyCursor;
-use cmq_service::operator::{CALL_LOOKS_MAX, WALKS_MAX};
+use cmq_service::triage::{CALL_LOOKS_MAX, WALKS_MAX};
 use futures_util::future::join_all;
 use http_body_util::Full;
 use hyper::client::conn::http2;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cmq_admin::topics::{CopiesDone, MessageList};
-use cmq_service::operator::{OperatorError, PAGE_MESSAGES_MAX, Selection};
+use cmq_service::triage::{PAGE_MESSAGES_MAX, Selection, TriageError};
 use cmq_service::types::ServiceError;
 use tokio::time::Instant;
 
@@ -58,7 +58,7 @@ pub(super) async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiEr
     let Some(queue) = &subscription.settings.dead_letter_queue else { return Ok(CopiesDone::default()) };
     match paced(&call, call.service()?.redrive_dead_copies(queue, Some(&subscription), query)).await {
         // A subscription may name a dead-letter queue that does not exist yet.
-        Err(OperatorError::Service(ServiceError::QueueMissing(_))) => Ok(CopiesDone::default()),
+        Err(TriageError::Service(ServiceError::QueueMissing(_))) => Ok(CopiesDone::default()),
         done => Ok(done?),
     }
 }
@@ -76,8 +76,8 @@ pub(super) async fn redrive_selected(call: Call) -> Result<CopiesDone, ApiError>
 /// Holds back the response of a step, so that a caller who goes on at once keeps the rate.
 async fn paced(
     call: &Call,
-    step: impl Future<Output = Result<CopiesDone, OperatorError>>,
-) -> Result<CopiesDone, OperatorError> {
+    step: impl Future<Output = Result<CopiesDone, TriageError>>,
+) -> Result<CopiesDone, TriageError> {
     let (begun, progress) = (Instant::now(), step.await?);
     if let Some(rate) = call.query.number(RATE.name) {
         call.respond_at.get_or_init(|| begun + Duration::from_secs(progress.done) / rate as u32);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cmq_admin::{ErrorAnswer, ErrorDetail};
 use cmq_net::http::{Response, body};
-use cmq_service::operator::{OperatorError, ReplaceError};
+use cmq_service::triage::{ReplaceError, TriageError};
 use cmq_service::types::ServiceError;
 use http_body_util::Full;
 use hyper::StatusCode;
@@ -135,18 +135,18 @@ impl From<body::Error> for ApiError {
     }
 }
 
-impl From<OperatorError> for ApiError {
-    fn from(error: OperatorError) -> Self {
+impl From<TriageError> for ApiError {
+    fn from(error: TriageError) -> Self {
         let message = error.to_string();
         let (status, code) = match error {
-            OperatorError::Service(error) => return error.into(),
-            OperatorError::CursorElsewhere => (StatusCode::BAD_REQUEST, "invalid_parameter"),
-            OperatorError::CursorOutdated => (StatusCode::CONFLICT, "cursor_outdated"),
-            OperatorError::MessageMissing => (StatusCode::NOT_FOUND, "message_not_found"),
-            OperatorError::NotFoundWithinBound => (StatusCode::NOT_FOUND, "message_not_found_within_bound"),
-            OperatorError::WrongState => (StatusCode::CONFLICT, "wrong_state"),
-            OperatorError::CannotGo => (StatusCode::CONFLICT, "cannot_go"),
-            OperatorError::RedriveRunning => (StatusCode::CONFLICT, "redrive_running"),
+            TriageError::Service(error) => return error.into(),
+            TriageError::CursorElsewhere => (StatusCode::BAD_REQUEST, "invalid_parameter"),
+            TriageError::CursorOutdated => (StatusCode::CONFLICT, "cursor_outdated"),
+            TriageError::MessageMissing => (StatusCode::NOT_FOUND, "message_not_found"),
+            TriageError::NotFoundWithinBound => (StatusCode::NOT_FOUND, "message_not_found_within_bound"),
+            TriageError::WrongState => (StatusCode::CONFLICT, "wrong_state"),
+            TriageError::CannotGo => (StatusCode::CONFLICT, "cannot_go"),
+            TriageError::RedriveRunning => (StatusCode::CONFLICT, "redrive_running"),
         };
         Self::new(status, code, message)
     }

@@ -3,8 +3,8 @@
 use cmq_admin::MessageDone;
 use cmq_admin::topics::{ListedMessage, MessageList};
 use cmq_engine::browse::Visited;
-use cmq_service::operator::{BodyPart, MessageName, MessageOrder, MessageQuery, Selection, SortKey};
 use cmq_service::reference::{Cursor, MessageRef};
+use cmq_service::triage::{BodyPart, MessageName, MessageOrder, MessageQuery, Selection, SortKey};
 use cmq_service::types::MessageId;
 
 use super::call::Call;

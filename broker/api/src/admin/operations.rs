@@ -3,7 +3,7 @@
 use cmq_admin::triage::RedriveStatus;
 use cmq_admin::{QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 use cmq_engine::shard::RedriveProgress;
-use cmq_service::operator::Redriven;
+use cmq_service::triage::Redriven;
 
 use super::call::Call;
 use super::error::ApiError;

@@ -110,7 +110,7 @@ async fn a_rotation_fails_no_call() {
     let metrics = cmq_metrics::Metrics::new().admin_port;
     let (stop, stopped) = watch::channel(false);
     let following =
-        tokio::spawn(cmq_net::tls::follow(place.tls.clone(), metrics.tls.clone(), stopped.clone()));
+        tokio::spawn(cmq_net::tls::watch_files(place.tls.clone(), metrics.tls.clone(), stopped.clone()));
     let (first, second) = (&place.authority, Authority::new("second"));
     let trusting_both = |own| client(&[first, &second], Some(own), &["http/1.1"]);
     let (before, after) = (first.operator(), second.operator());
@@ -151,7 +151,7 @@ async fn a_rotation_fails_no_call() {
     while metrics.tls.reloads.errors.get() == 0 {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    tokio::time::sleep(3 * cmq_base::follow::PERIOD).await;
+    tokio::time::sleep(3 * cmq_base::file_watch::PERIOD).await;
     assert_eq!((place.tls.facts(), metrics.tls.reloads.errors.get()), (facts, 1));
     assert_eq!(metrics.tls.reloads.is_refused.get(), 1);
 

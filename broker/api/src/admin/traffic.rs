@@ -12,7 +12,7 @@ use cmq_admin::{
 };
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
-use cmq_service::operator::BodyPart;
+use cmq_service::triage::BodyPart;
 use cmq_service::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
 use cmq_service::view;
 use hyper::StatusCode;

@@ -9,8 +9,8 @@ use cmq_service::Service;
 use cmq_service::types::{QueueDescription, ServiceError};
 use serde::{Deserialize, Serialize};
 
+use super::bounded_list::{BoundedList, FewByName};
 use super::error::{Error, Kind};
-use super::few::{Few, FewByName};
 use super::names::{self, Names};
 use super::redrive::RedrivePolicy;
 use super::{Context, permissions};
@@ -81,7 +81,7 @@ const NAMES: [&str; 22] = [
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct GetQueueAttributes {
     queue_url: Option<String>,
-    attribute_names: Option<Few<String, { NAMES.len() }>>,
+    attribute_names: Option<BoundedList<String, { NAMES.len() }>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -101,7 +101,7 @@ pub(super) struct Attributes {
 impl GetQueueAttributes {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Attributes, Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
-        let wanted = self.attribute_names.map_or(Ok(Vec::new()), Few::all).map_err(|asked| {
+        let wanted = self.attribute_names.map_or(Ok(Vec::new()), BoundedList::all).map_err(|asked| {
             Error::invalid_parameter(format!("The request has {asked} names; a queue has {}.", NAMES.len()))
         })?;
         if let Some(unknown) = wanted.iter().find(|name| !NAMES.contains(&name.as_str())) {

@@ -4,8 +4,8 @@ use cmq_service::Service;
 use cmq_service::types::ServiceError;
 use serde::Serialize;
 
+use super::bounded_list::BoundedList;
 use super::error::{Error, Kind};
-use super::few::Few;
 use super::value::is_word;
 
 /// Entries of a batch at most.
@@ -13,7 +13,7 @@ const ENTRIES_MAX: usize = 10;
 const ID_CHARS_MAX: usize = 80;
 
 /// The entries of a batch as a caller sends them.
-pub(super) type Entries<T> = Few<T, ENTRIES_MAX>;
+pub(super) type Entries<T> = BoundedList<T, ENTRIES_MAX>;
 
 /// The answer to a batch; a list without an element is left out.
 #[derive(Debug, Serialize)]
@@ -66,7 +66,7 @@ pub(super) fn check<T>(
     action: &str,
     id: impl Fn(&mut T) -> Option<String>,
 ) -> Result<Vec<(String, T)>, Error> {
-    let entries = entries.map_or(Ok(Vec::new()), Few::all).map_err(|sent| {
+    let entries = entries.map_or(Ok(Vec::new()), BoundedList::all).map_err(|sent| {
         let text = format!("Maximum number of entries per request are {ENTRIES_MAX}. You have sent {sent}.");
         Error::new(Kind::TooManyEntriesInBatchRequest, text)
     })?;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, AttributeValue};
 use serde::{Deserialize, Serialize};
 
+use super::bounded_list::FewByName;
 use super::error::Error;
-use super::few::FewByName;
 use super::value::{Binary, is_allowed, unchecked_text};
 
 const NAME_CHARS_MAX: usize = 256;

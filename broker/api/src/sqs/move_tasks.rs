@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::limits::REDRIVES_MAX;
-use cmq_service::operator::{OperatorError, Redriven};
+use cmq_service::triage::{Redriven, TriageError};
 use cmq_service::types::ServiceError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -128,7 +128,7 @@ impl CancelMessageMoveTask {
             queue.ok_or_else(|| Error::invalid_parameter("Value for parameter TaskHandle is invalid."))?;
         let unknown = || Error::new(Kind::ResourceNotFound, "Task does not exist.");
         let known = context.service.redrives(queue).await.map_err(|error| match error {
-            OperatorError::Service(ServiceError::QueueMissing(_)) => unknown(),
+            TriageError::Service(ServiceError::QueueMissing(_)) => unknown(),
             error => of_operator(error),
         })?;
         let is_meant = |known: &&Redriven| task.as_ref().is_some_and(|task| task["taskId"] == task_id(known));
@@ -232,10 +232,10 @@ fn task_id(task: &Redriven) -> String {
     Uuid::from_u64_pair(task.started_ms.unwrap_or(0), task.progress.number).to_string()
 }
 
-fn of_operator(error: OperatorError) -> Error {
+fn of_operator(error: TriageError) -> Error {
     match error {
-        OperatorError::Service(error) => error.into(),
-        OperatorError::RedriveRunning => {
+        TriageError::Service(error) => error.into(),
+        TriageError::RedriveRunning => {
             let text = "There is already a task running. Only one active task is allowed for a source queue arn at a given time.";
             Error::invalid_parameter(text)
         }

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::Context;
 use super::attributes::{POLICY, VALUE_BYTES_MAX};
+use super::bounded_list::BoundedList;
 use super::error::{Error, Kind};
-use super::few::Few;
 use super::value::is_word;
 
 const LABEL_CHARS_MAX: usize = 80;
@@ -38,8 +38,8 @@ pub(super) struct AddPermission {
     queue_url: Option<String>,
     label: Option<String>,
     #[serde(rename = "AWSAccountIds")]
-    accounts: Option<Few<String, ACCOUNTS_MAX>>,
-    actions: Option<Few<String, ACTIONS_MAX>>,
+    accounts: Option<BoundedList<String, ACCOUNTS_MAX>>,
+    actions: Option<BoundedList<String, ACTIONS_MAX>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -146,11 +146,11 @@ async fn change(context: &Context<'_>, queue: &QueueEntry, label: LabelChange) -
 
 /// The elements of a list that must have some. `parameter` is its name, `what` that of the elements.
 fn all<const MAX: usize>(
-    list: Option<Few<String, MAX>>,
+    list: Option<BoundedList<String, MAX>>,
     parameter: &str,
     what: &str,
 ) -> Result<Vec<String>, Error> {
-    match list.map(Few::all) {
+    match list.map(BoundedList::all) {
         Some(Ok(elements)) if !elements.is_empty() => Ok(elements),
         Some(Err(sent)) => {
             let text = format!("{sent} {what} were found, maximum allowed is {MAX}.");

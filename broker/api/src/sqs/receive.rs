@@ -10,8 +10,8 @@ use cmq_service::Service;
 use cmq_service::types::ReceivedMessage;
 use serde::Deserialize;
 
+use super::bounded_list::BoundedList;
 use super::error::Error;
-use super::few::Few;
 use super::names;
 use super::send::{checked_id, sequence_number};
 use super::value::Integer;
@@ -41,7 +41,7 @@ pub(super) struct ReceiveMessage {
 }
 
 /// Names of attributes that a receiver wants to see.
-type Names = Few<String, NAMES_MAX>;
+type Names = BoundedList<String, NAMES_MAX>;
 
 impl ReceiveMessage {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Received, Error> {
@@ -126,7 +126,7 @@ impl ReceiveMessage {
 }
 
 fn read_names(names: Option<Names>) -> Result<Vec<String>, Error> {
-    let names = names.map_or(Ok(Vec::new()), Few::all).map_err(|given| {
+    let names = names.map_or(Ok(Vec::new()), BoundedList::all).map_err(|given| {
         Error::invalid_parameter(format!("The request has a list of {given} names; {NAMES_MAX} are allowed."))
     })?;
     if names.iter().map(String::len).sum::<usize>() > NAMES_BYTES_MAX {

@@ -15,7 +15,7 @@ use super::error::{Error, Kind};
 use super::extra::Extra;
 use super::message::{self, GivenValues};
 use super::value::{Integer, is_allowed, unchecked_text};
-use super::{Client, Context, TRACE_BYTES_MAX, digest, follow};
+use super::{Client, Context, TRACE_BYTES_MAX, completion, digest};
 
 const DELAY_SECONDS_MAX: u64 = 900;
 /// Bytes of a batch's bodies and attributes at most, whatever a queue allows for one message.
@@ -77,7 +77,7 @@ impl SendMessage {
         // Nothing may fail after the message is stored.
         let uuids = context.service.uuids()?;
         if let Some(handle) = finished {
-            let id = context.service.follow(&queue.name, &handle, message).await?;
+            let id = context.service.complete_and_send(&queue.name, &handle, message).await?;
             return Ok(Sent::new(body_digest, digests, id, &uuids, &queue));
         }
         let sent = context.service.send(&queue.name, vec![message]).await?;
@@ -125,7 +125,7 @@ impl SendMessage {
             system_attributes: digest::of_attributes(&system_attributes),
         };
         let extra = Extra::take(&mut attributes, queue.attributes.kind, self.message_group_id.as_deref())?;
-        let finished = follow::take_handle(&mut attributes)?;
+        let finished = completion::take_handle(&mut attributes)?;
         let trace = system_attributes.into_iter().find_map(|attribute| match attribute.value {
             AttributeValue::Text(text) => Some(text),
             AttributeValue::Binary(_) => None,
@@ -175,7 +175,7 @@ impl SendMessageBatch {
         }
         let (read, messages) = batch::read(entries, |entry| {
             let (message, finished, digests) = entry.read(&queue, &context.client)?;
-            follow::refuse_in_batch(finished.as_deref())?;
+            completion::refuse_in_batch(finished.as_deref())?;
             Ok((message, digests))
         });
         let (messages, digests): (Vec<_>, Vec<_>) = messages.into_iter().unzip();

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Context;
 use super::attributes::Texts;
+use super::bounded_list::{BoundedList, FewByName};
 use super::error::Error;
-use super::few::{Few, FewByName};
 use crate::tags::{PREFIX, TAGS_MAX, label, of};
 
 /// Tags as callers send them.
@@ -24,7 +24,7 @@ pub(super) struct TagQueue {
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct UntagQueue {
     queue_url: Option<String>,
-    tag_keys: Option<Few<String, TAGS_MAX>>,
+    tag_keys: Option<BoundedList<String, TAGS_MAX>>,
 }
 
 #[derive(Debug, Default, Deserialize)]

@@ -183,7 +183,7 @@ impl Redrive {
         let RedriveStatus { progress: mut task, stop_reason, .. } = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
-            follow(client, &path, request, self.rate).await?
+            start_and_wait(client, &path, request, self.rate).await?
         };
         if self.stop && task.state != RedriveState::Stopped {
             terminal.show(&task, [format!("No redrive of {} is running.", self.queue)])?;
@@ -206,7 +206,7 @@ impl Redrive {
 }
 
 /// Starts a redrive unless the same one is running, and waits for its end.
-async fn follow(
+async fn start_and_wait(
     client: &Client,
     path: &Path,
     request: &RedriveRequest,

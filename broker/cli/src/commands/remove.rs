@@ -98,9 +98,9 @@ impl Purge {
         let history =
             if rewindable > 0 { format!(", and {rewindable} kept for a rewind") } else { String::new() };
         let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
-        let prospect = trash::prospect(client, ready + in_flight + delayed, self.erase).await?;
+        let undo_notice = trash::undo_notice(client, ready + in_flight + delayed, self.erase).await?;
         terminal.confirm(format!(
-            "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. {prospect}"
+            "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. {undo_notice}"
         ))?;
         let done: QueueDone = client.call(Method::POST, &Path::new(["queues", queue, "purge"])).await?;
         if self.erase {

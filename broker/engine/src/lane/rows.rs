@@ -1,7 +1,7 @@
 //! The rows of a lane: one for the lane itself with its open chunk, and one for the records of each chunk's messages.
 
 use super::open::OpenChunk;
-use super::{Lane, Record, Records, Role, State};
+use super::{Lane, LaneKind, Record, Records, State};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
 use crate::limits::{CHUNK_MESSAGES, SEQUENCE_MAX};
@@ -12,7 +12,7 @@ const RECORDS_FORMAT: u8 = 1;
 /// The tag that precedes the state of an unconfirmed record, from engine version 4 on.
 const UNCONFIRMED: u8 = 6;
 
-impl Role {
+impl LaneKind {
     fn encode(&self, out: &mut Writer) {
         match *self {
             Self::Live => out.u8(0),
@@ -58,9 +58,9 @@ impl Lane {
     /// Reads a lane row; its records come from rows of their own.
     pub(crate) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
         let mut from = Reader::with_format(row, LANE_FORMAT, "a lane row")?;
-        let mut role = Role::decode(&mut from)?;
-        if matches!(role, Role::Kept { .. }) && faults::is_active(Fault::RewindForgets) {
-            role = Role::Dropped;
+        let mut role = LaneKind::decode(&mut from)?;
+        if matches!(role, LaneKind::Kept { .. }) && faults::is_active(Fault::RewindForgets) {
+            role = LaneKind::Dropped;
         }
         let mut lane = Self { role, ..Self::new(from.text_option()?.map(Into::into)) };
         lane.fresh = from.int()?;

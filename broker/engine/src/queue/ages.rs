@@ -4,7 +4,7 @@
 
 use super::{Context, Queue};
 use crate::attributes::{DeadLetterRule, RETENTION_SECONDS};
-use crate::lane::{Lane, Role};
+use crate::lane::{Lane, LaneKind};
 use crate::ledger::Expiry;
 use crate::message::Slot;
 use crate::retention::RetentionFloor;
@@ -102,15 +102,16 @@ impl Ages {
 
     /// When a message that is not deleted is too old. For one that came back, the time to the dead-letter queue begins
     /// again, or a rewind beyond it would only fill that queue.
-    pub(super) fn due_ms(&self, sent_ms: u64, role: Role) -> u64 {
+    pub(super) fn due_ms(&self, sent_ms: u64, role: LaneKind) -> u64 {
         let expires_ms = self.expires_ms(sent_ms);
         let Some(time_to_live_ms) = self.time_to_live_ms else { return expires_ms };
         let since_ms = self.floor.ages_from_ms(self.retention_seconds, sent_ms);
-        let since_ms = if let Role::Rewound { at_ms, .. } = role { at_ms.max(since_ms) } else { since_ms };
+        let since_ms =
+            if let LaneKind::Rewound { at_ms, .. } = role { at_ms.max(since_ms) } else { since_ms };
         expires_ms.min(since_ms.saturating_add(time_to_live_ms))
     }
 
-    pub(super) fn is_too_old(&self, slot: &Slot, role: Role, stamp_ms: u64) -> bool {
+    pub(super) fn is_too_old(&self, slot: &Slot, role: LaneKind, stamp_ms: u64) -> bool {
         self.due_ms(slot.sent_ms, role) <= stamp_ms
     }
 
@@ -119,12 +120,12 @@ impl Ages {
     }
 
     /// Whether an untouched message does not belong into its lane any more.
-    pub(super) fn must_go(&self, slot: &Slot, role: Role, stamp_ms: u64) -> bool {
+    pub(super) fn must_go(&self, slot: &Slot, role: LaneKind, stamp_ms: u64) -> bool {
         match role {
-            Role::Live => self.is_too_old(slot, role, stamp_ms),
-            Role::Kept { .. } => !self.is_in_reach(slot, stamp_ms),
-            Role::Dropped => true,
-            Role::Rewound { .. } => role.puts_back(slot) || self.is_too_old(slot, role, stamp_ms),
+            LaneKind::Live => self.is_too_old(slot, role, stamp_ms),
+            LaneKind::Kept { .. } => !self.is_in_reach(slot, stamp_ms),
+            LaneKind::Dropped => true,
+            LaneKind::Rewound { .. } => role.puts_back(slot) || self.is_too_old(slot, role, stamp_ms),
         }
     }
 
@@ -135,10 +136,10 @@ impl Ages {
         }
         let sent_ms = lane.fresh_sent_ms;
         Some(match lane.role {
-            Role::Kept { .. } => sent_ms.saturating_add(self.reach_ms),
-            Role::Dropped => 0,
-            Role::Rewound { from_ms, .. } if sent_ms < from_ms => 0,
-            Role::Live | Role::Rewound { .. } => self.due_ms(sent_ms, lane.role),
+            LaneKind::Kept { .. } => sent_ms.saturating_add(self.reach_ms),
+            LaneKind::Dropped => 0,
+            LaneKind::Rewound { from_ms, .. } if sent_ms < from_ms => 0,
+            LaneKind::Live | LaneKind::Rewound { .. } => self.due_ms(sent_ms, lane.role),
         })
     }
 }

@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use super::{AGAIN_LANE, Queue};
 use crate::browse::{Blockage, BrowseBounds, Browsed, LaneByAge, MessageState, MessageView, Place, Visited};
 use crate::chunk::{ChunkKey, Pages};
-use crate::lane::{Lane, Record, Role, State};
+use crate::lane::{Lane, LaneKind, Record, State};
 use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DEFAULT_LANE, DeliveryId, LaneId, QueueEpoch, Slot};
 use crate::shared_lanes;
@@ -102,7 +102,7 @@ impl Queue {
             && (visited.ready
                 || visited.in_flight && lane.records.in_flight() > 0
                 || visited.delayed && (self.is_fifo() || !matches!(id, DEFAULT_LANE | AGAIN_LANE)))
-            || visited.deleted && matches!(lane.role, Role::Kept { .. })
+            || visited.deleted && matches!(lane.role, LaneKind::Kept { .. })
     }
 
     /// The places of the messages that a walk finds only through this chunk: the untouched ones, and the delayed ones between them.

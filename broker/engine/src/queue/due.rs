@@ -11,7 +11,7 @@ use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
 use crate::chunk::ChunkKey;
 use crate::faults::{self, Fault, LossFault};
-use crate::lane::{Record, Role, State};
+use crate::lane::{LaneKind, Record, State};
 use crate::ledger::RemovalCause;
 use crate::limits::{CHUNK_MESSAGES, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RETURNED_MAX};
 use crate::message::{DEFAULT_LANE, DeadLetter, DeadLetterReason, LaneId, Slot};
@@ -143,7 +143,7 @@ impl Queue {
             // A message keeps its group or priority, and the time to live of what a rewind brought back hangs on its lane. But
             // that lane goes first, which one that fails often must not.
             let is_plain = match role {
-                Role::Live => matches!(id, DEFAULT_LANE | DELAYED_LANE),
+                LaneKind::Live => matches!(id, DEFAULT_LANE | DELAYED_LANE),
                 // Generations begin anew each time that a message is put behind. Receives count since the rewind.
                 _ => self.parks(&Record { generation: record.slot.receive_count, ..record }),
             };
@@ -169,7 +169,7 @@ impl Queue {
         id: LaneId,
         sequence: u64,
         old: &Record,
-        role: Role,
+        role: LaneKind,
         context: &mut Context<'_>,
     ) {
         if let Some(due_ms) = self.timer_ms(old, role) {
@@ -281,16 +281,16 @@ impl Queue {
         context.steps -= 1;
         self.pass_fresh(id, slot, context);
         match role {
-            Role::Kept { .. } | Role::Dropped => {
-                self.rewindable -= u64::from(role != Role::Dropped);
+            LaneKind::Kept { .. } | LaneKind::Dropped => {
+                self.rewindable -= u64::from(role != LaneKind::Dropped);
                 self.free_body(slot, context);
             }
-            Role::Rewound { .. } if role.puts_back(slot) => {
+            LaneKind::Rewound { .. } if role.puts_back(slot) => {
                 self.stored -= 1;
                 self.count_deleted(context);
                 self.let_go(*slot, context);
             }
-            Role::Live | Role::Rewound { .. } => {
+            LaneKind::Live | LaneKind::Rewound { .. } => {
                 self.stored -= 1;
                 self.age_out(id, *slot, context);
             }
@@ -349,7 +349,7 @@ impl Queue {
     }
 
     /// When the timer of a record is set; None for one that has none.
-    pub(super) fn timer_ms(&self, record: &Record, role: Role) -> Option<u64> {
+    pub(super) fn timer_ms(&self, record: &Record, role: LaneKind) -> Option<u64> {
         let too_old_ms = || self.ages().due_ms(record.slot.sent_ms, role);
         match record.state {
             State::Delayed { due_ms } => Some(due_ms),

@@ -12,7 +12,7 @@ use super::{Context, Queue};
 use crate::catalogue::Rewind;
 use crate::chunk::ChunkKey;
 use crate::faults::{self, Fault};
-use crate::lane::{Lane, Role};
+use crate::lane::{Lane, LaneKind};
 use crate::ledger::RemovalCause;
 use crate::limits::{CHUNK_MESSAGES, KEPT_SEGMENTS_MAX, KEPT_SPANS};
 use crate::message::{DeliveryId, LaneId, Slot};
@@ -49,7 +49,7 @@ impl Queue {
             |lane: &Lane, span: u64| is_full || lane.tail - lane.fresh < CHUNK_MESSAGES || span <= span_ms;
         if let Some((start_ms, id)) = self.segments.range(..=sent_ms).next_back()
             && let Some(lane) = self.lanes.get_mut(id)
-            && let Role::Kept { end_ms, .. } = lane.role
+            && let LaneKind::Kept { end_ms, .. } = lane.role
             && (sent_ms < end_ms || takes(lane, sent_ms - start_ms))
         {
             lane.span(sent_ms);
@@ -57,7 +57,7 @@ impl Queue {
         }
         if let Some((start_ms, id)) = self.segments.range(sent_ms..).next().map(|(start, id)| (*start, *id))
             && let Some(lane) = self.lanes.get_mut(&id)
-            && let Role::Kept { end_ms, .. } = lane.role
+            && let LaneKind::Kept { end_ms, .. } = lane.role
             && takes(lane, end_ms - sent_ms)
         {
             lane.span(sent_ms);
@@ -93,7 +93,7 @@ impl Queue {
         // What an earlier rewind has yet to put back may be wanted now.
         for id in Vec::from_iter(self.rewound.iter().copied()) {
             if let Some(lane) = self.lanes.get_mut(&id)
-                && let Role::Rewound { from_ms, .. } = &mut lane.role
+                && let LaneKind::Rewound { from_ms, .. } = &mut lane.role
                 && *from_ms > start_ms
             {
                 *from_ms = start_ms;
@@ -105,12 +105,12 @@ impl Queue {
         for (segment_ms, id) in Vec::from_iter(self.segments.range(first..).map(|(start, id)| (*start, *id)))
         {
             let Some(lane) = self.lanes.get_mut(&id) else { continue };
-            let Role::Kept { end_ms, .. } = lane.role else { continue };
+            let LaneKind::Kept { end_ms, .. } = lane.role else { continue };
             if end_ms <= start_ms {
                 continue;
             }
             lane.sort_open();
-            lane.role = Role::Rewound { from_ms: start_ms, at_ms: context.stamp_ms };
+            lane.role = LaneKind::Rewound { from_ms: start_ms, at_ms: context.stamp_ms };
             lane.ticket = segment_ms;
             let count = lane.tail - lane.fresh;
             self.rewindable -= count;
@@ -127,7 +127,7 @@ impl Queue {
     /// the time.
     pub(super) fn shorten_reach(&mut self, floor_ms: u64, context: &mut Context<'_>) {
         for id in Vec::from_iter(self.segments.range(..floor_ms).map(|(_, id)| *id)) {
-            if matches!(self.lanes[&id].role, Role::Kept { end_ms, .. } if end_ms <= floor_ms) {
+            if matches!(self.lanes[&id].role, LaneKind::Kept { end_ms, .. } if end_ms <= floor_ms) {
                 self.drop_segment(id, context);
             }
         }
@@ -141,16 +141,17 @@ impl Queue {
 
     /// Whether a place is behind all messages of a segment.
     pub(crate) fn is_end_of_segment(&self, place: &DeliveryId) -> bool {
-        let is_behind = |lane: &Lane| matches!(lane.role, Role::Kept { .. }) && place.sequence >= lane.tail;
+        let is_behind =
+            |lane: &Lane| matches!(lane.role, LaneKind::Kept { .. }) && place.sequence >= lane.tail;
         place.queue == self.epoch && self.lanes.get(&place.lane).is_some_and(is_behind)
     }
 
     /// Puts a segment out of the reach of rewinds. Its bodies are freed in bounded steps.
     pub(crate) fn drop_segment(&mut self, id: LaneId, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
-        let Role::Kept { start_ms, .. } = lane.role else { return };
+        let LaneKind::Kept { start_ms, .. } = lane.role else { return };
         let messages = lane.tail - lane.fresh;
-        lane.role = Role::Dropped;
+        lane.role = LaneKind::Dropped;
         self.rewindable -= messages;
         self.count_removed(RemovalCause::HistoryDropped, messages, context);
         self.segments.remove(&start_ms);

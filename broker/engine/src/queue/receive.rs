@@ -7,7 +7,7 @@
 use super::{Context, Queue};
 use crate::attributes::DeadLetterRule;
 use crate::faults::{self, Fault};
-use crate::lane::{Head, Record, Role};
+use crate::lane::{Head, LaneKind, Record};
 use crate::limits::CHUNK_MESSAGES;
 use crate::message::{DeadLetterReason, DeliveryId, LaneId, QueueEpoch, Slot};
 use crate::outcome::{Delivery, Outcome};
@@ -186,7 +186,7 @@ impl Queue {
         &mut self,
         id: LaneId,
         slot: &Slot,
-        role: Role,
+        role: LaneKind,
         answer: &Answer,
         context: &mut Context<'_>,
     ) -> Taken {

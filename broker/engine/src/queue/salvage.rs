@@ -3,7 +3,7 @@
 use super::{Context, Lanes, Queue};
 use crate::attributes::QueueAttributes;
 use crate::catalogue::{OrderNumbers, Redrive, Rewind};
-use crate::lane::Role;
+use crate::lane::LaneKind;
 use crate::message::{DEFAULT_LANE, LaneId, QueueEpoch};
 use crate::retention::RetentionFloor;
 use crate::shard::Stray;
@@ -61,12 +61,12 @@ impl Queue {
     pub(crate) fn mend_lanes(&mut self) {
         let is_fifo = self.is_fifo();
         self.lanes.iter_mut().for_each(|(_, lane)| lane.mend_head(is_fifo));
-        self.lanes.extract(|lane| lane.is_drained() && (lane.group.is_some() || lane.role != Role::Live));
+        self.lanes.extract(|lane| lane.is_drained() && (lane.group.is_some() || lane.role != LaneKind::Live));
     }
 
     /// Takes out the lanes that only wait to be freed, as the remains of a queue. Tables over the lanes stay as they were.
     pub(crate) fn take_dropped(&mut self) -> Self {
-        let lanes = self.lanes.extract(|lane| lane.role == Role::Dropped);
+        let lanes = self.lanes.extract(|lane| lane.role == LaneKind::Dropped);
         Self { lanes, ..Self::new(self.epoch, self.attributes.clone()) }
     }
 

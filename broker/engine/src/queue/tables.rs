@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Queue, rank_of};
 use crate::attributes::QueueAttributes;
 use crate::faults::{self, Fault};
-use crate::lane::{Lane, Listing, OptionalStamp, ReadyKey, Role, State};
+use crate::lane::{Lane, LaneKind, Listing, OptionalStamp, ReadyKey, State};
 use crate::message::{DEFAULT_LANE, LaneId};
 use crate::queue::Context;
 use crate::row::RowKey;
@@ -41,8 +41,8 @@ impl Queue {
             context.effects.wake(self.epoch.queue);
         }
         let lane = &self.lanes[&id];
-        if lane.is_drained() && (lane.group.is_some() || lane.role != Role::Live) {
-            if let Role::Kept { start_ms, .. } = lane.role {
+        if lane.is_drained() && (lane.group.is_some() || lane.role != LaneKind::Live) {
+            if let LaneKind::Kept { start_ms, .. } = lane.role {
                 self.segments.remove(&start_ms);
             }
             self.rewound.remove(&id);
@@ -172,13 +172,13 @@ impl Queue {
     /// Adds a lane to the sums and the small tables.
     fn count_lane(&mut self, id: LaneId, lane: &Lane) {
         match lane.role {
-            Role::Live => self.stored += lane.tail - lane.fresh,
-            Role::Kept { start_ms, .. } => {
+            LaneKind::Live => self.stored += lane.tail - lane.fresh,
+            LaneKind::Kept { start_ms, .. } => {
                 self.rewindable += lane.tail - lane.fresh;
                 self.segments.insert(start_ms, id);
             }
-            Role::Dropped => {}
-            Role::Rewound { .. } => {
+            LaneKind::Dropped => {}
+            LaneKind::Rewound { .. } => {
                 self.stored += lane.tail - lane.fresh;
                 self.rewound.insert(id);
             }

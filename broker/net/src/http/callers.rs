@@ -435,7 +435,7 @@ impl Taken {
 
     /// The same bytes, with the memory until the last of them is dropped.
     pub fn hold(self, bytes: Bytes) -> Bytes {
-        Bytes::from_owner(Held { bytes, _memory: self })
+        Bytes::from_owner(AccountedBytes { bytes, _memory: self })
     }
 
     /// The client has sent all of it, and it is the broker's turn.
@@ -477,12 +477,12 @@ impl Drop for Taken {
     }
 }
 
-struct Held {
+struct AccountedBytes {
     bytes: Bytes,
     _memory: Taken,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for AccountedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use cmq_base::follow::{self, Follower};
+use cmq_base::file_watch::{self, FileWatcher};
 use cmq_base::wall_clock;
 use tokio::sync::watch;
 
@@ -13,11 +13,11 @@ use crate::metrics::TlsMetrics;
 
 /// Follows the files of a port until `stop` turns true. A good change holds for connections from then on, those that are
 /// open go on; a bad one is reported once, and what was in use stays. A certificate that is not valid yet is taken when it is.
-pub async fn follow(tls: Tls, metrics: TlsMetrics, stop: watch::Receiver<bool>) {
+pub async fn watch_files(tls: Tls, metrics: TlsMetrics, stop: watch::Receiver<bool>) {
     let peers = tls.shared.peers;
     show(&tls, &metrics);
     let (files, content) = (tls.shared.dir.clone(), tls.shared.dir.clone());
-    let mut follower = Follower::new(
+    let mut watcher = FileWatcher::new(
         tls.state().fingerprint,
         move || Ok(Part::of(peers).iter().map(|part| part.path(&files)).collect()),
         move || Files::read(&content, peers),
@@ -28,9 +28,9 @@ pub async fn follow(tls: Tls, metrics: TlsMetrics, stop: watch::Receiver<bool>) 
         tracing::error!("the new TLS certificate is wrong, and the old one stays in use: {why}");
     };
     let mut next = None;
-    while follow::pause(&stop).await {
-        let (back, change) = follow::look(follower).await;
-        follower = back;
+    while file_watch::pause(&stop).await {
+        let (back, change) = file_watch::look(watcher).await;
+        watcher = back;
         match change.map(|files| files.and_then(|files| State::new(&files, peers))) {
             None => {}
             Some(Ok(state)) => {

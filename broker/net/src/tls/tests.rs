@@ -192,7 +192,7 @@ impl Followed {
         mount(&place, leaf, authority);
         let tls = Tls::open(&place.path().join("tls"), Peers::MustShowCertificate).unwrap();
         let (metrics, (_stop, stopped)) = (PortMetrics::detached().tls, watch::channel(false));
-        tokio::spawn(follow(tls.clone(), metrics.clone(), stopped));
+        tokio::spawn(watch_files(tls.clone(), metrics.clone(), stopped));
         Self { place, tls, metrics, _stop }
     }
 

@@ -9,7 +9,7 @@ use cmq_engine::browse::Seen;
 use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_replication::browse::LookedUp;
 use cmq_replication::offline::GroupImage;
-use cmq_service::operator::{BodyPart, SeenMessage};
+use cmq_service::triage::{BodyPart, SeenMessage};
 use cmq_service::uuid::Uuids;
 use cmq_service::view;
 use cmq_storage::offline::SideFileState;

@@ -71,7 +71,7 @@ pub(super) fn find(volume: &mut Volume, now_ms: u64) -> Result<Losses, StoreErro
         {
             search.give_up_trash(group);
             group.give_up(&BTreeMap::new());
-            group.follow(image, search.catalogue);
+            group.apply_catalogue(image, search.catalogue);
             if image.may_lack_rows() {
                 search.give_up_overdue(group, now_ms);
             }
@@ -305,7 +305,7 @@ impl Search<'_> {
             stray.queue = Some(queue);
             *counts.entry(queue).or_default() += 1;
         }
-        group.follow(self.image, self.catalogue);
+        group.apply_catalogue(self.image, self.catalogue);
         group.adopt(&strays);
         for (queue, count) in counts {
             let (group, name) = (group.id.0, self.name(queue));

@@ -12,9 +12,9 @@ use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
 use cmq_storage::{Store, StoreError, Tree};
 
+use super::fetch::{Page, Range};
 use super::local;
 use super::remote::any_holder;
-use super::transfer::{Page, Range};
 use crate::consensus::RaftNode;
 use crate::leadership::pulse::Pulses;
 use crate::log::batch::BatchBuilder;

@@ -10,7 +10,7 @@ use cmq_engine::message::BodyRef;
 use cmq_storage::{ScanLimit, Store, StoreError, Tree};
 use foldhash::fast::FixedState;
 
-use super::transfer::BodyRows;
+use super::fetch::BodyRows;
 use crate::GroupId;
 use crate::log::keys::KeyPrefix;
 

@@ -9,7 +9,7 @@ use cmq_engine::message::BodyRef;
 use cmq_engine::outcome::Delivery;
 use cmq_storage::{ScanLimit, Store, StoreError, Tree};
 
-use super::transfer::{BodyRows, Range};
+use super::fetch::{BodyRows, Range};
 use super::{BodyCache, body};
 use crate::consensus::RaftNode;
 use crate::log::batch::BatchBuilder;

@@ -18,7 +18,7 @@ pub(crate) enum Durability {
 
 /// The messages that wait for a `Ready` to be durable.
 #[derive(Debug)]
-struct Held {
+struct HeldMessages {
     ready: u64,
     messages: Vec<Message>,
 }
@@ -33,7 +33,7 @@ struct Submitted {
 /// The readies of one group that are not durable yet, by their numbers.
 #[derive(Debug, Default)]
 pub(crate) struct ReadyPipeline {
-    held: VecDeque<Held>,
+    held: VecDeque<HeldMessages>,
     /// The newest ready in the open batch.
     open: Option<u64>,
     open_needs_sync: bool,
@@ -67,7 +67,7 @@ impl ReadyPipeline {
         if faults::is_active(Fault::VoteBeforeSync) {
             at_once.append(&mut after_sync);
         } else {
-            self.held.push_back(Held { ready, messages: after_sync });
+            self.held.push_back(HeldMessages { ready, messages: after_sync });
         }
         let needs_sync = durability != Durability::Lazy;
         if needs_sync || !self.is_idle() {

@@ -11,7 +11,7 @@ use crate::Token;
 impl<T: Token> Driver<T> {
     /// A broker that begins anew changes the number of its volume by itself, so an order that is repeated may still have the old one.
     /// While the new node answers at that address, the order means it: to go back would leave the slot to a node that is gone.
-    pub(super) fn follow_new_volumes(&self, command: &mut CatalogueCommand) {
+    pub(super) fn adopt_new_volumes(&self, command: &mut CatalogueCommand) {
         let CatalogueCommand::SetMembers { members } = command else { return };
         for seat in self.catalogue().map(Catalogue::seats).unwrap_or_default() {
             let Some((former, _)) = seat

@@ -6,7 +6,7 @@ use cmq_engine::outcome::Refusal;
 use super::Driver;
 use crate::group::Group;
 use crate::requests::forwarder::{Call, Work};
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::requests::waiters::Waiter;
 use crate::{Reply, Token};
 
@@ -150,7 +150,7 @@ impl<T: Token> Driver<T> {
         if group.is_serving() && !group.holds_back_receives(&self.shared) {
             group.take_receive(waiter, command, &self.shared);
         } else {
-            let (caller, group, until_ms) = (Caller::Receive(waiter), group.id(), self.shared.deadline_ms());
+            let (caller, group, until_ms) = (ReplyTo::Receive(waiter), group.id(), self.shared.deadline_ms());
             self.place(Call { caller, group, work: Work::Shard(command, Vec::new()), until_ms });
         }
     }

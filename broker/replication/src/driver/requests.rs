@@ -11,7 +11,7 @@ use super::Driver;
 use crate::group::Group;
 use crate::requests::barrier::{Read, Refresh};
 use crate::requests::forwarder::{Call, Work};
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::requests::waiters::Waiter;
 use crate::{GroupId, PeerBody, Receive, Reply, Request, Token};
 
@@ -23,7 +23,7 @@ impl<T: Token> Driver<T> {
         }
         match request {
             Request::Catalogue(mut command) => {
-                self.follow_new_volumes(&mut command);
+                self.adopt_new_volumes(&mut command);
                 if self.leaves_majority(&command) {
                     self.call(token, GroupId::CATALOGUE, Work::Catalogue(command));
                 } else {
@@ -119,7 +119,7 @@ impl<T: Token> Driver<T> {
     /// Has something done by a group, whoever leads it.
     pub(super) fn call(&mut self, token: T, group: GroupId, work: Work) {
         let until_ms = self.shared.deadline_ms();
-        self.place(Call { caller: Caller::Client(token), group, work, until_ms });
+        self.place(Call { caller: ReplyTo::Client(token), group, work, until_ms });
     }
 
     /// Puts a call on its way, here or to another node.
@@ -180,7 +180,8 @@ impl<T: Token> Driver<T> {
         let Some((token, bytes)) = self.shared.forwarder.receiver(number) else { return true };
         let is_gone = token.is_gone();
         if is_unsent && (is_gone || !holds_back && !token.set_aside(bytes)) {
-            if let Some(Call { caller: Caller::Receive(waiter), .. }) = self.shared.forwarder.settle(number) {
+            if let Some(Call { caller: ReplyTo::Receive(waiter), .. }) = self.shared.forwarder.settle(number)
+            {
                 self.shared.turn_away(waiter, bytes);
             }
             return false;

@@ -9,7 +9,7 @@ use super::Driver;
 use crate::Token;
 use crate::group::Group;
 use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Work};
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::requests::waiters::Waiter;
 use crate::shared::Shared;
 
@@ -48,13 +48,19 @@ impl<T: Token> Driver<T> {
                 return self.shared.receives.put_back(waiter);
             }
             if !waiter.token.is_gone() {
-                arriving -= self.follow_send(waiter, at, arriving, visibility_ms);
+                arriving -= self.speculate_on_send(waiter, at, arriving, visibility_ms);
             }
         }
     }
 
     /// Returns how many of the `arriving` messages the waiter has claimed.
-    fn follow_send(&mut self, mut waiter: Waiter<T>, at: usize, arriving: u64, visibility_ms: u64) -> u64 {
+    fn speculate_on_send(
+        &mut self,
+        mut waiter: Waiter<T>,
+        at: usize,
+        arriving: u64,
+        visibility_ms: u64,
+    ) -> u64 {
         let (max, claim) = self.claim_arriving(waiter.queue, arriving, waiter.max);
         let (group, shared) = (&mut self.groups[at], &mut self.shared);
         let command = shared.receives.claim(&mut waiter, group.id(), max, claim);
@@ -65,7 +71,7 @@ impl<T: Token> Driver<T> {
         if group.is_serving() {
             group.take_receive(waiter, command, shared);
         } else {
-            let (caller, work) = (Caller::Receive(waiter), Work::Shard(command, Vec::new()));
+            let (caller, work) = (ReplyTo::Receive(waiter), Work::Shard(command, Vec::new()));
             shared.forwarder.wait(Call { caller, group: group.id(), work, until_ms });
         }
         claim

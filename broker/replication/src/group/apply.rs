@@ -21,7 +21,7 @@ use crate::membership::roles::Role;
 use crate::membership::upgrade::check_engine;
 use crate::requests::forwarder::CallId;
 use crate::requests::operations::Proposed;
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::requests::proposer::{Decided, Proposal};
 use crate::requests::receives::Settled;
 use crate::shared::Shared;
@@ -122,7 +122,7 @@ impl<T: Token> Group<T> {
         &mut self,
         commands: &[CatalogueCommand],
         stamp_ms: u64,
-        callers: Vec<Caller<T>>,
+        callers: Vec<ReplyTo<T>>,
         shared: &mut Shared<T>,
     ) {
         let Machine::Catalogue(catalogue) = &mut self.machine else { return };
@@ -142,8 +142,8 @@ impl<T: Token> Group<T> {
                 | CatalogueCommand::StopRedrive { .. } => true,
                 _ => false,
             };
-            shared.follow_catalogue(catalogue, event);
-            if let Some(Caller::Client(token)) = callers.next() {
+            shared.on_catalogue_event(catalogue, event);
+            if let Some(ReplyTo::Client(token)) = callers.next() {
                 respond(token, outcome, waits_for_shards.then(|| catalogue.revision()), shared);
             }
         }
@@ -153,7 +153,7 @@ impl<T: Token> Group<T> {
         let Machine::Catalogue(catalogue) = &mut self.machine else { return };
         for (call, operation) in operations {
             let (outcome, event) = catalogue.operate(operation, stamp_ms);
-            shared.follow_catalogue(catalogue, event);
+            shared.on_catalogue_event(catalogue, event);
             if let Some(token) = shared.operations.settle(*call) {
                 respond(token, outcome, operation.awaits_shards().then(|| catalogue.revision()), shared);
             }
@@ -166,7 +166,7 @@ impl<T: Token> Group<T> {
         stamp_ms: u64,
         index: u64,
         (bodies, entry_bytes): (Vec<Bytes>, usize),
-        callers: Vec<Caller<T>>,
+        callers: Vec<ReplyTo<T>>,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
         // What an earlier term did was counted by its leader, perhaps this process before it was restarted.
@@ -277,21 +277,21 @@ impl<T: Token> Group<T> {
 
     fn answer(
         &mut self,
-        caller: Caller<T>,
+        caller: ReplyTo<T>,
         command: &Command,
         outcome: Outcome,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
         match caller {
-            Caller::Own => {}
-            Caller::Gone => {
+            ReplyTo::Own => {}
+            ReplyTo::Gone => {
                 if let (Command::Receive { attempt, .. }, Outcome::Received { deliveries, .. }) =
                     (command, outcome)
                 {
                     self.release(&deliveries, *attempt);
                 }
             }
-            Caller::Elsewhere(CallId { node, .. }) => {
+            ReplyTo::Elsewhere(CallId { node, .. }) => {
                 if let Outcome::Received { deliveries, .. } = outcome
                     && !deliveries.is_empty()
                     && self.raft.role(node) != Role::Holder
@@ -300,7 +300,7 @@ impl<T: Token> Group<T> {
                         .or_else(|error| self.survive(error, shared))?;
                 }
             }
-            Caller::Client(token) => {
+            ReplyTo::Client(token) => {
                 let reply = match outcome {
                     Outcome::Sent(bodies) => Reply::Sent(self.id, bodies),
                     Outcome::Deleted(verdicts) => Reply::Deleted(verdicts),
@@ -311,7 +311,7 @@ impl<T: Token> Group<T> {
                 };
                 shared.reply(token, reply);
             }
-            Caller::Receive(mut waiter) => {
+            ReplyTo::Receive(mut waiter) => {
                 match shared.receives.settle(&mut waiter, self.id, outcome, shared.now_ms()) {
                     Settled::Delivered(deliveries) => self.deliver(waiter, deliveries, shared)?,
                     Settled::Retry => shared.receives.retry(waiter),

@@ -11,7 +11,7 @@ use super::Group;
 use crate::backup::NotNow;
 use crate::backup::pin::{Captured, Progress};
 use crate::bodies::backfill::Task;
-use crate::bodies::transfer::Transfer;
+use crate::bodies::fetch::BodyFetch;
 use crate::leadership::pulse::DiskState;
 use crate::log::Chore;
 use crate::runtime::QueryError;
@@ -180,7 +180,7 @@ impl<T: Token> Group<T> {
                 &mut shared.random,
             )
         {
-            self.send_transfer(holder, Transfer::AskPage(range), shared);
+            self.send_fetch(holder, BodyFetch::AskPage(range), shared);
         }
     }
 
@@ -190,7 +190,7 @@ impl<T: Token> Group<T> {
             && let Some(leader) = self.raft.leader_elsewhere()
             && self.backfill.take_turn(shared.now_ms())
         {
-            self.send_transfer(leader, Transfer::Filled(since), shared);
+            self.send_fetch(leader, BodyFetch::Filled(since), shared);
         }
     }
 

@@ -9,9 +9,9 @@ use cmq_storage::{StoreError, Tree};
 use super::Group;
 use crate::bodies::backfill::Task;
 use crate::bodies::cold::{Asker, ColdRead, Resumed};
+use crate::bodies::fetch::{BodyFetch, BodyRows, Page, Range};
 use crate::bodies::local;
 use crate::bodies::remote::{RemoteRead, any_holder};
-use crate::bodies::transfer::{BodyRows, Page, Range, Transfer};
 use crate::requests::waiters::Waiter;
 use crate::shared::Shared;
 use crate::{Fatal, NodeId, PeerBody, Reply, Token};
@@ -196,31 +196,31 @@ impl<T: Token> Group<T> {
         if let Some(holder) =
             any_holder(&self.raft, shared.health.pulses(), shared.now_ms(), &mut shared.random)
         {
-            self.send_transfer(holder, Transfer::Ask(bodies), shared);
+            self.send_fetch(holder, BodyFetch::Ask(bodies), shared);
         }
     }
 
     /// Handles a peer's message about bodies. A node that gets no response asks again, at any holder.
-    pub(super) fn take_transfer(
+    pub(super) fn take_fetch(
         &mut self,
         from: NodeId,
-        transfer: Transfer,
+        fetch: BodyFetch,
         shared: &mut Shared<T>,
     ) -> Result<(), Fatal> {
         let now_ms = shared.now_ms();
-        match transfer {
-            Transfer::Ask(bodies) => {
+        match fetch {
+            BodyFetch::Ask(bodies) => {
                 self.serve_bodies(from, &bodies, shared).or_else(|error| self.survive(error, shared))?
             }
-            Transfer::AskPage(range) => {
+            BodyFetch::AskPage(range) => {
                 self.serve_page(from, range, shared).or_else(|error| self.survive(error, shared))?
             }
-            Transfer::Rows(rows) => self.take_rows(rows, shared)?,
-            Transfer::Page(page) if self.backfill_task(shared) == Some(Task::Fetch(page.range)) => {
+            BodyFetch::Rows(rows) => self.take_rows(rows, shared)?,
+            BodyFetch::Page(page) if self.backfill_task(shared) == Some(Task::Fetch(page.range)) => {
                 self.backfill.take_page(from, page, self.raft.log_mut(), &mut shared.batch, now_ms);
             }
-            Transfer::Page(_) => {}
-            Transfer::Filled(since) => {
+            BodyFetch::Page(_) => {}
+            BodyFetch::Filled(since) => {
                 self.membership.backfill_completed(from, since, &self.raft.log().roles)
             }
         }
@@ -307,7 +307,7 @@ impl<T: Token> Group<T> {
         rows.retain(|(_, row)| !row.is_empty());
         shared.read_budget.spend(page_bytes);
         local::verify(&rows, self.prefix())?;
-        self.send_transfer(to, Transfer::Page(Page { range, rows, next, deleted_to }), shared);
+        self.send_fetch(to, BodyFetch::Page(Page { range, rows, next, deleted_to }), shared);
         Ok(())
     }
 
@@ -325,11 +325,11 @@ impl<T: Token> Group<T> {
 
     fn send_rows(&self, to: NodeId, rows: BodyRows, shared: &mut Shared<T>) -> Result<(), StoreError> {
         local::verify(&rows, self.prefix())?;
-        self.send_transfer(to, Transfer::Rows(rows), shared);
+        self.send_fetch(to, BodyFetch::Rows(rows), shared);
         Ok(())
     }
 
-    pub(super) fn send_transfer(&self, to: NodeId, transfer: Transfer, shared: &mut Shared<T>) {
-        shared.send(to, self.id, PeerBody::Transfer(Box::new(transfer)));
+    pub(super) fn send_fetch(&self, to: NodeId, fetch: BodyFetch, shared: &mut Shared<T>) {
+        shared.send(to, self.id, PeerBody::Transfer(Box::new(fetch)));
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use cmq_engine::faults::DiskFault;
 
 use super::Group;
+use crate::leadership::leader_transfer::{self, Leader, Motive, Offers, Peer};
 use crate::leadership::pulse::DiskState;
-use crate::leadership::transfer::{self, Leader, Motive, Offers, Peer};
 use crate::membership::placement::Placement;
 use crate::membership::planner::{MembershipStep, Planner};
 use crate::requests::forwarder::Call;
@@ -36,8 +36,8 @@ impl<T: Token> Group<T> {
         if shared.is_stopping {
             self.resign(shared);
         } else {
-            self.corruption.review_transfer(&self.raft, shared.now_ms());
-            if !fitter.is_empty() || self.corruption.pending_transfer().is_some() {
+            self.corruption.review_leader_transfer(&self.raft, shared.now_ms());
+            if !fitter.is_empty() || self.corruption.pending_leader_transfer().is_some() {
                 self.probe_followers(shared)?;
                 self.offer_leadership(Motive::Yielding(fitter), shared);
             }
@@ -96,11 +96,12 @@ impl<T: Token> Group<T> {
             return;
         }
         let (health, now_ms) = (&shared.health, shared.now_ms());
-        let (corruption, recent_index) = (self.corruption.pending_transfer(), self.membership.recent_index());
+        let (corruption, recent_index) =
+            (self.corruption.pending_leader_transfer(), self.membership.recent_index());
         let leader = Leader::observe(&self.raft, corruption, recent_index, health, shared.world);
         let peers =
             Peer::observe_all(&self.raft, &self.planner(shared).staying_voters(), health.pulses(), now_ms);
-        if let Some(choice) = transfer::choose(motive, leader, &peers)
+        if let Some(choice) = leader_transfer::choose(motive, leader, &peers)
             && let Some(transferee) = self.offers.next(choice, self.raft.transferee(), now_ms)
         {
             tracing::info!(

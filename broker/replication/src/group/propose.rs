@@ -9,7 +9,7 @@ use super::Group;
 use crate::consensus::RaftNode;
 use crate::leadership::capacity;
 use crate::requests::forwarder::{Call, CallId, PeerCall, Rejection, Work};
-use crate::requests::pending::{Allowance, Caller, Operation};
+use crate::requests::pending::{Allowance, Operation, ReplyTo};
 use crate::requests::waiters::Waiter;
 use crate::shared::Shared;
 use crate::state::machine::Machine;
@@ -40,7 +40,7 @@ impl<T: Token> Group<T> {
 
     fn admit_call(&mut self, from: NodeId, call: PeerCall, came_ms: u64, shared: &mut Shared<T>) {
         let PeerCall { term, number, work, .. } = call;
-        let caller = Caller::Elsewhere(CallId { node: from, number });
+        let caller = ReplyTo::Elsewhere(CallId { node: from, number });
         match self.proposer.rejection(&work, || self.has_space_for(&work, shared)) {
             Some(rejection) => shared.send(from, self.id, PeerBody::Rejected { term, number, rejection }),
             None => self.proposer.admit(caller, work, came_ms, &shared.receives),
@@ -62,7 +62,7 @@ impl<T: Token> Group<T> {
         self.accepts_sends(shared)
             || command.messages().first().and_then(NewMessage::transfer).is_some_and(|transfer| {
                 let caught_up_index = self.membership.caught_up_index();
-                capacity::accepts_transfer(
+                capacity::accepts_leader_transfer(
                     transfer,
                     &self.raft,
                     caught_up_index,
@@ -152,7 +152,7 @@ impl<T: Token> Group<T> {
             }
             Machine::Shard(shard) => {
                 if let Some(catalogue) = catalogue {
-                    self.proposer.follow_catalogue(shard, catalogue);
+                    self.proposer.propose_catalogue(shard, catalogue);
                 }
                 // There would always be more to expire, and shutdown would never end.
                 if !shared.is_stopping {
@@ -171,7 +171,7 @@ impl<T: Token> Group<T> {
         }
         for (caller, reply) in self.proposer.time_out_pending(&self.raft, &shared.topology, shared.now_ms()) {
             match caller {
-                Caller::Elsewhere(call) => reject_late(call, &self.raft, shared),
+                ReplyTo::Elsewhere(call) => reject_late(call, &self.raft, shared),
                 caller => shared.fail(caller, reply),
             }
         }
@@ -186,16 +186,16 @@ fn screen_receive<T: Token>(
 ) -> Option<Operation<T>> {
     let Command::Receive { max_bytes, .. } = operation.command else { return Some(operation) };
     match operation.caller {
-        Caller::Elsewhere(call) if operation.is_late(shared.now_ms()) => {
+        ReplyTo::Elsewhere(call) if operation.is_late(shared.now_ms()) => {
             reject_late(call, raft, shared);
             return None;
         }
-        Caller::Receive(mut waiter) => {
+        ReplyTo::Receive(mut waiter) => {
             if waiter.token.is_gone() || !waiter.token.set_aside(max_bytes as usize) {
                 shared.turn_away(waiter, max_bytes as usize);
                 return None;
             }
-            operation.caller = Caller::Receive(waiter);
+            operation.caller = ReplyTo::Receive(waiter);
         }
         _ => {}
     }

@@ -44,13 +44,13 @@ impl Corruption {
     }
 
     /// Ends the transfer once leadership has moved or the pause is over. One transfer is enough: the transferee may be corrupt too.
-    pub(crate) fn review_transfer(&mut self, raft: &RaftNode, now_ms: u64) {
+    pub(crate) fn review_leader_transfer(&mut self, raft: &RaftNode, now_ms: u64) {
         if !raft.leads() || !self.is_paused(now_ms) {
             self.transfer = None;
         }
     }
 
-    pub(crate) fn pending_transfer(&self) -> Option<Severity> {
+    pub(crate) fn pending_leader_transfer(&self) -> Option<Severity> {
         self.transfer
     }
 }

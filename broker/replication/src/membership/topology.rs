@@ -44,7 +44,12 @@ impl Topology {
     }
 
     /// Follows a command that the catalogue has applied.
-    pub(crate) fn follow(&mut self, catalogue: &Catalogue, event: Option<&CatalogueEvent>, now_ms: u64) {
+    pub(crate) fn on_catalogue_event(
+        &mut self,
+        catalogue: &Catalogue,
+        event: Option<&CatalogueEvent>,
+        now_ms: u64,
+    ) {
         self.catalogue_revision = catalogue.revision();
         match event {
             Some(CatalogueEvent::Members(_)) => self.reload(catalogue, now_ms),

@@ -20,7 +20,7 @@ use crate::log::keys::KeyPrefix;
 
 impl GroupImage {
     /// Gives a shard the queues of the catalogue, and frees what deleted and purged ones left behind.
-    pub fn follow(&mut self, image: &Image, catalogue: &Catalogue) {
+    pub fn apply_catalogue(&mut self, image: &Image, catalogue: &Catalogue) {
         let finished = self.free_remains(image);
         self.finished.extend(finished);
         let Some(shard) = self.machine.shard_mut() else { return };
@@ -29,6 +29,12 @@ impl GroupImage {
         self.finished.extend(effects.dead_bodies);
         // Where the rows did not know of the end of a queue, they may not know of messages that left it before. So these are strays.
         self.free_remains(image);
+    }
+
+    /// The released name of [`Self::apply_catalogue`].
+    #[deprecated(since = "0.5.0", note = "use `apply_catalogue`")]
+    pub fn follow(&mut self, image: &Image, catalogue: &Catalogue) {
+        self.apply_catalogue(image, catalogue);
     }
 
     /// Whether every message in the trash of a shard can be read.

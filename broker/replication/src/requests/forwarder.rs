@@ -12,7 +12,7 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
 
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::{GroupId, NodeId, Reply};
 
 /// Calls of a node that wait for other nodes at most.
@@ -107,7 +107,7 @@ impl From<Rejection> for Reply {
 /// A client's request that one group has to do.
 #[derive(Debug)]
 pub(crate) struct Call<T> {
-    pub(crate) caller: Caller<T>,
+    pub(crate) caller: ReplyTo<T>,
     pub(crate) group: GroupId,
     pub(crate) work: Work,
     /// Monotonic milliseconds at which the client gets an answer, whatever it is.
@@ -196,13 +196,14 @@ impl<T> Forwarder<T> {
         own: NodeId,
         named: &[(u32, CallId)],
         commands: usize,
-    ) -> Vec<Caller<T>> {
+    ) -> Vec<ReplyTo<T>> {
         let mut callers = Vec::new();
         for (position, id) in named.iter().filter(|(_, id)| id.node == own) {
             // An earlier process may have responded to its calls, which are applied again after a restart.
             if (self.first..self.next).contains(&id.number) {
-                callers.resize_with(commands, || Caller::Own);
-                callers[*position as usize] = self.settle(id.number).map_or(Caller::Gone, |call| call.caller);
+                callers.resize_with(commands, || ReplyTo::Own);
+                callers[*position as usize] =
+                    self.settle(id.number).map_or(ReplyTo::Gone, |call| call.caller);
             }
         }
         callers
@@ -256,7 +257,7 @@ impl<T> Forwarder<T> {
     pub(crate) fn receiver(&mut self, number: u64) -> Option<(&mut T, usize)> {
         match &mut self.open.get_mut(&number)?.call {
             Call {
-                caller: Caller::Receive(waiter),
+                caller: ReplyTo::Receive(waiter),
                 work: Work::Shard(Command::Receive { max_bytes, .. }, _),
                 ..
             } => Some((&mut waiter.token, *max_bytes as usize)),

@@ -42,7 +42,7 @@ const OPERATION_BYTES: usize = 64;
 
 /// Who is answered when an operation was applied.
 #[derive(Debug)]
-pub(crate) enum Caller<T> {
+pub(crate) enum ReplyTo<T> {
     /// A client of this node.
     Client(T),
     /// A receive of a client of this node, which may have to wait on.
@@ -55,7 +55,7 @@ pub(crate) enum Caller<T> {
     Own,
 }
 
-impl<T> Caller<T> {
+impl<T> ReplyTo<T> {
     /// See [`Waiter::speculates_until_ms`].
     pub(crate) fn speculates_until_ms(&self) -> Option<u64> {
         if let Self::Receive(waiter) = self { waiter.speculates_until_ms } else { None }
@@ -65,7 +65,7 @@ impl<T> Caller<T> {
 /// An operation that waits for an entry.
 #[derive(Debug)]
 pub(crate) struct Operation<T> {
-    pub(crate) caller: Caller<T>,
+    pub(crate) caller: ReplyTo<T>,
     pub(crate) command: Command,
     pub(crate) bodies: Vec<Bytes>,
     /// Monotonic milliseconds from which it is too late for its caller; None: never.
@@ -76,7 +76,12 @@ pub(crate) struct Operation<T> {
 
 impl<T> Operation<T> {
     /// An operation of a client. `message_bytes` is what a message of the queue has, about.
-    pub(crate) fn new(caller: Caller<T>, command: Command, bodies: Vec<Bytes>, message_bytes: usize) -> Self {
+    pub(crate) fn new(
+        caller: ReplyTo<T>,
+        command: Command,
+        bodies: Vec<Bytes>,
+        message_bytes: usize,
+    ) -> Self {
         let cost = OPERATION_BYTES
             + match &command {
                 Command::Receive { max, max_bytes, .. } => {
@@ -91,7 +96,7 @@ impl<T> Operation<T> {
     }
 
     fn own(command: Command) -> Self {
-        Self { caller: Caller::Own, command, bodies: Vec::new(), until_ms: None, cost: OPERATION_BYTES }
+        Self { caller: ReplyTo::Own, command, bodies: Vec::new(), until_ms: None, cost: OPERATION_BYTES }
     }
 
     /// Whether it is too late for its caller.
@@ -136,7 +141,7 @@ pub(crate) struct Pending<T> {
     own: VecDeque<Operation<T>>,
     others: Line<T>,
     sends: Line<T>,
-    catalogue: VecDeque<(Caller<T>, CatalogueCommand)>,
+    catalogue: VecDeque<(ReplyTo<T>, CatalogueCommand)>,
     /// Bytes of the labels in them.
     label_bytes: usize,
     total: Share,
@@ -206,15 +211,15 @@ impl<T> Pending<T> {
         self.catalogue.len() < WAITING_CHANGES_MAX && self.label_bytes < WAITING_BYTES_MAX
     }
 
-    pub(crate) fn push_catalogue(&mut self, caller: Caller<T>, command: CatalogueCommand) {
+    pub(crate) fn push_catalogue(&mut self, caller: ReplyTo<T>, command: CatalogueCommand) {
         self.label_bytes += command.label_bytes();
         self.catalogue.push_back((caller, command));
     }
 
     /// The catalogue commands of the next entry.
-    pub(crate) fn take_catalogue(&mut self) -> Vec<(Caller<T>, CatalogueCommand)> {
+    pub(crate) fn take_catalogue(&mut self) -> Vec<(ReplyTo<T>, CatalogueCommand)> {
         let mut bytes = 0;
-        let fits = |(_, command): &&(Caller<T>, CatalogueCommand)| {
+        let fits = |(_, command): &&(ReplyTo<T>, CatalogueCommand)| {
             bytes += command.label_bytes();
             bytes <= ENTRY_BYTES_MAX
         };
@@ -273,7 +278,7 @@ impl<T> Pending<T> {
     }
 
     /// Takes everything, for when the lead is lost.
-    pub(crate) fn drain(&mut self) -> Vec<(Caller<T>, Work)> {
+    pub(crate) fn drain(&mut self) -> Vec<(ReplyTo<T>, Work)> {
         (self.total, self.label_bytes) = (Share::default(), 0);
         self.shares.clear();
         let operations = self.own.drain(..).chain(self.others.drain()).chain(self.sends.drain());

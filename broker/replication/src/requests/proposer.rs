@@ -15,7 +15,7 @@ use cmq_storage::options::SYNCS_MAX;
 
 use super::flow::Window;
 use super::forwarder::{CallId, SeenCalls, Work};
-use super::pending::{Allowance, Caller, Operation, Pending};
+use super::pending::{Allowance, Operation, Pending, ReplyTo};
 use crate::consensus::RaftNode;
 use crate::driver::OVERLAP_WITHIN_MS;
 use crate::leadership::clock::TermClock;
@@ -48,7 +48,7 @@ const GATHER_BYTES: usize = 256 << 10;
 pub(crate) struct Draft<T> {
     commands: Commands,
     /// One for each command.
-    callers: Vec<Caller<T>>,
+    callers: Vec<ReplyTo<T>>,
     bodies: Vec<Bytes>,
     stamp_ms: u64,
 }
@@ -57,7 +57,7 @@ impl<T> Draft<T> {
     /// The data of the entry. It names the forwarded requests, so that their nodes find the outcome in their own logs.
     pub(crate) fn encode(&self, engine: u32) -> Vec<u8> {
         let forwarded = (0..).zip(&self.callers).filter_map(|(position, caller)| match caller {
-            Caller::Elsewhere(call) if !faults::is_active(Fault::CallUnnamed) => Some((position, *call)),
+            ReplyTo::Elsewhere(call) if !faults::is_active(Fault::CallUnnamed) => Some((position, *call)),
             _ => None,
         });
         let forwarded: Vec<(u32, CallId)> = forwarded.collect();
@@ -74,8 +74,8 @@ impl<T> Draft<T> {
 pub(crate) struct Proposal<T> {
     pub(crate) stamp_ms: u64,
     pub(crate) commands: Commands,
-    /// One for each command; [`Caller::Gone`] for those that have timed out.
-    pub(crate) callers: Vec<Caller<T>>,
+    /// One for each command; [`ReplyTo::Gone`] for those that have timed out.
+    pub(crate) callers: Vec<ReplyTo<T>>,
     id: LogId,
     proposed_ms: u64,
     /// The uncommitted bytes at that time, including its own.
@@ -144,7 +144,7 @@ impl<T: Token> Proposer<T> {
     }
 
     /// If this node has won or lost leadership, returns the requests without an entry, to be routed again. The log decides the others.
-    pub(crate) fn observe_term(&mut self, raft: &RaftNode) -> Option<Vec<(Caller<T>, Work)>> {
+    pub(crate) fn observe_term(&mut self, raft: &RaftNode) -> Option<Vec<(ReplyTo<T>, Work)>> {
         let term = raft.leads().then(|| raft.term());
         (term != self.tenure.term).then(|| {
             self.tenure = Tenure { term, ..Tenure::default() };
@@ -290,7 +290,7 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Returns the callers of a draft that Raft dropped.
-    pub(crate) fn dropped(&mut self, draft: Draft<T>) -> Vec<Caller<T>> {
+    pub(crate) fn dropped(&mut self, draft: Draft<T>) -> Vec<ReplyTo<T>> {
         self.tenure.maintenance = Maintenance::default();
         draft.callers
     }

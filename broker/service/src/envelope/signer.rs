@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_base::follow::{self, Follower};
+use cmq_base::file_watch::{self, FileWatcher};
 use serde::Serialize;
 use tokio::sync::watch;
 
@@ -28,14 +28,14 @@ impl Signer {
         let files = key.files().clone();
         let paths = vec![files.key.clone(), files.certificates.clone()];
         let read = move || SigningKey::read(&files);
-        let mut follower =
-            Follower::new(key.fingerprint(), move || Ok(paths.clone()), read, SigningKey::fingerprint);
+        let mut watcher =
+            FileWatcher::new(key.fingerprint(), move || Ok(paths.clone()), read, SigningKey::fingerprint);
         self.install(key);
         let signer = self.clone();
         async move {
-            while follow::pause(&stop).await {
+            while file_watch::pause(&stop).await {
                 let change;
-                (follower, change) = follow::look(follower).await;
+                (watcher, change) = file_watch::look(watcher).await;
                 match change {
                     Some(Ok(key)) => signer.install(key),
                     Some(Err(error)) => tracing::error!("{error}; the previous key stays in use"),

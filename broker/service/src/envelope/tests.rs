@@ -116,12 +116,12 @@ async fn signatures_verify_across_a_rotation() {
     let before = render(NOTIFICATION);
 
     generate(dir, "a", "rsa:2048");
-    tokio::time::sleep(cmq_base::follow::PERIOD * 5).await;
+    tokio::time::sleep(cmq_base::file_watch::PERIOD * 5).await;
     let after = render(Notification { subject: Some("s"), ..NOTIFICATION });
     assert_ne!(before["SigningCertURL"], after["SigningCertURL"]);
 
     fs::write(dir.join("a.key"), "broken").unwrap();
-    tokio::time::sleep(cmq_base::follow::PERIOD * 5).await;
+    tokio::time::sleep(cmq_base::file_watch::PERIOD * 5).await;
     for document in [before, after, parse(&CONFIRMATION.render(BASE, &signer))] {
         verify(dir, &signer, &document);
     }

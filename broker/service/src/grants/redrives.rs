@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use super::{allow, is_among, possible_forwarders};
-use crate::operator::OperatorError;
+use crate::triage::TriageError;
 use crate::types::ServiceError;
 use crate::{Core, Service};
 
@@ -94,7 +94,7 @@ struct Watcher {
 }
 
 impl Watcher {
-    async fn check(&mut self, service: &Service) -> Result<(), OperatorError> {
+    async fn check(&mut self, service: &Service) -> Result<(), TriageError> {
         let (queues, denied) = (service.directory.all(), BTreeSet::from_iter(service.denied()));
         let newly_denied = Vec::from_iter(denied.difference(&self.denied).map(String::as_str));
         let mut finished = BTreeSet::new();

@@ -17,8 +17,8 @@ use tokio::time::Instant;
 use super::quotas::Refusals;
 use super::rules::{Deleted, Findings};
 use crate::Core;
-use crate::operator::{CALL_LOOKS_MAX, is_stuck};
 use crate::replica::{BlockedGroups, QueueReading};
+use crate::triage::{CALL_LOOKS_MAX, is_stuck};
 use crate::types::ServiceError;
 
 /// How long a survey of many queues is shared, so that its cost does not grow with the number of consoles.

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use cmq_base::follow::{self, Follower};
+use cmq_base::file_watch::{self, FileWatcher};
 use cmq_base::text;
 use cmq_metrics::FileMetrics;
 use tokio::sync::watch;
@@ -58,7 +58,7 @@ impl QuotaFile {
         stop: watch::Receiver<bool>,
     ) -> impl Future<Output = ()> {
         let [path, watched, read] = [(); 3].map(|()| self.path.clone());
-        let mut watcher = Follower::new(
+        let mut watcher = FileWatcher::new(
             self.fingerprint,
             move || Ok(vec![watched.clone()]),
             move || read_text(&read),
@@ -66,9 +66,9 @@ impl QuotaFile {
         );
         self.apply(&service, &metrics);
         async move {
-            while follow::pause(&stop).await {
+            while file_watch::pause(&stop).await {
                 let change;
-                (watcher, change) = follow::look(watcher).await;
+                (watcher, change) = file_watch::look(watcher).await;
                 match change.map(|text| Self::parse(&path, text)) {
                     None => {}
                     Some(Ok(file)) => file.apply(&service, &metrics),

@@ -35,9 +35,9 @@ pub(crate) async fn run(service: &Service) {
             service.core.schedules.problems().remove(&id);
         }
         for (id, revision) in revisions {
-            running
-                .entry(id)
-                .or_insert_with(|| (revision, tasks.spawn(follow(service.clone(), id, minute.subscribe()))));
+            running.entry(id).or_insert_with(|| {
+                (revision, tasks.spawn(run_schedules_of(service.clone(), id, minute.subscribe())))
+            });
         }
         while tasks.try_join_next().is_some() {}
         loop {
@@ -59,7 +59,7 @@ async fn announce(service: &Service, minute: &watch::Sender<u64>) -> Duration {
     Duration::from_millis(start_ms + MINUTE_MS - now_ms).clamp(PAUSE_MIN, LOOK_EVERY)
 }
 
-async fn follow(service: Service, queue: QueueId, mut minute: watch::Receiver<u64>) {
+async fn run_schedules_of(service: Service, queue: QueueId, mut minute: watch::Receiver<u64>) {
     let mut pause = PAUSE_MIN;
     loop {
         let attempt = {

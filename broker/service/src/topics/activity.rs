@@ -200,7 +200,7 @@ impl Activity {
     }
 
     /// Takes the ledgers' count of expired copies with the time of the latest, and adds its growth to the metrics if it `counts`.
-    pub(super) fn follow_expired(&self, (total, latest_ms): (u64, u64), now_ms: u64, counts: bool) {
+    pub(super) fn count_expired(&self, (total, latest_ms): (u64, u64), now_ms: u64, counts: bool) {
         let is_recent = now_ms.saturating_sub(latest_ms) < EXPIRY_RECENT_MS;
         let known = self.lock().expired.replace(total).unwrap_or(if is_recent { 0 } else { total });
         if counts {

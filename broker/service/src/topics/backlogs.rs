@@ -133,7 +133,7 @@ impl Core {
             all.push(self.usage(subscription, &backlogs));
             let expired = backlogs.removed_from(subscription, RemovalCause::Expired);
             // The counters of all brokers add up, so only one of them counts what every ledger shows.
-            subscription.activity.follow_expired(expired, self.clock().0, leads);
+            subscription.activity.count_expired(expired, self.clock().0, leads);
         }
         let (bounds, space) = self.bounds();
         self.topics.is_pool_full.store(bounds.is_pool_full(space, &all), Ordering::Relaxed);

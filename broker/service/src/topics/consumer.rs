@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::memory::{Account, Charge, PUSH_BYTES_MIN};
-use super::progress::{Held, Progress};
+use super::progress::{Progress, StateGuard};
 use super::{CopySender, Job};
 use crate::Core;
 
@@ -53,7 +53,7 @@ pub(super) struct Lease {
     shard: GroupId,
     deliveries: Vec<DeliveryId>,
     _memory: Option<Charge>,
-    _progress: Option<Held>,
+    _progress: Option<StateGuard>,
 }
 
 impl Consumer {

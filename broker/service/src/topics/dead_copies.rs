@@ -6,7 +6,7 @@ use cmq_engine::catalogue::{CatalogueOperation, DEAD_COPIES_LEASE_MS, QueueEntry
 use cmq_engine::version::{BOUNDED_FLOORS_SINCE, LEDGER_SINCE};
 
 use crate::Core;
-use crate::operator::{BodyPart, MessageQuery, OperatorError, PAGE_MESSAGES_MAX};
+use crate::triage::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX, TriageError};
 use crate::types::ServiceError;
 
 /// Pages of a queue that are searched for a dead copy. A longer queue keeps its mark until every dead copy must have expired.
@@ -55,7 +55,7 @@ impl Core {
         Some(self.clock().0.saturating_sub(queue.dead_copies_marked_ms()?))
     }
 
-    async fn needs_mark(&self, queue: &QueueEntry, age_ms: u64) -> Result<bool, OperatorError> {
+    async fn needs_mark(&self, queue: &QueueEntry, age_ms: u64) -> Result<bool, TriageError> {
         if age_ms - DEAD_COPIES_LEASE_MS >= u64::from(queue.attributes_in_force().retention_seconds) * 1_000 {
             return Ok(false);
         }

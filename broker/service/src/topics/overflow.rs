@@ -16,7 +16,7 @@ use super::{
     Target,
 };
 use crate::Core;
-use crate::operator::{BodyPart, MessageQuery, StoredMessage};
+use crate::triage::{BodyPart, MessageQuery, StoredMessage};
 
 /// Pages for one subscription, after which the others have their turn.
 const PAGES_AT_ONCE: usize = 256;

@@ -14,7 +14,7 @@ use super::copy::{MessageCopy, Source};
 use super::deliver::retryable;
 use super::{Subscription, Target};
 use crate::directory::Directory;
-use crate::operator::{BodyPart, MessageOrder, OperatorError, SeenMessage, Selection, StoredMessage};
+use crate::triage::{BodyPart, MessageOrder, SeenMessage, Selection, StoredMessage, TriageError};
 use crate::types::ServiceError;
 use crate::{Core, Service};
 
@@ -28,7 +28,7 @@ impl Service {
         subscription: &Subscription,
         selection: impl Into<Selection>,
         order: MessageOrder,
-    ) -> Result<MessageList, OperatorError> {
+    ) -> Result<MessageList, TriageError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(MessageList::default()) };
         self.browse_entry(parked, selection, order).await
@@ -42,7 +42,7 @@ impl Service {
         &self,
         subscription: &Subscription,
         selection: impl Into<Selection>,
-    ) -> Result<CopiesDone, OperatorError> {
+    ) -> Result<CopiesDone, TriageError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
         let (page, progress) = self
@@ -61,7 +61,7 @@ impl Service {
         queue: &str,
         only: Option<&Subscription>,
         selection: impl Into<Selection>,
-    ) -> Result<CopiesDone, OperatorError> {
+    ) -> Result<CopiesDone, TriageError> {
         self.catch_up().await?;
         let queue = self.find(queue).await?;
         let is_wanted = |it: &StoredMessage| {
@@ -82,7 +82,7 @@ impl Service {
         &self,
         subscription: &Subscription,
         selection: impl Into<Selection>,
-    ) -> Result<CopiesDone, OperatorError> {
+    ) -> Result<CopiesDone, TriageError> {
         self.catch_up().await?;
         let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
         let (page, mut progress) =
@@ -97,7 +97,7 @@ impl Service {
         only: Option<&Subscription>,
         page: Vec<StoredMessage>,
         mut progress: CopiesDone,
-    ) -> Result<CopiesDone, OperatorError> {
+    ) -> Result<CopiesDone, TriageError> {
         let mut by_origin: BTreeMap<_, (Vec<MessageCopy>, Vec<StoredMessage>)> = BTreeMap::new();
         for message in page {
             let Some((copy, origin)) =
@@ -136,18 +136,18 @@ impl Service {
         original: &SeenMessage,
         head: &[u8],
         body: Bytes,
-    ) -> Result<CopyOrigin, OperatorError> {
+    ) -> Result<CopyOrigin, TriageError> {
         let source = Some(Source::edited(queue.id, original.id, xxh3_64_with_seed(&body, xxh3_64(head))));
-        let (copy, origin) = MessageCopy::from_given_up(head, body).ok_or(OperatorError::CannotGo)?;
+        let (copy, origin) = MessageCopy::from_given_up(head, body).ok_or(TriageError::CannotGo)?;
         let found = self.directory.visible_subscription(&origin.topic, &origin.subscription);
-        let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(OperatorError::CannotGo)?;
+        let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(TriageError::CannotGo)?;
         let copy = self.core.in_current_format(&subscription, copy, original.view.slot.sent_ms);
         if let Some(target) = self.core.target_queue(&subscription).filter(|target| !copy.fits(target)) {
             let (size, limit) = (copy.size(), target.attributes.max_message_bytes);
             return Err(ServiceError::MessageTooLarge { size, limit }.into());
         }
         if self.core.target_obstacle(&subscription, &copy).is_some() {
-            return Err(OperatorError::CannotGo);
+            return Err(TriageError::CannotGo);
         }
         self.return_to_outbox(&subscription, &[MessageCopy { source, ..copy }]).await?;
         Ok(origin)
@@ -199,7 +199,7 @@ impl Core {
         mut selection: Selection,
         body: BodyPart,
         is_wanted: impl Fn(&StoredMessage) -> bool,
-    ) -> Result<(Vec<StoredMessage>, CopiesDone), OperatorError> {
+    ) -> Result<(Vec<StoredMessage>, CopiesDone), TriageError> {
         let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
         progress.sent_before_ms = query
             .sent_before_ms

@@ -60,9 +60,9 @@ struct Pause {
 
 /// Undoes a change of the state when it is dropped.
 #[derive(Debug)]
-pub(super) struct Held(Arc<Progress>, fn(&mut State));
+pub(super) struct StateGuard(Arc<Progress>, fn(&mut State));
 
-impl Drop for Held {
+impl Drop for StateGuard {
     fn drop(&mut self) {
         self.0.change(self.1);
     }
@@ -81,9 +81,9 @@ impl Progress {
         Instant::now() + Duration::from_millis(core.clock().0 - self.started_ms)
     }
 
-    pub(super) fn hold_lease(self: &Arc<Self>) -> Held {
+    pub(super) fn hold_lease(self: &Arc<Self>) -> StateGuard {
         self.change(|state| state.leases += 1);
-        Held(self.clone(), |state| state.leases -= 1)
+        StateGuard(self.clone(), |state| state.leases -= 1)
     }
 
     /// Counts as a pause until the next step of the clock ends it. If that step has brought `until` already, it ends at once.
@@ -92,7 +92,7 @@ impl Progress {
         let step = *steps.borrow_and_update();
         if until.is_none_or(|until| self.now(core) < until) {
             self.change(|state| state.pause = Some(Pause { step, until }));
-            let _held = Held(self.clone(), |state| state.pause = None);
+            let _held = StateGuard(self.clone(), |state| state.pause = None);
             _ = steps.changed().await;
         }
     }

@@ -12,7 +12,7 @@ use super::backlogs::Backlogs;
 use super::bounds::{Intake, percent};
 use super::deliver::queue_missing;
 use super::{BACKLOG_MESSAGES_MAX, FailureCause, Subscription, Target, Topic, TopicError};
-use crate::operator::{MessageOrder, MessageQuery, OperatorError, Selection};
+use crate::triage::{MessageOrder, MessageQuery, Selection, TriageError};
 use crate::types::ServiceError;
 use crate::types::stored;
 use crate::view::declared_by;
@@ -103,7 +103,7 @@ impl Service {
         subscription: &Subscription,
         query: MessageQuery,
         order: MessageOrder,
-    ) -> Result<MessagePage, OperatorError> {
+    ) -> Result<MessagePage, TriageError> {
         self.list_outbox(subscription, query.into(), order).await.map(Into::into)
     }
 
@@ -116,7 +116,7 @@ impl Service {
         subscription: &Subscription,
         selection: Selection,
         order: MessageOrder,
-    ) -> Result<MessageList, OperatorError> {
+    ) -> Result<MessageList, TriageError> {
         self.catch_up().await?;
         let mut page = self.browse_entry(&subscription.entry, selection, order).await?;
         for ListedMessage { message, .. } in &mut page.messages {

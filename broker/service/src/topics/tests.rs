@@ -27,8 +27,8 @@ use super::testing::{bodies, endpoint, message, publish, queue, subscribe, take,
 use super::*;
 use crate::Rules;
 use crate::dispatch;
-use crate::operator::MessageQuery;
 use crate::testing::TestNode;
+use crate::triage::MessageQuery;
 use crate::types::{Outgoing, ServiceError};
 
 const ROOMY: u64 = 1_000;

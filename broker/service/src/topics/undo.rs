@@ -11,8 +11,8 @@ use tokio::time::sleep;
 
 use super::copy::{MessageCopy, Source};
 use super::{MessageKind, Subscription, subscriber_namespace};
-use crate::operator::{BodyPart, MessageQuery, OperatorError, PAGE_MESSAGES_MAX, StoredMessage};
 use crate::replica::TrashUsage;
+use crate::triage::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX, StoredMessage, TriageError};
 use crate::types::ServiceError;
 use crate::{Core, Service};
 
@@ -84,7 +84,7 @@ impl Service {
         &self,
         held: &TrashUsage,
         subscription: &Subscription,
-    ) -> Result<usize, OperatorError> {
+    ) -> Result<usize, TriageError> {
         self.catch_up().await?;
         // Copies in flight were waiting for a retry, and must keep their place in the order.
         let visited = Visited { delayed: false, ..Visited::STORED };

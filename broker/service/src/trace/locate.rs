@@ -17,10 +17,10 @@ use serde::Deserialize;
 use super::AnyId;
 use super::timeline::Timeline;
 use super::view::View;
-use crate::operator::{BodyPart, CALL_LOOKS_MAX, OperatorError, SeenMessage};
 use crate::recording::record::{Kind, delivery_key};
 use crate::recording::{caller, consumers};
 use crate::topics::{Format, Target, take_origin};
+use crate::triage::{BodyPart, CALL_LOOKS_MAX, SeenMessage, TriageError};
 use crate::types::{MessageId, ServiceError, stored};
 use crate::{Service, view};
 
@@ -56,17 +56,17 @@ impl<'a> Search<'a> {
         self.is_partial
     }
 
-    pub(super) async fn run(&mut self, id: AnyId, timeline: &Timeline) -> Result<(), OperatorError> {
+    pub(super) async fn run(&mut self, id: AnyId, timeline: &Timeline) -> Result<(), TriageError> {
         match self.find_all(id, timeline).await {
             // The events are worth showing while the brokers that store the bodies are away.
-            Err(OperatorError::Service(ServiceError::Busy(_))) => self.is_partial = true,
+            Err(TriageError::Service(ServiceError::Busy(_))) => self.is_partial = true,
             other => other?,
         }
         Ok(())
     }
 
     /// The id of the message that holds up the only one that was found, in a FIFO queue.
-    pub(super) async fn blocker(&self) -> Result<Option<String>, OperatorError> {
+    pub(super) async fn blocker(&self) -> Result<Option<String>, TriageError> {
         let [SeenMessage { reference, view: found, .. }] = &self.found[..] else { return Ok(None) };
         let (shard, queue) = (reference.shard, found.id.queue.queue);
         let is_fifo = self.view.entry(queue).is_some_and(|it| it.attributes.kind != QueueKind::Standard);
@@ -83,7 +83,7 @@ impl<'a> Search<'a> {
         Ok(blocker.map(|it| self.view.uuids.of(MessageId::of(shard, it.slot.body))))
     }
 
-    async fn find_all(&mut self, id: AnyId, timeline: &Timeline) -> Result<(), OperatorError> {
+    async fn find_all(&mut self, id: AnyId, timeline: &Timeline) -> Result<(), TriageError> {
         for (copy, queue) in timeline.messages.iter().filter(|(it, _)| Some(MessageId(**it)) != id.message) {
             self.find(MessageId(*copy), self.view.chain(*queue).collect()).await?;
         }
@@ -171,7 +171,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns whether the message was found, or is finished.
-    async fn find(&mut self, id: MessageId, queues: BTreeSet<QueueId>) -> Result<bool, OperatorError> {
+    async fn find(&mut self, id: MessageId, queues: BTreeSet<QueueId>) -> Result<bool, TriageError> {
         let (shard, body) = id.place();
         let mut has_body = false;
         // The message may move to a queue that the first round has passed.
@@ -202,7 +202,7 @@ impl<'a> Search<'a> {
         Ok(false)
     }
 
-    async fn find_copies(&mut self, publish: u64, only_fifo: bool) -> Result<(), OperatorError> {
+    async fn find_copies(&mut self, publish: u64, only_fifo: bool) -> Result<(), TriageError> {
         let hidden = self.view.ids().filter(|id| {
             let outbox = self.view.entry(*id).and_then(|it| self.view.entry(it.parks_for().unwrap_or(it.id)));
             outbox.is_some_and(|it| it.role.topic().is_some() && (!only_fifo || self.is_of_fifo_topic(it.id)))
@@ -269,7 +269,7 @@ impl<'a> Search<'a> {
         &mut self,
         walk: &mut Option<Walk>,
         found_max: usize,
-    ) -> Result<Option<Stretch>, OperatorError> {
+    ) -> Result<Option<Stretch>, TriageError> {
         let Some(current) = walk.take() else { return Ok(None) };
         self.is_partial =
             self.looks >= LOOKS_MAX || self.read_bytes >= READ_BYTES_MAX || self.found.len() >= LOCATIONS_MAX;
@@ -287,7 +287,7 @@ impl<'a> Search<'a> {
 pub(super) async fn in_flight(
     service: &Service,
     queue: QueueId,
-) -> Result<HashMap<u64, MessageId>, OperatorError> {
+) -> Result<HashMap<u64, MessageId>, TriageError> {
     let (mut found, shards) = (HashMap::new(), usize::from(service.shards()));
     for shard in (1..=shards as u16).map(GroupId) {
         let walk = walk(shard, queue, Visited { ready: false, delayed: false, ..Visited::STORED });

@@ -59,7 +59,7 @@ impl Timeline {
         });
         records.extend(ends(of_queues, EVENTS_MAX, EVENTS_MAX).0);
         records.sort_unstable_by_key(order);
-        let messages = follow(&mut records);
+        let messages = keep_related(&mut records);
         let (records, displaced) = ends(records.into_iter(), EVENTS_MAX / 2, EVENTS_MAX / 2);
         let places = records.iter().flat_map(|it| it.to.or(it.source()).into_iter().chain([it.place]));
         Self {
@@ -129,7 +129,7 @@ fn ends<'a>(records: impl Iterator<Item = Record<'a>>, first: usize, last: usize
 }
 
 /// Keeps the events of a whole queue that met one of the messages there, and returns the last queue of each message.
-fn follow(records: &mut Vec<Record<'_>>) -> BTreeMap<u64, QueueId> {
+fn keep_related(records: &mut Vec<Record<'_>>) -> BTreeMap<u64, QueueId> {
     let mut latest: BTreeMap<u64, (QueueId, Kind)> = BTreeMap::new();
     let shard = |message| MessageId(message).place().0;
     records.retain(|record| {

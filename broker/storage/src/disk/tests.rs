@@ -139,7 +139,7 @@ fn a_mover_that_never_rests_lets_a_waiting_rewrite_in() {
             let _moving = store.moving();
             had_turn.store(1, Ordering::Relaxed);
         });
-        while store.inner.next_to_move.try_lock().is_ok() {
+        while store.inner.next_to_move.try_lock().is_some() {
             assert!(started.elapsed() < Duration::from_secs(20), "nobody is next");
             std::thread::sleep(Duration::from_millis(1));
         }

@@ -38,11 +38,11 @@ pub(in super::super) enum Merge {
 
 /// Handle of the thread. Dropping it waits for the step that runs.
 pub(super) struct Compactor {
-    shared: Arc<Shared>,
+    shared: Arc<CompactorState>,
     thread: Option<(Sender<Tree>, JoinHandle<()>)>,
 }
 
-struct Shared {
+struct CompactorState {
     trees: [Keyspace; 3],
     /// For each tree, the right to replace its tables.
     turns: [Mutex<()>; 3],
@@ -51,7 +51,7 @@ struct Shared {
     is_over: AtomicBool,
 }
 
-impl Shared {
+impl CompactorState {
     fn step(&self, tree: Tree, spare_bytes: u64) -> Result<Merge, StoreError> {
         let Some(_turn) = self.turns[tree as usize].try_lock() else { return Ok(Merge::Busy) };
         let keyspace = &self.trees[tree as usize];
@@ -100,7 +100,7 @@ fn next_merge_bytes(keyspace: &Keyspace) -> Option<u64> {
 
 impl Compactor {
     pub(super) fn start(trees: [Keyspace; 3]) -> Result<Self, StoreError> {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(CompactorState {
             trees,
             turns: Default::default(),
             active: 0.into(),

@@ -6,8 +6,8 @@ use cmq_admin::topics::{FilterType, Format, MessageList, Target};
 use cmq_admin::triage::Sample;
 use cmq_admin::{Attribute, Body, Message, PublishRequest};
 use cmq_service::Service;
-use cmq_service::operator::{BodyPart, MessageOrder, MessageQuery, OperatorError, Selection};
 use cmq_service::topics::{Subscription, Topic};
+use cmq_service::triage::{BodyPart, MessageOrder, MessageQuery, Selection, TriageError};
 use cmq_service::types::ServiceError;
 use serde::Deserialize;
 
@@ -68,7 +68,7 @@ async fn find(
                 )));
             }
             Ok(None)
-            | Err(OperatorError::Service(ServiceError::QueueMissing(_) | ServiceError::AccessDenied(_))) => {}
+            | Err(TriageError::Service(ServiceError::QueueMissing(_) | ServiceError::AccessDenied(_))) => {}
             Err(error) => return Err(error.into()),
         }
     }

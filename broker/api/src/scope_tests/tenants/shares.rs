@@ -48,7 +48,8 @@ async fn completing_grows_a_backlog_to_twice_the_quota_and_always_drains_it() {
     site.limit("[{namespace: '*', backlog: 100}]");
     for (handle, bytes, is_admitted) in cases {
         site.service.refresh_quota_usage().await;
-        let sent = site.service.follow("prod__dead", &handle, Outgoing::text("x".repeat(bytes))).await;
+        let sent =
+            site.service.complete_and_send("prod__dead", &handle, Outgoing::text("x".repeat(bytes))).await;
         assert_eq!(sent.is_ok(), is_admitted, "{bytes}: {sent:?}");
     }
 }
@@ -108,5 +109,5 @@ async fn completing_has_no_cap_until_the_upgrade_is_finished() {
     site.limit("[{namespace: '*', backlog: 1}]");
     site.service.refresh_quota_usage().await;
     assert_refused(site.send("prod", "jobs", "m").await, "backlog quota");
-    site.service.follow("dead", &handle, Outgoing::text("larger")).await.unwrap();
+    site.service.complete_and_send("dead", &handle, Outgoing::text("larger")).await.unwrap();
 }

@@ -175,7 +175,7 @@ async fn delete(
     terminal.confirm(format!(
         "This deletes the queue {queue} on {broker}, with {} ({in_flight} in flight). {}",
         count(messages, "message"),
-        trash::prospect(client, messages, erases).await?
+        trash::undo_notice(client, messages, erases).await?
     ))?;
     // Without `force`, the broker keeps messages that came while the question said that there are none.
     let path = Path::new(["queues", queue]).with("force", messages > 0);

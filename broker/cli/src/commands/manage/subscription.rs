@@ -146,7 +146,7 @@ impl Named {
             client.broker().await?.name,
             row.backlog,
             count(*parked, "parked message"),
-            trash::prospect(&client, row.backlog + parked, erases).await?
+            trash::undo_notice(&client, row.backlog + parked, erases).await?
         ))?;
         // Without `force`, the broker keeps messages that came while the question said that there are none.
         let path = Path::new(["topics", existing.topic(), "subscriptions", &row.name]);

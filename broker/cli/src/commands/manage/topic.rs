@@ -63,7 +63,7 @@ async fn delete(target: &Target, mut name: String, erases: bool, terminal: &Term
         client.broker().await?.name,
         count(all.len() as u64, "subscription"),
         count(messages, "undelivered message"),
-        trash::prospect(&client, messages, erases).await?,
+        trash::undo_notice(&client, messages, erases).await?,
     ))?;
     let deleted: Deleted = client.call(Method::DELETE, &path.with("force", !all.is_empty())).await?;
     if erases {

@@ -63,7 +63,7 @@ fn a_message_that_is_purged_before_its_read_is_no_corruption() {
         bench.world.monotonic_ms += 100;
         bench.settle(Vec::new());
     }
-    assert!(!bench.disk.deleted.lock().unwrap().is_empty());
+    assert!(!bench.disk.deleted.lock().is_empty());
     read.run(&*bench.disk);
     assert_eq!(end(&mut bench, read).unwrap(), [Reply::Received(Vec::new())]);
 }

@@ -6,12 +6,12 @@ const SHARD: GroupId = GroupId(1);
 
 fn call(caller: u64) -> Call<u64> {
     let work = Work::Shard(Command::Expire, vec![vec![0; 100].into()]);
-    Call { caller: Caller::Client(caller), group: SHARD, work, until_ms: 3_000 }
+    Call { caller: ReplyTo::Client(caller), group: SHARD, work, until_ms: 3_000 }
 }
 
 fn callers(calls: Vec<Call<u64>>) -> Vec<u64> {
     let of = |call: Call<u64>| match call.caller {
-        Caller::Client(token) => token,
+        ReplyTo::Client(token) => token,
         other => panic!("{other:?}"),
     };
     calls.into_iter().map(of).collect()

@@ -9,7 +9,7 @@ const NOISY: QueueId = QueueId(1);
 const QUIET: QueueId = QueueId(2);
 
 fn client(command: Command, bodies: Vec<Bytes>, message_bytes: usize) -> Operation<u64> {
-    Operation::new(Caller::Client(0), command, bodies, message_bytes)
+    Operation::new(ReplyTo::Client(0), command, bodies, message_bytes)
 }
 
 fn send(queue: QueueId, bytes: usize) -> Operation<u64> {
@@ -189,7 +189,7 @@ fn changes_of_the_catalogue_are_bounded() {
     let fill = |pending: &mut Pending<u64>| {
         while pending.has_room_for_change() {
             let delete = CatalogueCommand::Delete { name: "orders".into(), unbinds: false };
-            pending.push_catalogue(Caller::Client(0), delete);
+            pending.push_catalogue(ReplyTo::Client(0), delete);
         }
     };
     fill(&mut pending);
@@ -209,7 +209,7 @@ fn large_labels_of_queues_make_small_entries() {
         labels: vec![("a".into(), Some("x".repeat(bytes - 2).into()))],
     };
     while pending.has_room_for_change() {
-        pending.push_catalogue(Caller::Client(0), change(ENTRY_BYTES_MAX / 2));
+        pending.push_catalogue(ReplyTo::Client(0), change(ENTRY_BYTES_MAX / 2));
     }
     let count = pending.catalogue.len();
     assert_eq!(count, 2 * WAITING_BYTES_MAX / ENTRY_BYTES_MAX);
@@ -217,7 +217,7 @@ fn large_labels_of_queues_make_small_entries() {
     assert!(pending.has_room_for_change(), "room comes back");
     assert_eq!(pending.drain().len(), count - 2);
     // One that is larger than an entry should be has one of its own.
-    pending.push_catalogue(Caller::Client(0), change(2 * ENTRY_BYTES_MAX));
+    pending.push_catalogue(ReplyTo::Client(0), change(2 * ENTRY_BYTES_MAX));
     assert_eq!(pending.take_catalogue().len(), 1);
     assert_eq!((pending.take_catalogue().len(), pending.label_bytes), (0, 0));
 }

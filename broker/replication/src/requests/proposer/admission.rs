@@ -8,7 +8,7 @@ use super::Proposer;
 use crate::consensus::RaftNode;
 use crate::membership::topology::Topology;
 use crate::requests::forwarder::{CALL_WITHIN_MS, PeerCall, Rejection, Work};
-use crate::requests::pending::{Caller, Operation};
+use crate::requests::pending::{Operation, ReplyTo};
 use crate::requests::receives::Receives;
 use crate::requests::waiters::Waiter;
 use crate::{GroupId, NodeId, Token};
@@ -85,11 +85,11 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Queues a request for an entry, with its deadline and its estimated cost.
-    pub(crate) fn admit(&mut self, caller: Caller<T>, work: Work, came_ms: u64, receives: &Receives<T>) {
+    pub(crate) fn admit(&mut self, caller: ReplyTo<T>, work: Work, came_ms: u64, receives: &Receives<T>) {
         let wait_ms = match caller {
-            Caller::Elsewhere(_) if work.is_receive() => Some(RECEIVE_WAIT_MS),
-            Caller::Elsewhere(_) if work.is_send() => Some(SEND_WAIT_MS),
-            Caller::Client(_) if work.is_send() => Some(CALL_WITHIN_MS),
+            ReplyTo::Elsewhere(_) if work.is_receive() => Some(RECEIVE_WAIT_MS),
+            ReplyTo::Elsewhere(_) if work.is_send() => Some(SEND_WAIT_MS),
+            ReplyTo::Client(_) if work.is_send() => Some(CALL_WITHIN_MS),
             _ => None,
         };
         match work {
@@ -114,6 +114,6 @@ impl<T: Token> Proposer<T> {
     /// Queues a local receive. It has passed the limits already, on arrival or as a waiter.
     pub(crate) fn admit_receive(&mut self, waiter: Waiter<T>, command: Command, receives: &Receives<T>) {
         let message_bytes = receives.message_bytes(waiter.queue);
-        self.pending.push(Operation::new(Caller::Receive(waiter), command, Vec::new(), message_bytes));
+        self.pending.push(Operation::new(ReplyTo::Receive(waiter), command, Vec::new(), message_bytes));
     }
 }

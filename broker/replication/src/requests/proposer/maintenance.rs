@@ -12,7 +12,7 @@ use crate::Token;
 use crate::driver::Config;
 use crate::membership::topology::Topology;
 use crate::membership::upgrade::Upgrade;
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 
 /// Milliseconds between two proposals of [`Command::Expire`]: the resolution of delays when nobody receives.
 const EXPIRE_INTERVAL_MS: u64 = 50;
@@ -39,7 +39,7 @@ impl<T: Token> Proposer<T> {
         now_ms: u64,
     ) {
         let proposed = &mut self.tenure.maintenance;
-        let mut propose = |command| self.pending.push_catalogue(Caller::Own, command);
+        let mut propose = |command| self.pending.push_catalogue(ReplyTo::Own, command);
 
         let version =
             if catalogue.is_founded() { upgrade.due(now_ms) } else { upgrade.first_version(now_ms) };
@@ -73,7 +73,7 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Brings a shard to the engine version and the revision of the catalogue.
-    pub(crate) fn follow_catalogue(&mut self, shard: &Shard, catalogue: &Catalogue) {
+    pub(crate) fn propose_catalogue(&mut self, shard: &Shard, catalogue: &Catalogue) {
         let (proposed, version) = (&mut self.tenure.maintenance, catalogue.engine());
         if version.number > shard.engine().number.max(proposed.engine) {
             proposed.engine = version.number;

@@ -12,7 +12,7 @@ use crate::log::entry::{self, Commands};
 use crate::log::id::LogId;
 use crate::membership::topology::Topology;
 use crate::requests::forwarder::{CALL_WITHIN_MS, Call, Work};
-use crate::requests::pending::Caller;
+use crate::requests::pending::ReplyTo;
 use crate::{Fatal, GroupId, Reply, Token};
 
 /// What the log has decided about a proposal.
@@ -42,7 +42,7 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Takes the callers of all proposals, after a snapshot has replaced the log that would have decided them.
-    pub(crate) fn abandon_proposals(&mut self) -> Vec<Caller<T>> {
+    pub(crate) fn abandon_proposals(&mut self) -> Vec<ReplyTo<T>> {
         self.proposals.drain(..).flat_map(|proposal| proposal.callers).collect()
     }
 
@@ -53,14 +53,14 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Takes the local callers of overdue proposals after the index `decided`. Their outcome is unknown.
-    pub(crate) fn time_out_proposals(&mut self, decided: u64, now_ms: u64) -> Vec<Caller<T>> {
+    pub(crate) fn time_out_proposals(&mut self, decided: u64, now_ms: u64) -> Vec<ReplyTo<T>> {
         self.proposals
             .iter_mut()
             .filter(|proposal| proposal.deadline_ms() <= now_ms && proposal.id.index > decided)
             .flat_map(|proposal| &mut proposal.callers)
-            .filter(|caller| matches!(caller, Caller::Client(_) | Caller::Receive(_)))
+            .filter(|caller| matches!(caller, ReplyTo::Client(_) | ReplyTo::Receive(_)))
             .filter(|caller| caller.speculates_until_ms().is_none_or(|until_ms| until_ms <= now_ms))
-            .map(|caller| mem::replace(caller, Caller::Gone))
+            .map(|caller| mem::replace(caller, ReplyTo::Gone))
             .collect()
     }
 
@@ -70,7 +70,7 @@ impl<T: Token> Proposer<T> {
         raft: &RaftNode,
         topology: &Topology,
         now_ms: u64,
-    ) -> Vec<(Caller<T>, Reply)> {
+    ) -> Vec<(ReplyTo<T>, Reply)> {
         let mut refused = Vec::new();
         // Sends that wait only for the local disk get into the next entry.
         if self.send_capacity(raft, topology) == 0 && raft.committed() != raft.last_index() {
@@ -85,7 +85,7 @@ impl<T: Token> Proposer<T> {
         if tenure.stalled_ms.take_if(|since_ms| *since_ms + CALL_WITHIN_MS <= now_ms).is_some() {
             for (caller, _) in self.pending.drain() {
                 match caller {
-                    Caller::Own => tenure.maintenance = Maintenance::default(),
+                    ReplyTo::Own => tenure.maintenance = Maintenance::default(),
                     caller => refused.push((caller, Reply::NoLeader)),
                 }
             }

@@ -134,7 +134,7 @@ async fn a_queue_gets_its_own_retention_back_when_its_dead_copies_have_gone() {
         service.retentions_of(&[service.find("dead").await.unwrap()]).await.unwrap()[0] / 86_400
     };
     assert_eq!(days_after_a_day().await, 28);
-    service.redrive_dead_copies("dead", None, crate::operator::MessageQuery::all(10)).await.unwrap();
+    service.redrive_dead_copies("dead", None, crate::triage::MessageQuery::all(10)).await.unwrap();
     assert_eq!(service.describe_queue("dead").await.unwrap().counts.active, 3);
     assert_eq!(days_after_a_day().await, 4);
 }

@@ -1,7 +1,7 @@
 //! Copies that are given up, and their way back.
 
 use super::*;
-use crate::operator::{BodyPart, MessageName, MessageOrder};
+use crate::triage::{BodyPart, MessageName, MessageOrder};
 
 pub(super) fn everything() -> MessageQuery {
     MessageQuery { body: BodyPart::Prefix(10), ..MessageQuery::all(100) }

@@ -5,7 +5,7 @@ use cmq_engine::head::{Attribute, AttributeValue};
 
 use super::parking::everything;
 use super::*;
-use crate::operator::{BodyPart, MessageName, StoredMessage};
+use crate::triage::{BodyPart, MessageName, StoredMessage};
 
 /// Subscribes the queue `q`, which gives up bodies of more than 1 KiB.
 async fn subscribe_small_queue(service: &Service, topic: &str, edit: impl FnOnce(&mut SubscriptionSettings)) {

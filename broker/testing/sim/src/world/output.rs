@@ -1,6 +1,6 @@
 //! What a turn wants done is done: rows to the disk, messages to peers, answers to clients.
 
-use cmq_replication::transfer::{BodyRows, Page, Transfer};
+use cmq_replication::bodies::fetch::{BodyFetch, BodyRows, Page};
 use cmq_replication::{GroupId, Input, NodeId, Output, PeerBody, PeerMessage, Reply};
 use cmq_storage::{Batch, Write};
 use raft::eraftpb::MessageType;
@@ -141,8 +141,8 @@ impl World {
         }
         if let PeerBody::Transfer(transfer) = &message.body {
             match &**transfer {
-                Transfer::Rows(rows) => self.note_lent(machine(to), message.group, rows),
-                Transfer::Page(Page { next: None, .. }) => self.tally.sight(Sight::Filled),
+                BodyFetch::Rows(rows) => self.note_lent(machine(to), message.group, rows),
+                BodyFetch::Page(Page { next: None, .. }) => self.tally.sight(Sight::Filled),
                 _ => {}
             }
         }
@@ -201,8 +201,10 @@ fn gist(body: &PeerBody) -> String {
         PeerBody::SnapshotPage(page) => format!("page {} of {:?}", page.number, page.id),
         PeerBody::Call(call) => format!("call {} for term {}", call.number, call.term),
         PeerBody::Transfer(transfer) => match &**transfer {
-            Transfer::Rows(rows) => format!("bodies {:?}", Vec::from_iter(rows.iter().map(|(body, _)| body))),
-            Transfer::Page(Page { range, rows, next, deleted_to }) => {
+            BodyFetch::Rows(rows) => {
+                format!("bodies {:?}", Vec::from_iter(rows.iter().map(|(body, _)| body)))
+            }
+            BodyFetch::Page(Page { range, rows, next, deleted_to }) => {
                 format!("{} bodies of {range:?}, next {next:?}, deleted to {deleted_to}", rows.len())
             }
             other => format!("{other:?}"),

@@ -17,12 +17,12 @@ use cmq_engine::command::StaleHandle;
 use cmq_engine::ledger::RemovalCause;
 use cmq_service::Service;
 use cmq_service::declare::{Leaving, Takeover, WantedQueue};
-use cmq_service::operator::MessageQuery;
 use cmq_service::topics::faults::{self, Fault};
 use cmq_service::topics::{
     BACKLOG_RETENTION, Dialect, LEASE, Subscription, SubscriptionKey, SubscriptionSettings, Target,
     TopicError, TopicSettings, testing, with_backlog_policy,
 };
+use cmq_service::triage::MessageQuery;
 use cmq_sim::finding::{Finding, Verdict};
 use futures_util::future::join_all;
 use serde_json::json;

@@ -7,12 +7,12 @@ use std::time::Duration;
 use cmq_engine::catalogue::Labels;
 use cmq_engine::version::RELAYS_SINCE;
 use cmq_service::Service;
-use cmq_service::operator::MessageQuery;
 use cmq_service::topics::faults::{self, Fault};
 use cmq_service::topics::{
     DeduplicationScope, LEASE, Subscription, SubscriptionKey, SubscriptionSettings, Target, TopicError,
     TopicSettings, testing,
 };
+use cmq_service::triage::MessageQuery;
 use cmq_sim::finding::{Finding, Verdict};
 use fastrand::Rng;
 use tokio::runtime::Builder;

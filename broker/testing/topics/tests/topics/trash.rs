@@ -14,10 +14,10 @@ use cmq_engine::command::StaleHandle;
 use cmq_engine::faults::LossFault;
 use cmq_engine::head::MessageHead;
 use cmq_engine::ledger::RemovalCause;
-use cmq_service::operator::MessageQuery;
 use cmq_service::topics::{
     Dialect, Format, LEASE, Publication, SubscriptionKey, SubscriptionSettings, Target, TopicError, testing,
 };
+use cmq_service::triage::MessageQuery;
 use cmq_service::types::{MessageId, Outgoing, ReceivedMessage, ServiceError};
 use cmq_sim::finding::{Finding, Verdict};
 use tokio::time::sleep;

@@ -6,8 +6,8 @@ use std::task::Poll;
 
 use cmq_admin::triage::Replaced;
 use cmq_replication::driver::Config;
-use cmq_service::operator::{MessageName, OperatorError, ReplaceError};
 use cmq_service::topics::testing::bodies;
+use cmq_service::triage::{MessageName, ReplaceError, TriageError};
 use cmq_service::types::{IfInUse, MessageId};
 use futures_util::future::maybe_done;
 
@@ -60,7 +60,7 @@ async fn a_consumer_keeps_an_original_that_it_receives_during_the_edit() {
         editing.as_mut().await;
         match editing.take_output().unwrap() {
             Err(error) => {
-                assert!(matches!(error, ReplaceError::Operator(OperatorError::CannotGo)), "{error}")
+                assert!(matches!(error, ReplaceError::Operator(TriageError::CannotGo)), "{error}")
             }
             Ok(replaced) if original["id"] != received => assert_eq!(replaced.warning, None),
             Ok(replaced) => {

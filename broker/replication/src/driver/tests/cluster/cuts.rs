@@ -2,7 +2,7 @@
 
 use super::placement::RECEIVE;
 use super::*;
-use crate::bodies::transfer::Transfer;
+use crate::bodies::fetch::BodyFetch;
 
 impl Cluster {
     pub(super) fn cut(&mut self, one: NodeId, other: NodeId) {
@@ -117,7 +117,7 @@ fn a_witness_that_gets_no_bodies_leaves_receives_to_others_for_a_while() {
     cluster.ask_at(5, RECEIVE);
     cluster.pass(3_500);
     assert!(cluster.node(5).driver.is_held_up());
-    let late = PeerBody::Transfer(Box::new(Transfer::Rows(Vec::new())));
+    let late = PeerBody::Transfer(Box::new(BodyFetch::Rows(Vec::new())));
     cluster.settle(5, Some(Input::Peer(1, PeerMessage { group: SHARD, body: late })));
     assert!(cluster.all_serve(), "bodies come again");
 }

@@ -7,9 +7,9 @@ use cmq_engine::limits::tenant_share;
 
 use super::*;
 use crate::envelope::attributes_json;
-use crate::operator::MessageOrder;
 use crate::quotas::Policy;
 use crate::topics::tests::parking::everything;
+use crate::triage::MessageOrder;
 
 const MIB: usize = 1 << 20;
 

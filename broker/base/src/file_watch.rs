@@ -1,4 +1,4 @@
-//! Files whose changes are followed: a look every second at what tells a change cheaply, and the whole content when it
+//! Files that are watched for changes: a look every second at what tells a change cheaply, and the whole content when it
 //! does. A change counts when two looks in a row found the same, so that a half-written file is not taken.
 //!
 //! Looking needs no watch that a rename, a swapped link, a remount or a network file system would break.
@@ -12,11 +12,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
 
+// Its released name.
+pub use FileWatcher as Follower;
+
 /// Time between two looks.
 pub const PERIOD: Duration = Duration::from_secs(1);
 
 /// Follows what some files hold.
-pub struct Follower<C, E> {
+pub struct FileWatcher<C, E> {
     files: Box<dyn Fn() -> io::Result<Vec<PathBuf>> + Send>,
     read: Box<dyn Fn() -> Result<C, E> + Send>,
     fingerprint: fn(&C) -> u128,
@@ -28,7 +31,7 @@ pub struct Follower<C, E> {
     candidate: Option<u128>,
 }
 
-impl<C, E: ToString> Follower<C, E> {
+impl<C, E: ToString> FileWatcher<C, E> {
     /// Follows what `read` reads from `files`, beginning with content of the fingerprint `taken`.
     pub fn new(
         taken: u128,
@@ -123,13 +126,13 @@ pub async fn pause(stop: &watch::Receiver<bool>) -> bool {
     tokio::time::timeout(PERIOD, stop.wait_for(|stop| *stop)).await.is_err()
 }
 
-/// [`Follower::look`] where it may wait for the disk.
+/// [`FileWatcher::look`] where it may wait for the disk.
 pub async fn look<C: Send + 'static, E: ToString + Send + 'static>(
-    mut follower: Follower<C, E>,
-) -> (Follower<C, E>, Option<Result<C, E>>) {
+    mut watcher: FileWatcher<C, E>,
+) -> (FileWatcher<C, E>, Option<Result<C, E>>) {
     let looking = tokio::task::spawn_blocking(move || {
-        let change = follower.look();
-        (follower, change)
+        let change = watcher.look();
+        (watcher, change)
     });
     looking.await.expect("looking at files does not panic, and the runtime waits for it")
 }
@@ -143,10 +146,10 @@ mod tests {
 
     use super::*;
 
-    fn follower(path: &Path) -> Follower<String, io::Error> {
+    fn watcher(path: &Path) -> FileWatcher<String, io::Error> {
         let (files, text) = (path.to_owned(), path.to_owned());
         let fingerprint = |text: &String| xxhash_rust::xxh3::xxh3_128(text.as_bytes());
-        Follower::new(
+        FileWatcher::new(
             fingerprint(&"one".to_owned()),
             move || Ok(vec![files.clone()]),
             move || std::fs::read_to_string(&text),
@@ -154,8 +157,8 @@ mod tests {
         )
     }
 
-    fn found(follower: &mut Follower<String, io::Error>) -> Option<String> {
-        follower.look().map(|content| content.unwrap_or_else(|error| error.kind().to_string()))
+    fn found(watcher: &mut FileWatcher<String, io::Error>) -> Option<String> {
+        watcher.look().map(|content| content.unwrap_or_else(|error| error.kind().to_string()))
     }
 
     #[test]
@@ -163,16 +166,16 @@ mod tests {
         let dir = TempDir::new().unwrap();
         let path = dir.path().join("file");
         std::fs::write(&path, "one").unwrap();
-        let mut follower = follower(&path);
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, None, None]);
+        let mut watcher = watcher(&path);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, None, None]);
 
         std::fs::write(&path, "two").unwrap();
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("two".into()), None]);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, Some("two".into()), None]);
 
         std::fs::remove_file(&path).unwrap();
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("entity not found".into()), None]);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, Some("entity not found".into()), None]);
         std::fs::write(&path, "two").unwrap();
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("two".into()), None]);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, Some("two".into()), None]);
     }
 
     #[test]
@@ -180,16 +183,16 @@ mod tests {
         let dir = TempDir::new().unwrap();
         let path = dir.path().join("file");
         std::fs::write(&path, "one").unwrap();
-        let mut follower = follower(&path);
+        let mut watcher = watcher(&path);
         for part in ["t", "tw", "two", "two,", "two, th"] {
             std::fs::write(&path, part).unwrap();
-            assert_eq!(found(&mut follower), None, "{part}");
+            assert_eq!(found(&mut watcher), None, "{part}");
         }
         // Back to what it was: no change at all.
         std::fs::write(&path, "one").unwrap();
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, None, None]);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, None, None]);
         std::fs::write(&path, "six").unwrap();
-        assert_eq!([(); 2].map(|()| found(&mut follower)), [None, Some("six".into())]);
+        assert_eq!([(); 2].map(|()| found(&mut watcher)), [None, Some("six".into())]);
     }
 
     #[test]
@@ -199,18 +202,18 @@ mod tests {
             true => Err(io::Error::from(io::ErrorKind::TimedOut)),
             false => Ok("two".to_owned()),
         };
-        let mut follower = Follower::new(0, || Ok(Vec::new()), read, |text: &String| text.len() as u128);
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("timed out".into()), None]);
+        let mut watcher = FileWatcher::new(0, || Ok(Vec::new()), read, |text: &String| text.len() as u128);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, Some("timed out".into()), None]);
         FAILS.store(false, Ordering::Relaxed);
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, Some("two".into()), None]);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, Some("two".into()), None]);
     }
 
     #[test]
     fn a_pipe_is_not_read_again() {
         let (reader, _writer) = io::pipe().unwrap();
         let path = PathBuf::from(format!("/dev/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&reader)));
-        let mut follower = Follower::new(1, move || Ok(vec![path.clone()]), || Ok(String::new()), |_| 0);
-        assert_eq!([(); 3].map(|()| found(&mut follower)), [None, None, None]);
+        let mut watcher = FileWatcher::new(1, move || Ok(vec![path.clone()]), || Ok(String::new()), |_| 0);
+        assert_eq!([(); 3].map(|()| found(&mut watcher)), [None, None, None]);
     }
 
     #[test]
@@ -218,10 +221,10 @@ mod tests {
         let dir = TempDir::new().unwrap();
         let path = dir.path().join("file");
         std::fs::write(&path, "one").unwrap();
-        let mut follower = follower(&path);
+        let mut watcher = watcher(&path);
         for _ in 0..3 {
             std::fs::write(&path, "one").unwrap();
-            assert_eq!(found(&mut follower), None);
+            assert_eq!(found(&mut watcher), None);
         }
     }
 }

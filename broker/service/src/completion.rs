@@ -9,16 +9,19 @@ use cmq_replication::{Reply, Request};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::messages::{deleted, stale_handle};
-use super::operator::MessageQuery;
 use super::reference::{Cursor, MessageRef};
 use super::send::{check, home, parts};
 use super::trail::Object;
+use super::triage::MessageQuery;
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
 
+// Its released name.
+pub use CompletionError as FollowError;
+
 /// Why a message was not finished, and the next one not sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FollowError {
+pub enum CompletionError {
     /// The handle does not finish its message.
     #[error(transparent)]
     Handle(ServiceError),
@@ -44,10 +47,15 @@ impl Service {
     /// # Errors
     /// As for a send, and when the handle is no longer valid, or both messages cannot be on one shard. Nothing was done then,
     /// unless the error says that nobody knows.
-    pub async fn follow(&self, queue: &str, handle: &str, next: Outgoing) -> Result<MessageId, FollowError> {
+    pub async fn complete_and_send(
+        &self,
+        queue: &str,
+        handle: &str,
+        next: Outgoing,
+    ) -> Result<MessageId, CompletionError> {
         let entry = self.find_for_send(queue).await?;
         check(&entry, &next)?;
-        let invalid = || FollowError::Handle(ServiceError::HandleInvalid);
+        let invalid = || CompletionError::Handle(ServiceError::HandleInvalid);
         let (shard, finished) = self.core.handles()?.decode(handle).ok_or_else(invalid)?;
         let mut source = self.directory.find_id(finished.queue.queue);
         if source.is_none() {
@@ -67,7 +75,7 @@ impl Service {
         }
         if home(&entry, &next).is_some_and(|home| home != shard) {
             let is_fifo = entry.attributes.kind != QueueKind::Standard;
-            return Err(FollowError::OtherShard { queue: queue.to_owned(), is_fifo });
+            return Err(CompletionError::OtherShard { queue: queue.to_owned(), is_fifo });
         }
         let content = content_hash(&next);
         let notes = self
@@ -100,11 +108,22 @@ impl Service {
                 let refused = verdicts.into_iter().find_map(|verdict| deleted(verdict).err());
                 let refused = refused.unwrap_or(ServiceError::HandleInvalid);
                 settled(Err(refused.clone()));
-                Err(FollowError::Handle(refused))
+                Err(CompletionError::Handle(refused))
             }
             Reply::Refused(refusal) => Err(self.core.refused(&self.directory, refusal, &entry).await.into()),
             other => Err(failure(other).into()),
         }
+    }
+
+    /// The released name of [`Service::complete_and_send`].
+    #[deprecated(since = "0.5.0", note = "use `complete_and_send`")]
+    pub async fn follow(
+        &self,
+        queue: &str,
+        handle: &str,
+        next: Outgoing,
+    ) -> Result<MessageId, CompletionError> {
+        self.complete_and_send(queue, handle, next).await
     }
 
     /// The backlog that finishing a message frees. None: it is not found, or is kept for a rewind.

@@ -11,7 +11,7 @@ use cmq_replication::browse::{Filter, STEP_LOOKS_MAX, Walk};
 use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
 
-use super::{OperatorError, SeenMessage, StoredMessage, TOO_MANY_HOLES};
+use super::{SeenMessage, StoredMessage, TOO_MANY_HOLES, TriageError};
 use crate::types::ServiceError;
 use crate::{Core, failure};
 
@@ -27,7 +27,7 @@ pub(super) enum IfInFlight {
 
 impl Core {
     /// Deletes the sources of moves, also those in flight, and returns how many this call deleted.
-    pub(crate) async fn finish_moves(&self, sources: &[StoredMessage]) -> Result<usize, OperatorError> {
+    pub(crate) async fn finish_moves(&self, sources: &[StoredMessage]) -> Result<usize, TriageError> {
         let has_ledgers = self.has_ledgers().await?;
         let finish = |at: usize| self.finish_move(&sources[at].seen, IfInFlight::Delete, has_ledgers);
         let outcomes = join_all((0..sources.len()).map(finish)).await;
@@ -45,7 +45,7 @@ impl Core {
         source: &SeenMessage,
         if_in_flight: IfInFlight,
         has_ledgers: bool,
-    ) -> Result<Handled, OperatorError> {
+    ) -> Result<Handled, TriageError> {
         let (shard, mut view) = (source.reference.shard, source.view.clone());
         if !has_ledgers {
             // Engine versions without ledgers delete only what was received.
@@ -77,7 +77,7 @@ impl Core {
         }
     }
 
-    async fn view_again(&self, shard: GroupId, id: DeliveryId) -> Result<Option<MessageView>, OperatorError> {
+    async fn view_again(&self, shard: GroupId, id: DeliveryId) -> Result<Option<MessageView>, TriageError> {
         let from = Place { lane: id.lane, sequence: id.sequence };
         let walk =
             Walk { shard, queue: id.queue.queue, from, visited: Visited::STORED, filter: Filter::default() };

@@ -7,7 +7,7 @@ use cmq_engine::head::MessageHead;
 
 use super::sieve::Findings;
 use super::{
-    BodyPart, Cursor, MessageName, MessageQuery, MessageRef, OperatorError, Selection, SortKey, StoredMessage,
+    BodyPart, Cursor, MessageName, MessageQuery, MessageRef, Selection, SortKey, StoredMessage, TriageError,
 };
 use crate::topics::take_origin;
 use crate::types::ServiceError;
@@ -33,7 +33,7 @@ impl Service {
         queue: &str,
         query: MessageQuery,
         order: MessageOrder,
-    ) -> Result<MessagePage, OperatorError> {
+    ) -> Result<MessagePage, TriageError> {
         self.list_messages(queue, query, order).await.map(Into::into)
     }
 
@@ -46,7 +46,7 @@ impl Service {
         queue: &str,
         selection: impl Into<Selection>,
         order: MessageOrder,
-    ) -> Result<MessageList, OperatorError> {
+    ) -> Result<MessageList, TriageError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
         self.browse_entry(&entry, selection, order).await
@@ -57,7 +57,7 @@ impl Service {
         entry: &QueueEntry,
         selection: impl Into<Selection>,
         order: MessageOrder,
-    ) -> Result<MessageList, OperatorError> {
+    ) -> Result<MessageList, TriageError> {
         let (uuids, mut page) = (self.uuids()?, self.core.begin_page(&self.directory, selection.into())?);
         let query = &page.query().clone();
         let (cursor, partial) = match order {
@@ -97,7 +97,7 @@ impl Service {
         queue: &str,
         name: MessageName,
         body: BodyPart,
-    ) -> Result<Message, OperatorError> {
+    ) -> Result<Message, TriageError> {
         Ok(self.listed_message(queue, name, body).await?.message)
     }
 
@@ -110,7 +110,7 @@ impl Service {
         queue: &str,
         name: MessageName,
         body: BodyPart,
-    ) -> Result<ListedMessage, OperatorError> {
+    ) -> Result<ListedMessage, TriageError> {
         let selection = Selection { decodes: true, ..MessageQuery { body, ..MessageQuery::all(1) }.into() };
         Ok(self.show(self.read_message(queue, name, selection).await?, body, &self.uuids()?))
     }
@@ -121,19 +121,19 @@ impl Service {
         queue: &str,
         name: MessageName,
         mut selection: Selection,
-    ) -> Result<(StoredMessage, Findings), OperatorError> {
+    ) -> Result<(StoredMessage, Findings), TriageError> {
         self.catch_up().await?;
         let (entry, wanted) = (self.find(queue).await?, self.locate(queue, name).await?);
         selection.query.cursor = Some(Cursor { shard: wanted.shard, place: wanted.delivery });
         let mut page = self.core.begin_page(&self.directory, selection)?;
         match self.core.fill(&entry, &mut page).await {
-            Ok(_) | Err(OperatorError::CursorOutdated) => {}
+            Ok(_) | Err(TriageError::CursorOutdated) => {}
             Err(error) => return Err(error),
         }
         // If the message is gone, the walk finds its successor. A receive changes only the generation of a ref.
         let position = |it: MessageRef| (it.shard, it.delivery.lane, it.delivery.sequence);
         let found = page.messages.pop().filter(|(it, _)| position(it.seen.reference) == position(wanted));
-        found.ok_or(OperatorError::MessageMissing)
+        found.ok_or(TriageError::MessageMissing)
     }
 
     fn show(&self, message: (StoredMessage, Findings), part: BodyPart, uuids: &Uuids) -> ListedMessage {

@@ -24,6 +24,7 @@ mod sieve;
 mod stored;
 mod walk;
 
+pub use TriageError as OperatorError;
 pub(crate) use blocked::is_stuck;
 pub use browse::MessageOrder;
 pub use dead_letters::GROUPED_LOOKS_MAX;
@@ -34,6 +35,8 @@ pub use replace::ReplaceError;
 pub use sieve::Selection;
 pub(crate) use stored::StoredMessage;
 
+/// The released name of its log lines.
+const TARGET: &str = "cmq_service::operator";
 /// Messages on one page.
 pub const PAGE_MESSAGES_MAX: usize = 100;
 /// Queues on one page.
@@ -165,7 +168,7 @@ pub struct QueueDetails {
 
 /// Why an operator's call was refused.
 #[derive(Debug, thiserror::Error)]
-pub enum OperatorError {
+pub enum TriageError {
     /// For a reason that every call can have.
     #[error(transparent)]
     Service(#[from] ServiceError),
@@ -198,7 +201,7 @@ pub enum OperatorError {
     RedriveRunning,
 }
 
-impl From<BrowseError> for OperatorError {
+impl From<BrowseError> for TriageError {
     fn from(error: BrowseError) -> Self {
         Self::Service(match error {
             BrowseError::Query(error) => error.into(),
@@ -219,7 +222,7 @@ impl Service {
         search: &str,
         after: Option<&str>,
         limit: usize,
-    ) -> Result<(Vec<QueueOverview>, bool), OperatorError> {
+    ) -> Result<(Vec<QueueOverview>, bool), TriageError> {
         let (entries, has_more) =
             self.directory.page_after(after, limit.min(PAGE_QUEUES_MAX), |entry| entry.name.contains(search));
         let ids: Vec<_> = entries.iter().map(|entry| entry.id).collect();
@@ -237,7 +240,7 @@ impl Service {
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn details(&self, queue: &str) -> Result<QueueDetails, OperatorError> {
+    pub async fn details(&self, queue: &str) -> Result<QueueDetails, TriageError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
         let shards = self.core.replica.counts_by_shard(&[id]).await.map_err(ServiceError::from)?.concat();
@@ -253,10 +256,10 @@ impl Service {
     ///
     /// # Errors
     /// Queue or message missing, or the broker cannot take the call now.
-    pub async fn remove_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
+    pub async fn remove_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
         let found = self.locate(queue, name).await?;
         let log = move |queue: &str| {
-            tracing::info!(queue, reference = %found.encode(), "message deleted by an operator");
+            tracing::info!(target: TARGET, queue, reference = %found.encode(), "message deleted by an operator");
         };
         self.core
             .operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log)
@@ -268,10 +271,10 @@ impl Service {
     ///
     /// # Errors
     /// Queue or message missing, the message is in another state, or the broker cannot take the call now.
-    pub async fn return_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
+    pub async fn return_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
         let found = self.locate(queue, name).await?;
         let log = move |queue: &str| {
-            tracing::info!(queue, reference = %found.encode(), "message returned by an operator");
+            tracing::info!(target: TARGET, queue, reference = %found.encode(), "message returned by an operator");
         };
         self.core
             .operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log)
@@ -280,18 +283,18 @@ impl Service {
     }
 
     /// Finds out where a message stands.
-    async fn locate(&self, queue: &str, name: MessageName) -> Result<MessageRef, OperatorError> {
+    async fn locate(&self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
         let entry = self.find(queue).await?;
         match name {
             MessageName::Reference(found) if found.delivery.queue.queue == entry.id => Ok(found),
-            MessageName::Reference(_) => Err(OperatorError::MessageMissing),
+            MessageName::Reference(_) => Err(TriageError::MessageMissing),
             MessageName::Id(id) => {
                 let query = MessageQuery { id: Some(id), ..MessageQuery::all(1) };
                 let page = self.messages(queue, query).await?;
                 match (page.messages.first(), page.cursor) {
                     (Some(seen), _) => Ok(seen.reference),
-                    (None, None) => Err(OperatorError::MessageMissing),
-                    (None, Some(_)) => Err(OperatorError::NotFoundWithinBound),
+                    (None, None) => Err(TriageError::MessageMissing),
+                    (None, Some(_)) => Err(TriageError::NotFoundWithinBound),
                 }
             }
         }
@@ -305,7 +308,7 @@ impl Core {
         queue: &str,
         request: Request,
         log: impl FnOnce(&str) + Send + 'static,
-    ) -> Result<(), OperatorError> {
+    ) -> Result<(), TriageError> {
         let (node, name) = (self.node.clone(), queue.to_owned());
         let change = async move {
             let reply = node.request(request).await;
@@ -316,8 +319,8 @@ impl Core {
         };
         match run_to_end(change).await? {
             Reply::Handled(Handled::Done) => Ok(()),
-            Reply::Handled(Handled::Missing) => Err(OperatorError::MessageMissing),
-            Reply::Handled(Handled::Unsuited) => Err(OperatorError::WrongState),
+            Reply::Handled(Handled::Missing) => Err(TriageError::MessageMissing),
+            Reply::Handled(Handled::Unsuited) => Err(TriageError::WrongState),
             Reply::Refused(Refusal::QueueMissing) => Err(ServiceError::QueueMissing(queue.into()).into()),
             Reply::Refused(_) => Err(TOO_MANY_HOLES.into()),
             other => Err(failure(other).into()),

@@ -7,11 +7,13 @@ use cmq_engine::catalogue::{CatalogueCommand, PastRedrive, QueueEntry, Redrive};
 use cmq_engine::shard::RedriveProgress;
 use cmq_replication::Request;
 
-use super::{BodyPart, Cursor, MessageName, MessageQuery, OperatorError};
+use super::{BodyPart, Cursor, MessageName, MessageQuery, TriageError};
 use crate::Service;
 use crate::reference::MessageRef;
 use crate::types::ServiceError;
 
+/// The released name of its log lines.
+const TARGET: &str = "cmq_service::operator::redrive";
 /// A redrive of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redriven {
@@ -40,12 +42,12 @@ impl Service {
         queue: &str,
         to: Option<&str>,
         rate: Option<u16>,
-    ) -> Result<Redriven, OperatorError> {
+    ) -> Result<Redriven, TriageError> {
         // What is known here of the one before may be old, and is what will be remembered of it.
         self.catch_up().await?;
         let before = self.redrive_progress(queue).await?.progress;
         if before.is_running {
-            return Err(OperatorError::RedriveRunning);
+            return Err(TriageError::RedriveRunning);
         }
         let id = self.find(queue).await?.id;
         if to.is_none() {
@@ -57,9 +59,10 @@ impl Service {
         let ended = Some(before).filter(|before| before.number > 0);
         let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
         let to = to.map(str::to_owned);
-        let log = move |queue: &str| tracing::info!(queue, to = to.as_deref(), "redrive begun");
+        let log =
+            move |queue: &str| tracing::info!(target: TARGET, queue, to = to.as_deref(), "redrive begun");
         match self.change_and_log(command, log).await {
-            Err(ServiceError::QueueChanged(_)) => return Err(OperatorError::RedriveRunning),
+            Err(ServiceError::QueueChanged(_)) => return Err(TriageError::RedriveRunning),
             other => other?,
         };
         // It has begun, so no error may say that it can be ordered again.
@@ -71,7 +74,7 @@ impl Service {
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn stop_redrive(&self, queue: &str, number: Option<u64>) -> Result<Redriven, OperatorError> {
+    pub async fn stop_redrive(&self, queue: &str, number: Option<u64>) -> Result<Redriven, TriageError> {
         self.catch_up().await?;
         let before = self.redrive_progress(queue).await?;
         let number = number.unwrap_or(before.progress.number);
@@ -79,7 +82,8 @@ impl Service {
             return Ok(before);
         }
         let command = CatalogueCommand::StopRedrive { name: queue.into(), number };
-        self.change_and_log(command, |queue| tracing::info!(queue, "redrive stopped")).await?;
+        self.change_and_log(command, |queue| tracing::info!(target: TARGET, queue, "redrive stopped"))
+            .await?;
         self.redrive_progress(queue).await
     }
 
@@ -87,7 +91,7 @@ impl Service {
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, OperatorError> {
+    pub async fn redrive_progress(&self, queue: &str) -> Result<Redriven, TriageError> {
         let entry = self.find(queue).await?;
         let id = entry.id;
         let mut progress = self.core.replica.redrive_progress(id).await.map_err(ServiceError::from)?;
@@ -120,7 +124,7 @@ impl Service {
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn redrives(&self, queue: &str) -> Result<Vec<Redriven>, OperatorError> {
+    pub async fn redrives(&self, queue: &str) -> Result<Vec<Redriven>, TriageError> {
         self.catch_up().await?;
         let latest = self.redrive_progress(queue).await?;
         let entry = self.find(queue).await?;
@@ -143,7 +147,7 @@ impl Service {
         queue: &str,
         name: MessageName,
         to: Option<&str>,
-    ) -> Result<MessageRef, OperatorError> {
+    ) -> Result<MessageRef, TriageError> {
         let target: Option<Arc<QueueEntry>> = match to {
             Some(to) => Some(self.find(to).await?),
             None => None,
@@ -157,25 +161,25 @@ impl Service {
         let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
         let to = to.map(str::to_owned);
         let log = move |queue: &str| {
-            tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
+            tracing::info!(target: TARGET, queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
         };
         match self.core.operate(queue, request, log).await {
-            Err(OperatorError::WrongState) if target.is_none() => {
+            Err(TriageError::WrongState) if target.is_none() => {
                 self.redrive_to_subscription(queue, found).await
             }
-            Err(OperatorError::WrongState) => Err(OperatorError::CannotGo),
+            Err(TriageError::WrongState) => Err(TriageError::CannotGo),
             other => other.map(|()| found),
         }
     }
 
     /// The queue that gave a dead letter up may belong to another team by now.
-    async fn check_source_in_scope(&self, queue: &str, found: MessageRef) -> Result<(), OperatorError> {
+    async fn check_source_in_scope(&self, queue: &str, found: MessageRef) -> Result<(), TriageError> {
         if self.directory.scope().is_none() {
             return Ok(());
         }
         let message = self.message(queue, MessageName::Reference(found), BodyPart::None).await?;
         if message.given_up.is_some_and(|given_up| given_up.by.is_none()) {
-            Err(OperatorError::CannotGo)
+            Err(TriageError::CannotGo)
         } else {
             Ok(())
         }
@@ -185,16 +189,16 @@ impl Service {
         &self,
         queue: &str,
         found: MessageRef,
-    ) -> Result<MessageRef, OperatorError> {
+    ) -> Result<MessageRef, TriageError> {
         let from_here = MessageQuery {
             cursor: Some(Cursor { shard: found.shard, place: found.delivery }),
             ..MessageQuery::all(1)
         };
         let seen = self.messages(queue, from_here.clone()).await?.messages.pop();
-        let id = seen.filter(|seen| seen.reference == found).ok_or(OperatorError::CannotGo)?.id;
+        let id = seen.filter(|seen| seen.reference == found).ok_or(TriageError::CannotGo)?.id;
         let progress =
             self.redrive_dead_copies(queue, None, MessageQuery { id: Some(id), ..from_here }).await?;
-        if progress.done > 0 { Ok(found) } else { Err(OperatorError::CannotGo) }
+        if progress.done > 0 { Ok(found) } else { Err(TriageError::CannotGo) }
     }
 
     /// The name that the target of a redrive had. A caller with a scope gets none: a deleted queue may have been another team's.

@@ -79,7 +79,7 @@ impl Move {
             self.warn(dead_letters);
             terminal.confirm(self.consequence(source.backlog, &url, &here))?;
             let destination = Destination::new(client, &self.queue, is_fifo, self.aws.retry());
-            self.transfer(&Inbound::new(sqs, url, destination), source, terminal).await
+            self.move_queue(&Inbound::new(sqs, url, destination), source, terminal).await
         } else {
             ensure!(
                 !queue.attributes.settings.paused,
@@ -90,7 +90,7 @@ impl Move {
             self.warn(dead_letters);
             terminal.confirm(self.consequence(source.backlog, &here, &url))?;
             let direction = Outbound::new(&self, client, &queue, sqs, url, &attributes);
-            self.transfer(&direction, source, terminal).await
+            self.move_queue(&direction, source, terminal).await
         }
     }
 
@@ -111,7 +111,7 @@ impl Move {
         format!("This moves about {messages}{later} to {destination}, and deletes them from {source}.")
     }
 
-    async fn transfer(
+    async fn move_queue(
         &self,
         direction: &impl Direction,
         source: Source,

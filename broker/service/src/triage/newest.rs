@@ -11,7 +11,7 @@ use cmq_replication::GroupId;
 use cmq_replication::browse::{STEP_LOOKS_MAX, Stretch, Walk};
 
 use super::walk::Page;
-use super::{CALL_LOOKS_MAX, MessageQuery, OperatorError, SEARCHED_MESSAGES_MAX};
+use super::{CALL_LOOKS_MAX, MessageQuery, SEARCHED_MESSAGES_MAX, TriageError};
 use crate::Core;
 use crate::types::{MessageId, ServiceError};
 
@@ -96,7 +96,7 @@ impl Core {
         query: &MessageQuery,
         below: Option<SortKey>,
         page: &mut Page<'_>,
-    ) -> Result<(Option<SortKey>, bool), OperatorError> {
+    ) -> Result<(Option<SortKey>, bool), TriageError> {
         let mut scan = Scan { below, ..Scan::default() };
         for shard in (1..=self.directory.shards()).map(GroupId) {
             let walk =
@@ -112,7 +112,7 @@ impl Core {
         Ok((page.last_considered.filter(|last| Some(*last) != scan.oldest), scan.is_partial))
     }
 
-    async fn scan_shard(&self, mut walk: Walk, scan: &mut Scan) -> Result<(), OperatorError> {
+    async fn scan_shard(&self, mut walk: Walk, scan: &mut Scan) -> Result<(), TriageError> {
         let mut budget = CALL_LOOKS_MAX / usize::from(self.directory.shards());
         let step = STEP_LOOKS_MAX.min(budget / 8);
         let mut measured_lane = None;

@@ -12,8 +12,8 @@ use tokio::sync::SemaphorePermit;
 
 use super::sieve::{Findings, Sieve, Spent};
 use super::{
-    BodyPart, CALL_LOOKS_MAX, Cursor, MessagePage, MessageQuery, OperatorError, PAGE_BODY_BYTES_MAX,
-    SeenMessage, Selection, SortKey, StoredMessage,
+    BodyPart, CALL_LOOKS_MAX, Cursor, MessagePage, MessageQuery, PAGE_BODY_BYTES_MAX, SeenMessage, Selection,
+    SortKey, StoredMessage, TriageError,
 };
 use crate::directory::Directory;
 use crate::types::{MessageId, ServiceError};
@@ -31,7 +31,7 @@ impl Service {
     ///
     /// # Errors
     /// Queue missing, a cursor that does not fit it, or the broker cannot take the call now.
-    pub async fn messages(&self, queue: &str, query: MessageQuery) -> Result<MessagePage, OperatorError> {
+    pub async fn messages(&self, queue: &str, query: MessageQuery) -> Result<MessagePage, TriageError> {
         self.catch_up().await?;
         let entry = self.find(queue).await?;
         let mut page = self.core.begin_page(&self.directory, query.into())?;
@@ -68,10 +68,10 @@ impl Core {
         &self,
         entry: &QueueEntry,
         page: &mut Page<'_>,
-    ) -> Result<Option<Cursor>, OperatorError> {
+    ) -> Result<Option<Cursor>, TriageError> {
         let query = page.query().clone();
         if query.cursor.is_some_and(|cursor| cursor.place.queue.queue != entry.id) {
-            return Err(OperatorError::CursorElsewhere);
+            return Err(TriageError::CursorElsewhere);
         }
         let wanted = query.id.map(MessageId::place);
         let shards = match wanted {
@@ -94,7 +94,7 @@ impl Core {
                 // A shard that does not have the queue yet has no messages of it.
                 let epoch = stretch.epoch.unwrap_or(QueueEpoch { queue: entry.id, epoch: 0 });
                 if start.is_some_and(|cursor| stretch.epoch.is_some() && cursor.place.queue != epoch) {
-                    return Err(OperatorError::CursorOutdated);
+                    return Err(TriageError::CursorOutdated);
                 }
                 page.looked_at += stretch.looked_at;
                 next = stretch.next;
@@ -117,7 +117,7 @@ impl Core {
         &self,
         stretch: &Stretch,
         wanted: Option<(GroupId, BodyRef)>,
-    ) -> Result<bool, OperatorError> {
+    ) -> Result<bool, TriageError> {
         let bodies = wanted.iter().map(|(_, body)| *body).collect();
         Ok(self.node.look_up(stretch, bodies).await?.contains(&LookedUp::Gone))
     }
@@ -128,7 +128,7 @@ impl Core {
         shard: GroupId,
         stretch: &Stretch,
         page: &mut Page<'_>,
-    ) -> Result<Option<Place>, OperatorError> {
+    ) -> Result<Option<Place>, TriageError> {
         page.searches_heads |=
             page.query().group.is_some() && stretch.found.iter().any(|view| view.group.is_none());
         if !page.reads_bodies() {

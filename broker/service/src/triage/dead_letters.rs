@@ -14,7 +14,7 @@ use cmq_replication::{GroupId, Request};
 use futures_util::future::join_all;
 
 use super::walk::batches;
-use super::{BodyPart, MessageRef, OperatorError, SEARCHED_BYTES_MAX, SeenMessage, Selection, StoredMessage};
+use super::{BodyPart, MessageRef, SEARCHED_BYTES_MAX, SeenMessage, Selection, StoredMessage, TriageError};
 use crate::directory::Directory;
 use crate::trail::Object;
 use crate::types::{ServiceError, stored};
@@ -35,7 +35,7 @@ impl Service {
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.
-    pub async fn dead_letter_groups(&self, queue: &str) -> Result<DeadLetterGroups, OperatorError> {
+    pub async fn dead_letter_groups(&self, queue: &str) -> Result<DeadLetterGroups, TriageError> {
         self.catch_up().await?;
         let queue = self.find(queue).await?;
         let (mut report, mut groups) = (DeadLetterGroups::default(), Groups::new());
@@ -48,11 +48,7 @@ impl Service {
     }
 
     /// Returns whether it reached the end of the queue.
-    async fn count_dead_letters(
-        &self,
-        queue: &QueueEntry,
-        groups: &mut Groups,
-    ) -> Result<bool, OperatorError> {
+    async fn count_dead_letters(&self, queue: &QueueEntry, groups: &mut Groups) -> Result<bool, TriageError> {
         let (_permit, mut looks, mut bytes) = (self.core.walk_permit()?, 0, 0);
         for shard in (1..=self.shards()).map(GroupId) {
             let mut next = Some(Place::FIRST);
@@ -128,7 +124,7 @@ impl Service {
         queue: &str,
         to: Option<&str>,
         selection: Selection,
-    ) -> Result<CopiesDone, OperatorError> {
+    ) -> Result<CopiesDone, TriageError> {
         self.catch_up().await?;
         let queue = self.find(queue).await?;
         let target = match to {
@@ -219,14 +215,14 @@ impl Core {
         &self,
         queue: &str,
         run: &'a [Move],
-    ) -> Result<(u64, &'a [Move]), OperatorError> {
+    ) -> Result<(u64, &'a [Move]), TriageError> {
         let mut done = 0;
         for (at, (StoredMessage { seen, .. }, to)) in run.iter().enumerate() {
             let MessageRef { shard, delivery: message } = seen.reference;
             match self.operate(queue, Request::Redrive { shard, message, target: Some(*to) }, |_| ()).await {
                 Ok(()) => done += 1,
-                Err(OperatorError::WrongState) => return Ok((done, &run[at..])),
-                Err(OperatorError::MessageMissing) => {}
+                Err(TriageError::WrongState) => return Ok((done, &run[at..])),
+                Err(TriageError::MessageMissing) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -242,12 +238,12 @@ impl StoredMessage {
 }
 
 /// Refuses a queue to which the engine would move nothing. FIFO messages go only to their source.
-fn redrive_target(from: &QueueEntry, to: &QueueEntry) -> Result<QueueId, OperatorError> {
+fn redrive_target(from: &QueueEntry, to: &QueueEntry) -> Result<QueueId, TriageError> {
     let suits = match from.attributes.kind {
         QueueKind::Standard => to.attributes.kind == QueueKind::Standard,
         _ => to.attributes.dead_letter.is_some_and(|policy| policy.queue == from.id),
     };
-    (suits && to.id != from.id && !to.attributes.closed).then_some(to.id).ok_or(OperatorError::CannotGo)
+    (suits && to.id != from.id && !to.attributes.closed).then_some(to.id).ok_or(TriageError::CannotGo)
 }
 
 fn explain(cause: &str) -> &'static str {

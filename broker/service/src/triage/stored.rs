@@ -10,7 +10,7 @@ use cmq_replication::browse::LookedUp;
 use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
 
-use super::{Cursor, MessageRef, OperatorError, SeenMessage, Selection, TOO_MANY_HOLES};
+use super::{Cursor, MessageRef, SeenMessage, Selection, TOO_MANY_HOLES, TriageError};
 use crate::directory::Directory;
 use crate::topics::take_origin;
 use crate::types::ServiceError;
@@ -58,7 +58,7 @@ impl Core {
         directory: &Directory,
         queue: &QueueEntry,
         selection: impl Into<Selection>,
-    ) -> Result<(Vec<StoredMessage>, Option<Cursor>), OperatorError> {
+    ) -> Result<(Vec<StoredMessage>, Option<Cursor>), TriageError> {
         let mut page = self.begin_page(directory, selection.into())?;
         let cursor = self.fill(queue, &mut page).await?;
         Ok((page.messages.into_iter().map(|(message, _)| message).collect(), cursor))

@@ -8,19 +8,19 @@ use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Vis
 
 /// A list of up to `MAX` elements, or how many there were.
 #[derive(Debug)]
-pub(super) enum Few<T, const MAX: usize> {
+pub(super) enum BoundedList<T, const MAX: usize> {
     All(Vec<T>),
     TooMany(usize),
 }
 
-/// As [`Few`], for elements that have names.
+/// As [`BoundedList`], for elements that have names.
 #[derive(Debug)]
 pub(super) enum FewByName<T, const MAX: usize> {
     All(BTreeMap<String, T>),
     TooMany(usize),
 }
 
-impl<T, const MAX: usize> Few<T, MAX> {
+impl<T, const MAX: usize> BoundedList<T, MAX> {
     /// The elements; if there are more than allowed, their number.
     pub(super) fn all(self) -> Result<Vec<T>, usize> {
         match self {
@@ -40,11 +40,11 @@ impl<T, const MAX: usize> FewByName<T, MAX> {
     }
 }
 
-impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for Few<T, MAX> {
+impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for BoundedList<T, MAX> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct List<T, const MAX: usize>(PhantomData<T>);
         impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for List<T, MAX> {
-            type Value = Few<T, MAX>;
+            type Value = BoundedList<T, MAX>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a list")
@@ -55,14 +55,14 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for Few<T, MAX
                 while elements.len() < MAX {
                     match from.next_element()? {
                         Some(element) => elements.push(element),
-                        None => return Ok(Few::All(elements)),
+                        None => return Ok(BoundedList::All(elements)),
                     }
                 }
                 let mut count = MAX;
                 while from.next_element::<IgnoredAny>()?.is_some() {
                     count += 1;
                 }
-                Ok(if count > MAX { Few::TooMany(count) } else { Few::All(elements) })
+                Ok(if count > MAX { BoundedList::TooMany(count) } else { BoundedList::All(elements) })
             }
         }
         from.deserialize_seq(List(PhantomData))
@@ -104,13 +104,13 @@ mod tests {
 
     #[test]
     fn what_is_too_much_is_counted() {
-        let list = |json| serde_json::from_str::<Few<u8, 2>>(json).unwrap().all();
+        let list = |json| serde_json::from_str::<BoundedList<u8, 2>>(json).unwrap().all();
         assert_eq!(list("[]"), Ok(vec![]));
         assert_eq!(list("[1,2]"), Ok(vec![1, 2]));
         assert_eq!(list("[1,2,{\"a\":[3]},4]"), Err(4));
         let object = |json| serde_json::from_str::<FewByName<u8, 1>>(json).unwrap().all();
         assert_eq!(object("{\"a\":1}"), Ok(BTreeMap::from([("a".to_owned(), 1)])));
         assert_eq!(object("{\"a\":1,\"b\":[],\"c\":2}"), Err(3));
-        assert!(serde_json::from_str::<Few<u8, 2>>("{}").is_err());
+        assert!(serde_json::from_str::<BoundedList<u8, 2>>("{}").is_err());
     }
 }

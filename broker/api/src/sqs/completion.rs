@@ -1,7 +1,7 @@
 //! The message attribute `cmq.completes`: the handle of a message that is finished by the send of the next one.
 
 use cmq_engine::head::{Attribute, AttributeValue};
-use cmq_service::follow::FollowError;
+use cmq_service::completion::CompletionError;
 use cmq_service::types::ServiceError;
 
 use super::error::{Error, Kind};
@@ -34,11 +34,11 @@ pub(super) fn refuse_in_batch(handle: Option<&str>) -> Result<(), Error> {
     }
 }
 
-impl From<FollowError> for Error {
-    fn from(error: FollowError) -> Self {
+impl From<CompletionError> for Error {
+    fn from(error: CompletionError) -> Self {
         let why = match error {
-            FollowError::Send(error) => return error.into(),
-            FollowError::OtherShard { is_fifo, .. } => {
+            CompletionError::Send(error) => return error.into(),
+            CompletionError::OtherShard { is_fifo, .. } => {
                 let always = if is_fifo {
                     "within one message group of a queue, into a standard queue without groups.maxInFlight, and with one shard"
                 } else {
@@ -50,11 +50,11 @@ impl From<FollowError> for Error {
                 );
                 return Self::new(Kind::UnsupportedOperation, text);
             }
-            FollowError::Handle(ServiceError::HandleStale) => {
+            CompletionError::Handle(ServiceError::HandleStale) => {
                 "its visibility timeout has ended, and the message is received again, or may be"
             }
-            FollowError::Handle(ServiceError::MessageGone) => "its message is deleted already",
-            FollowError::Handle(_) => "it is not one that this broker gave out, or its queue is deleted",
+            CompletionError::Handle(ServiceError::MessageGone) => "its message is deleted already",
+            CompletionError::Handle(_) => "it is not one that this broker gave out, or its queue is deleted",
         };
         let text = format!(
             "The receipt handle in {NAME} is not valid: {why}. Nothing was sent. Drop this work, and go on with the next \

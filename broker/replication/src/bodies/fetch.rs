@@ -3,12 +3,15 @@
 use bytes::Bytes;
 use cmq_engine::message::BodyRef;
 
+// Its released name.
+pub use BodyFetch as Transfer;
+
 /// Body rows with their addresses. An empty row is that of a message which is finished.
 pub type BodyRows = Vec<(BodyRef, Bytes)>;
 
 /// A question to a holder, or its answer. Whoever gets no answer asks again, perhaps another holder.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Transfer {
+pub enum BodyFetch {
     /// Asks for these bodies.
     Ask(Vec<BodyRef>),
     /// All that were asked for, in their order. The leader also sends those of a receive without being asked.
@@ -43,7 +46,7 @@ pub struct Page {
     pub deleted_to: u64,
 }
 
-impl Transfer {
+impl BodyFetch {
     /// Bytes of the addresses and rows in it.
     pub(crate) fn bytes(&self) -> usize {
         match self {

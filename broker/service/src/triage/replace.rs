@@ -12,12 +12,14 @@ use cmq_engine::outcome::Handled;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
 use super::moves::IfInFlight;
-use super::{BodyPart, MessageName, MessageQuery, OperatorError, SeenMessage, StoredMessage};
+use super::{BodyPart, MessageName, MessageQuery, SeenMessage, StoredMessage, TriageError};
 use crate::recording::{Kind, Record};
 use crate::topics::take_origin;
 use crate::types::{Outgoing, ServiceError};
 use crate::{Core, Service, run_to_end, send};
 
+/// The released name of its log lines.
+const TARGET: &str = "cmq_service::operator::replace";
 const ORIGINAL_GONE: &str = "The original was deleted or moved meanwhile, so a consumer may get both.";
 const ORIGINAL_RECEIVED: &str = "A consumer received the original meanwhile, so both may be processed. Delete the original if it comes back.";
 
@@ -36,7 +38,7 @@ pub enum ReplaceError {
     NeedsUpgrade,
     /// For a reason that other calls have too.
     #[error(transparent)]
-    Operator(#[from] OperatorError),
+    Operator(#[from] TriageError),
 }
 
 impl From<ServiceError> for ReplaceError {
@@ -63,7 +65,7 @@ impl Service {
         let whole = MessageQuery { body: BodyPart::Whole, ..MessageQuery::all(1) };
         let (original, _) = self.read_message(queue, name, whole.into()).await?;
         if original.seen.view.state != MessageState::Ready {
-            return Err(OperatorError::CannotGo.into());
+            return Err(TriageError::CannotGo.into());
         }
         let is_safe = self.core.replica.all_groups_support(REPLACE_SINCE);
         if !is_safe.await.map_err(ServiceError::from)? {
@@ -72,7 +74,7 @@ impl Service {
         let queue = self.find(queue).await?;
         let target = match (to, original.seen.view.slot.dead_letter) {
             (Some(to), _) => Some(self.find(to).await?),
-            (None, Some(moved)) => Some(self.directory.find_id(moved.source).ok_or(OperatorError::CannotGo)?),
+            (None, Some(moved)) => Some(self.directory.find_id(moved.source).ok_or(TriageError::CannotGo)?),
             (None, None) => original.copy_origin().is_none().then(|| queue.clone()),
         };
         let mut head = match &*original.head {
@@ -90,7 +92,7 @@ impl Service {
                 None => service.replace_copy(&queue, &original, head, body).await?,
             };
             replaced.warning = service.core.delete_original(&original.seen).await;
-            tracing::info!(
+            tracing::info!(target: TARGET,
                 queue = &*queue.name,
                 to = replaced.to,
                 reference,
@@ -107,10 +109,10 @@ impl Service {
         original: &StoredMessage,
         mut head: MessageHead,
         body: Bytes,
-    ) -> Result<Replaced, OperatorError> {
+    ) -> Result<Replaced, TriageError> {
         let (uuids, is_fifo) = (self.uuids()?, target.attributes.kind != QueueKind::Standard);
         if is_fifo && head.group.is_none() {
-            return Err(OperatorError::CannotGo);
+            return Err(TriageError::CannotGo);
         }
         // The edit is no dead letter, so no redrive may take it to a subscription.
         take_origin(&mut head);
@@ -137,7 +139,7 @@ impl Service {
         original: &StoredMessage,
         head: MessageHead,
         body: Bytes,
-    ) -> Result<Replaced, OperatorError> {
+    ) -> Result<Replaced, TriageError> {
         let encoded = head.encode();
         send::check(queue, &Outgoing { head: Some(head.into()), ..Outgoing::text(body.clone()) })?;
         let origin = self.send_edited_copy(queue, &original.seen, &encoded, body).await?;

@@ -45,7 +45,7 @@ pub(super) fn open(text: &str) -> Option<(&'static str, String)> {
 }
 
 /// The value of an attribute that was published, if `body` is an SNS envelope.
-pub(in crate::operator) fn sns_attribute(body: &[u8], name: &str) -> Option<String> {
+pub(in crate::triage) fn sns_attribute(body: &[u8], name: &str) -> Option<String> {
     let attributes = read(body).filter(|envelope| envelope.topic.is_some())?.attributes?;
     let mut attributes: BTreeMap<String, SnsAttribute> = serde_json::from_str(attributes.get()).ok()?;
     Some(attributes.remove(name)?.value)
