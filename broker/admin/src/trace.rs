@@ -124,6 +124,13 @@ pub struct Event {
     pub trace_id: Option<String>,
 }
 
+impl Event {
+    /// An event without details.
+    pub fn new(at_ms: u64, place: Place, kind: String) -> Self {
+        Self { at_ms, place, kind, ..Self::default() }
+    }
+}
+
 /// A time of which events may be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -141,6 +148,19 @@ pub struct Gap {
     pub cause: String,
     /// The cause for people, without the place and the times.
     pub detail: String,
+}
+
+impl Gap {
+    /// A gap of a place. A time that is None is open.
+    pub fn new(
+        place: Place,
+        from_ms: Option<u64>,
+        to_ms: Option<u64>,
+        cause: String,
+        detail: String,
+    ) -> Self {
+        Self { place, from_ms, to_ms, cause, detail }
+    }
 }
 
 /// Who made a call.

@@ -1,5 +1,7 @@
 //! The trash: purges and deletions that can still be undone.
 
+use std::ops::Range;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +58,28 @@ pub struct TrashEntry {
 }
 
 impl TrashEntry {
+    /// An entry of no namespace that is not returning. `held` is its messages and their bytes, and `kept_ms` its time in the trash.
+    pub fn new(
+        id: u64,
+        kind: TrashKind,
+        name: String,
+        queue_id: u32,
+        held: (u64, u64),
+        kept_ms: Range<u64>,
+    ) -> Self {
+        Self {
+            id,
+            kind,
+            name,
+            queue_id,
+            messages: held.0,
+            bytes: held.1,
+            removed_ms: kept_ms.start,
+            until_ms: kept_ms.end,
+            ..Self::default()
+        }
+    }
+
     /// Its alias, or else its name.
     pub fn shown_name(&self) -> &str {
         self.alias.as_deref().unwrap_or(&self.name)
@@ -101,6 +125,13 @@ pub struct Undone {
     pub messages: u64,
     /// True if a deleted queue exists again, with all of them. Otherwise they return in the background.
     pub restored: bool,
+}
+
+impl Undone {
+    /// The response to an undo.
+    pub fn new(name: String, messages: u64, restored: bool) -> Self {
+        Self { name, messages, restored }
+    }
 }
 
 /// What has left the trash for good.

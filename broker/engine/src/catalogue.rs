@@ -464,7 +464,15 @@ impl Catalogue {
 
     /// Makes a new revision, in which an entry takes the place of the one of its name.
     fn store(&mut self, entry: QueueEntry) -> Applied {
+        debug_assert!(
+            self.names.get(&entry.id).is_none_or(|name| *name == entry.name),
+            "a queue id is never used twice"
+        );
         if let Some(old) = self.queues.get(&entry.name).cloned() {
+            debug_assert!(
+                old.id != entry.id || old.epoch <= entry.epoch,
+                "the epoch of a queue never goes back"
+            );
             // A closed queue counts what returns to it, and so is not found empty before that is consumed.
             let takes_returns = entry.role == Role::Queue && self.engine.has_whole_returns();
             if entry.attributes.closed && !takes_returns || entry.tenant() != old.tenant() {

@@ -260,6 +260,10 @@ impl Shard {
     /// Ends a command or a release, and enters its outcome in the state hash.
     fn conclude(&mut self, outcome: Outcome) -> (Outcome, Effects) {
         self.finish_moves();
+        debug_assert!(
+            self.prepared.moves.is_empty(),
+            "a message that leaves a queue arrives in the same command"
+        );
         self.settle_floors();
         let effects = std::mem::take(&mut self.prepared.effects);
         let mut digest = Digest(self.hash);

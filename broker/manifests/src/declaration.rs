@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
-use cmq_service::declare::{Extras, Takeover, WantedQueue};
+use cmq_service::declare::{Takeover, WantedQueue};
 
 use super::{DeclaredQueue, Existing, ManifestError, Manifests, resolve};
 
@@ -35,8 +35,10 @@ impl Manifests {
     }
 
     /// The traces and schedules of the Queues.
-    pub fn extras(&self) -> Extras {
-        let mut extras = Extras::default();
+    #[deprecated(since = "0.5.0", note = "a `QueueDeclaration` has its trace and schedules")]
+    #[allow(deprecated)]
+    pub fn extras(&self) -> cmq_service::declare::Extras {
+        let mut extras = cmq_service::declare::Extras::default();
         for object in &self.objects {
             let queue = &object.content;
             extras.set(REALM.object(&object.namespace, &object.name), queue.is_traced(), queue.schedules());

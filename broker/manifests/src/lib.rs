@@ -5,6 +5,9 @@
 //!
 //! Start at [`Manifests`]; [`definition`] validates each object against the generated CRDs.
 
+// Tests also go through the released adapters.
+#![cfg_attr(test, allow(deprecated))]
+
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -223,6 +226,7 @@ impl Manifests {
     }
 
     /// [`topic_objects`](Self::topic_objects) with only the fields of 0.2.0.
+    #[deprecated(since = "0.5.0", note = "use `topic_objects`")]
     pub fn topic_declarations(&self) -> &DeclareRequest {
         self.topic_declarations.get_or_init(|| self.topic_objects.clone().into())
     }

@@ -268,6 +268,8 @@ impl GroupLog {
     pub(crate) fn append(&mut self, entries: Vec<Entry>, batch: &mut BatchBuilder) -> Result<(), StoreError> {
         let prefix = self.prefix();
         for entry in entries {
+            debug_assert!(entry.index > self.applied.index, "an applied entry is never overwritten");
+            debug_assert!(entry.index <= self.last.index + 1, "the log has no gap");
             while self.window.back().is_some_and(|last| last.index >= entry.index) {
                 let Some(old) = self.window.pop_back() else { break };
                 self.window_bytes -= old.data.len();
@@ -296,6 +298,11 @@ impl GroupLog {
     /// Takes note of the hard state; says whether term or vote changed.
     pub(crate) fn set_hard_state(&mut self, state: &HardState) -> bool {
         let before = std::mem::replace(&mut self.hard_state, state.clone());
+        debug_assert!(before.term <= state.term, "the term never goes back");
+        debug_assert!(
+            before.term < state.term || [0, state.vote].contains(&before.vote),
+            "a node votes once in a term"
+        );
         (before.term, before.vote) != (state.term, state.vote)
     }
 
@@ -315,6 +322,7 @@ impl GroupLog {
 
     /// Moves the applied entry on, and lets go of entries in memory that are neither needed nor recent.
     pub(crate) fn set_applied(&mut self, id: LogId) {
+        debug_assert!(id.index <= self.last.index, "only entries of the log are applied");
         self.applied = id;
         let is_alone = self.members.voters.len() + self.members.learners.len() == 1;
         self.shrink_window(if is_alone { 0 } else { WINDOW_BYTES });
@@ -380,6 +388,7 @@ impl GroupLog {
 
     /// Moves the checkpoint to the applied entry. Returns whether that gives the replica of `own` a new role.
     pub(crate) fn checkpoint(&mut self, own: NodeId, batch: &mut BatchBuilder) -> bool {
+        debug_assert!(self.progress.applied.index <= self.applied.index, "a checkpoint never goes back");
         let has_new_role = self.progress.roles.since(own) != self.roles.since(own);
         if has_new_role {
             self.progress.chore = (self.roles.of(own) != Role::Holder).then_some(Chore::Sweep);

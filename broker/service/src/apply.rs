@@ -19,6 +19,7 @@ use crate::Service;
 use crate::declare::QueueDeclaration;
 use crate::types::ServiceError;
 
+#[allow(deprecated)]
 pub use compat::Desired;
 pub use execute::Executed;
 pub use plan::{Plan, plan};

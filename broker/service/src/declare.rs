@@ -31,6 +31,7 @@ use plan::Step;
 
 pub use super::types::causes::NEEDS_UPGRADE;
 pub use closing::{Closing, State, Withdrawn};
+#[allow(deprecated)]
 pub use compat::Extras;
 pub(crate) use labels::DeclaredLabels;
 

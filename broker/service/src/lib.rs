@@ -3,7 +3,8 @@
 //!
 //! It never sees the bytes of a protocol. Start at [`Service`] and [`send`]; [`node`] opens the volume and starts the driver below it.
 
-#![cfg_attr(test, allow(clippy::disallowed_methods))]
+// Tests look at the driver directly, and also go through the released adapters.
+#![cfg_attr(test, allow(clippy::disallowed_methods, deprecated))]
 
 pub mod account;
 pub mod apply;

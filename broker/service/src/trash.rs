@@ -79,20 +79,20 @@ impl Service {
         let (_, evictions) = header.unwrap_or_default();
         let Tally { messages, latest_ms, .. } =
             if self.directory.scope().is_none() { evictions } else { Tally::default() };
-        (trash.evicted_messages, trash.evicted_ms) = (messages, (messages > 0).then_some(latest_ms));
+        trash.evicted_messages = messages;
+        trash.evicted_ms = (messages > 0).then_some(latest_ms);
         let alias_of = self.directory.former_aliases();
         for held in held.iter().filter(|held| held.messages > 0) {
-            let (entry, mut listed) = (&held.entry, ListedEntry::default());
+            let entry = &held.entry;
             let present = self.core.directory.find_id(entry.queue.id).filter(|it| entry.may_return_to(it));
-            (listed.id, listed.kind, listed.queue_id) = (entry.id, held.kind(), entry.queue.id.0);
-            listed.name = present.map_or_else(|| held.name(), |queue| queue.name.to_string());
-            (listed.namespace, listed.returning) =
-                (held.tenant().map(Into::into), entry.returns_to.is_some());
+            let name = present.map_or_else(|| held.name(), |queue| queue.name.to_string());
+            let (size, kept_ms) = ((held.messages, held.bytes), entry.at_ms..entry.until_ms());
+            let mut listed = ListedEntry::new(entry.id, held.kind(), name, entry.queue.id.0, size, kept_ms);
+            listed.namespace = held.tenant().map(Into::into);
+            listed.returning = entry.returns_to.is_some();
             listed.alias = held
                 .subscription()
                 .and_then(|(topic, name)| Some(format!("{topic}/{}", alias_of(topic, name)?)));
-            (listed.messages, listed.bytes) = (held.messages, held.bytes);
-            (listed.removed_ms, listed.until_ms) = (entry.at_ms, entry.until_ms());
             trash.entries.push(listed);
         }
         trash.entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.id));

@@ -123,6 +123,20 @@ pub struct CopyOrigin {
     pub last_error: String,
 }
 
+impl CopyOrigin {
+    /// The origin of a copy whose subscription has no alias.
+    pub fn new(
+        topic: String,
+        subscription: String,
+        publish_id: String,
+        attempts: u32,
+        reason: String,
+        last_error: String,
+    ) -> Self {
+        Self { topic, subscription, alias: None, publish_id, attempts, reason, last_error }
+    }
+}
+
 /// A message in a list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

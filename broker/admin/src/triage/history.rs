@@ -37,3 +37,10 @@ pub struct Mark {
     /// The queue with most of them, among those that still exist.
     pub queue: Option<String>,
 }
+
+impl Mark {
+    /// A mark that names no queue.
+    pub fn new(kind: String, from_ms: u64, at_ms: u64, count: u64) -> Self {
+        Self { kind, from_ms, at_ms, count, queue: None }
+    }
+}

@@ -115,3 +115,10 @@ pub struct FailedCondition {
     /// The same, for people.
     pub explanation: String,
 }
+
+impl FailedCondition {
+    /// A condition, with what the message has in its place.
+    pub fn new(key: String, expected: String, found: Option<String>, explanation: String) -> Self {
+        Self { key, expected, found, explanation }
+    }
+}

@@ -66,6 +66,7 @@ impl Queue {
             return id;
         }
         let id = LaneId(self.next_lane);
+        debug_assert!(self.lanes.get(&id).is_none(), "a lane number is never used twice");
         self.next_lane += 1;
         self.lanes.insert(id, Lane::segment(sent_ms));
         self.segments.insert(sent_ms, id);

@@ -32,6 +32,10 @@ impl Schedules {
 
     /// Moves a watermark to a tick that is stored or missed.
     pub(crate) fn advance(&mut self, tick: Tick) {
+        debug_assert!(
+            tick.time_ms() > self.progress(tick.schedule).watermark_ms,
+            "a tick is stored at most once"
+        );
         if self.is_full_for(tick.schedule) {
             for (_, evicted) in self.known.extract_if(.., |_, progress| is_evictable(progress, tick)) {
                 self.evicted_ms = self.evicted_ms.max(evicted.watermark_ms);

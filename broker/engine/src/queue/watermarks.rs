@@ -23,6 +23,7 @@ impl Watermarks {
 
     /// Raises a watermark. A new one clears away those of targets that no longer `exist`, which bounds their number.
     pub(crate) fn advance(&mut self, target: QueueId, sequence: Sequence, exists: impl Fn(QueueId) -> bool) {
+        debug_assert!(!self.covers(target, sequence), "the watermark of a transfer only rises");
         if self.0.insert((target, sequence.stream), sequence.number).is_none() {
             self.0.retain(|(target, _), _| exists(*target));
         }

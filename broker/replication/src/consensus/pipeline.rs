@@ -79,6 +79,10 @@ impl ReadyPipeline {
 
     /// Records that the open batch went to the disk as `batch`.
     pub(crate) fn submitted(&mut self, batch: u64) {
+        debug_assert!(
+            self.submitted.back().is_none_or(|last| last.batch <= batch),
+            "batches persist in order"
+        );
         self.submitted.extend(self.open.take().map(|ready| Submitted { batch, ready }));
         self.open_needs_sync = false;
     }
@@ -98,6 +102,7 @@ impl ReadyPipeline {
 
     /// Marks all readies up to `ready` as durable, and returns the messages that waited for them.
     pub(crate) fn release(&mut self, ready: u64) -> Vec<Message> {
+        debug_assert!(self.durable <= ready, "what is durable stays so");
         self.durable = ready;
         let count = self.held.partition_point(|held| held.ready <= ready);
         self.held.drain(..count).flat_map(|held| held.messages).collect()

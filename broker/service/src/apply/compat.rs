@@ -1,5 +1,7 @@
 //! The released forms of [`Service::apply_wanted`].
 
+#![allow(deprecated)]
+
 use cmq_admin::ApplyResponse;
 use cmq_admin::topics::{Declarations, DeclareRequest};
 
@@ -10,6 +12,7 @@ use crate::topics::TopicError;
 
 /// What a set of manifests declares.
 #[derive(Debug)]
+#[deprecated(since = "0.5.0", note = "use `Wanted`")]
 pub struct Desired {
     /// The queues.
     pub queues: Vec<WantedQueue>,
@@ -21,12 +24,14 @@ pub struct Desired {
 
 impl Wanted {
     /// [`Wanted::declaring`] without traces and schedules.
+    #[deprecated(since = "0.5.0", note = "use `Wanted::declaring`")]
     pub fn new(queues: Vec<WantedQueue>, topics: Declarations, prune: Prune) -> Self {
         Self::declaring(queues.into_iter().map(Into::into).collect(), topics, prune)
     }
 
     /// The same, with traces and schedules.
     #[must_use]
+    #[deprecated(since = "0.5.0", note = "use `Wanted::declaring`")]
     pub fn with_extras(self, extras: Extras) -> Self {
         Self { queues: extras.declarations(self.queues.into_iter().map(|queue| queue.base)), ..self }
     }
@@ -37,6 +42,7 @@ impl Service {
     ///
     /// # Errors
     /// The broker cannot take the call now.
+    #[deprecated(since = "0.5.0", note = "use `apply_wanted`")]
     pub async fn apply(&self, desired: Desired, mode: ApplyMode) -> Result<ApplyResponse, TopicError> {
         self.apply_manifests(&desired.queues, desired.topics.into(), desired.prunes, mode).await
     }
@@ -45,6 +51,7 @@ impl Service {
     ///
     /// # Errors
     /// The broker cannot take the call now.
+    #[deprecated(since = "0.5.0", note = "use `apply_wanted`")]
     pub async fn apply_manifests(
         &self,
         queues: &[WantedQueue],

@@ -1,5 +1,7 @@
 //! The released forms of [`Service::declare_queues`].
 
+#![allow(deprecated)]
+
 use std::collections::HashMap;
 
 use cmq_admin::schedules::Schedule;
@@ -10,6 +12,7 @@ use crate::Service;
 
 /// The traces and schedules of wanted queues, by their objects. A [`QueueDeclaration`] has them itself.
 #[derive(Clone, Debug, Default)]
+#[deprecated(since = "0.5.0", note = "use `QueueDeclaration`")]
 pub struct Extras(HashMap<ObjectRef, (bool, Vec<Schedule>)>);
 
 impl Extras {
@@ -32,11 +35,13 @@ impl Extras {
 
 impl Service {
     /// [`Service::declare_queues`] without traces and schedules.
+    #[deprecated(since = "0.5.0", note = "use `declare_queues`")]
     pub async fn declare(&self, realm: Realm, wanted: &[WantedQueue], leaving: Leaving<'_>) -> Declared {
         self.declare_with(realm, wanted, &Extras::default(), leaving).await
     }
 
     /// [`Service::declare_queues`] with the types of 0.3.0.
+    #[deprecated(since = "0.5.0", note = "use `declare_queues`")]
     pub async fn declare_with(
         &self,
         realm: Realm,

@@ -8,8 +8,7 @@ use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy, QueueEn
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
 
 use super::{
-    Change, Declared, Extras, Leaving, QueueDeclaration, State, Step, WantedQueue, Withdrawal, Withdrawn,
-    plan,
+    Change, Declared, Leaving, QueueDeclaration, State, Step, WantedQueue, Withdrawal, Withdrawn, plan,
 };
 use crate::Waits;
 use crate::queues::catalogue_error;
@@ -51,14 +50,15 @@ impl InMemory {
 
     /// The synchronous counterpart of [`crate::Service::declare`].
     pub fn declare(&mut self, realm: Realm, wanted: &[WantedQueue], withdrawals: &[Withdrawal]) -> Declared {
-        self.declare_with(realm, wanted, &Extras::default(), withdrawals)
+        self.declare_queues(realm, &Vec::from_iter(wanted.iter().cloned().map(Into::into)), withdrawals)
     }
 
+    #[allow(deprecated)]
     pub fn declare_with(
         &mut self,
         realm: Realm,
         wanted: &[WantedQueue],
-        extras: &Extras,
+        extras: &super::Extras,
         withdrawals: &[Withdrawal],
     ) -> Declared {
         self.declare_queues(realm, &extras.declarations(wanted.to_vec()), withdrawals)

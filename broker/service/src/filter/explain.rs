@@ -76,12 +76,10 @@ fn of_field(field: &Field, remark: &str, scope: PolicyScope, document: Option<&V
 }
 
 fn failed(subject: &str, key: &str, expected: &str, found: Option<Value>) -> FailedCondition {
-    let mut condition = FailedCondition::default();
-    (condition.key, condition.expected, condition.found) =
-        (key.into(), expected.into(), found.as_ref().map(quoted));
-    let found = condition.found.as_deref().unwrap_or("missing");
-    condition.explanation = format!("{subject} is {found}, but the filter needs one of {expected}.");
-    condition
+    let found = found.as_ref().map(quoted);
+    let shown = found.as_deref().unwrap_or("missing");
+    let explanation = format!("{subject} is {shown}, but the filter needs one of {expected}.");
+    FailedCondition::new(key.into(), expected.into(), found, explanation)
 }
 
 fn quoted(value: &Value) -> String {

@@ -234,8 +234,7 @@ impl Recorder {
         }
         marks.retain(|_, (count, _)| *count > 0);
         let marks = marks.into_iter().map(|((at_ms, from_ms, kind), (count, largest))| {
-            let mut mark = Mark::default();
-            (mark.kind, mark.from_ms, mark.at_ms, mark.count) = (kind.into(), from_ms, at_ms, count);
+            let mut mark = Mark::new(kind.into(), from_ms, at_ms, count);
             mark.queue = largest.and_then(|(_, queue)| name_of(queue));
             mark
         });

@@ -76,6 +76,7 @@ impl Service {
     ///
     /// # Errors
     /// The broker cannot take the call now.
+    #[deprecated(since = "0.5.0", note = "use `declare_topic_objects`")]
     pub async fn declare_topics(
         &self,
         realm: Realm,

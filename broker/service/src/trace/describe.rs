@@ -16,9 +16,7 @@ const UNTRACED_NAMED_MAX: usize = 5;
 /// `nobody` stands for a caller that the record lacks.
 pub(super) fn event(view: &View, record: &Record<'_>, nobody: &str) -> Event {
     use Kind::*;
-    let mut event = Event::default();
-    (event.at_ms, event.place, event.kind) =
-        (record.at_ms, view.place(record.place), record.kind.name().into());
+    let mut event = Event::new(record.at_ms, view.place(record.place), record.kind.name().into());
     let message =
         (record.message != 0 && !record.kind.is_of_whole_queue()).then_some(MessageId(record.message));
     (event.id, event.sqs_id) = message.map(|id| (id.0.to_string(), view.uuids.of(id))).unzip();
@@ -107,10 +105,7 @@ pub(super) fn gap(place: Place, cause: Cause, from_ms: Option<u64>, to_ms: Optio
             ("peer", "callers, publishes and pushes at another broker may not have reached this one")
         }
     };
-    let mut gap = Gap::default();
-    (gap.place, gap.from_ms, gap.to_ms, gap.cause, gap.detail) =
-        (place, from_ms, to_ms, cause.into(), detail.into());
-    gap
+    Gap::new(place, from_ms, to_ms, cause.into(), detail.into())
 }
 
 /// The one gap for all queues and topics without a trace. None: there are none.

@@ -35,6 +35,7 @@ impl InFlight {
         publish: impl FnOnce() -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         let mut state = self.wait_until(|state| state.finished + 1 == ticket)?;
+        debug_assert!(ticket <= state.begun, "only a commit that has begun can finish");
         let published = catch_unwind(AssertUnwindSafe(publish))
             .unwrap_or_else(|_| Err(StoreError::Io("commit", "the committer panicked".to_owned())));
         (state.finished, state.failure) = (ticket, published.clone().err());

@@ -46,10 +46,9 @@ impl MessageCopy {
         reason: GiveUpReason,
         error: &str,
     ) -> Outgoing {
-        let mut origin = CopyOrigin::default();
-        (origin.topic, origin.subscription) = (subscription.topic_name.clone(), subscription.name.clone());
-        (origin.publish_id, origin.attempts) = (self.message.id.to_string(), self.attempts);
-        (origin.reason, origin.last_error) = (reason.label().into(), printable(error));
+        let (topic, name, id) =
+            (subscription.topic_name.clone(), subscription.name.clone(), self.message.id.to_string());
+        let origin = CopyOrigin::new(topic, name, id, self.attempts, reason.label().into(), printable(error));
         let stored = Stored {
             origin,
             kind: self.message.kind.label().into(),

@@ -3,6 +3,7 @@
 //! their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
+#![allow(deprecated, reason = "it also goes through the released adapters")]
 
 mod audit;
 mod bounds;
