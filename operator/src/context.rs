@@ -117,7 +117,7 @@ pub struct Context {
     pub(crate) without_roles: Failures,
     /// Queues that fail.
     pub queue_failures: Failures,
-    /// Queues that are being deleted, and whose broker does not answer.
+    /// Queues, Topics and Subscriptions that are being deleted, and whose broker does not answer; by UID.
     pub(crate) silences: Failures,
     /// Renames that are complete, but can still be taken back.
     pub(crate) handovers: Handovers,

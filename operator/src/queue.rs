@@ -18,7 +18,7 @@ use crate::context::Context;
 use crate::neighbours::Part;
 use crate::queue_state::{broker_of, schedule_statuses, was_declared};
 use crate::reason::{AnyReason, Reason};
-use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
+use crate::reconcile::deletion::Cleanup;
 use crate::reconcile::{self, Declarable, Line, is_deleting};
 use crate::retry::{self, Failures};
 use crate::succession::Renamable;
@@ -70,7 +70,6 @@ pub(crate) async fn run(
         let (context, mut listed) = (context.clone(), Part::new(part));
         move |event: &Event<InForce<Queue>>| {
             if let Event::Delete(queue) = event {
-                context.silences.forget(&Key::of(queue));
                 context.deadlines.forget(&Key::of(queue));
             }
             context.tell(context.neighbours.note_queue(&mut listed, event));
@@ -84,13 +83,6 @@ impl Declarable for Queue {
     const LABEL: &str = "queue";
     const TIME_MAX: Duration = Duration::from_secs(60);
     const ALWAYS_READS: bool = false;
-    const REPORTS_FORBIDDEN: bool = true;
-    const DELETION: Rules = Rules {
-        patience_starts: PatienceStarts::AtFirstFailedCall,
-        trusts_403_in_own_namespace: false,
-        announces_first: false,
-        shows_failed_release: false,
-    };
     type Status = QueueStatus;
 
     fn wakes(context: &Context) -> &[Arc<Wakes>] {
@@ -120,8 +112,6 @@ impl Declarable for Queue {
             return Ok(Some(retry::WAITING));
         }
         if !is_deleting(queue) {
-            // A former object of this name may have lost its finalizer by hand.
-            context.silences.forget(&Key::of(queue));
             own_broker::pass_on_pause(context, queue, seen_broker(queue, context).as_deref()).await?;
         }
         Ok(None)
@@ -205,17 +195,23 @@ impl Declarable for Queue {
         missed_rename::wake_successors(context, self);
     }
 
-    async fn report_forbidden(
+    async fn report_error(
         queue: &InForce<Self>,
         context: &Context,
-        verdict: &Verdict,
-    ) -> kube::Result<()> {
+        verdict: Verdict,
+    ) -> kube::Result<Duration> {
         // What the status says of its Broker stays.
         let known = queue.status.as_ref().filter(|status| status.broker.is_some());
         let broker = known.and_then(|_| seen_broker(queue, context));
-        report(queue, context, verdict, broker.as_deref(), Standing::noted(queue), status::stored_name(queue))
-            .await
-            .map(drop)
+        report(
+            queue,
+            context,
+            &verdict,
+            broker.as_deref(),
+            Standing::noted(queue),
+            status::stored_name(queue),
+        )
+        .await
     }
 
     async fn announce(&self, context: &Context, status: &QueueStatus) {

@@ -1,7 +1,8 @@
 //! The reconcile loop of the kinds that are declared on a broker: Queue, Topic and Subscription.
 //!
 //! A reconcile prepares, then takes one of three ways: it deletes, pauses or declares. Each way ends in [`write_status`], and says when
-//! the next reconcile is due. [`Declarable`] supplies the steps of a kind, and its constants name the rules in which the kinds differ.
+//! the next reconcile is due. [`Declarable`] supplies the steps of a kind. The rules are the same for all, except
+//! [`Declarable::ALWAYS_READS`].
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -25,7 +26,7 @@ use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
 use crate::watch::{self, Feed};
 use crate::{apply, finalizer, labels};
-use deletion::{Cleanup, Rules};
+use deletion::Cleanup;
 
 pub(crate) mod deletion;
 
@@ -45,9 +46,6 @@ pub(crate) trait Declarable: Renamable {
     const TIME_MAX: Duration;
     /// Whether every reconcile reads its object from the API server. Otherwise only a deletion does, and the others trust the watch.
     const ALWAYS_READS: bool;
-    /// Whether a 403 that ends a reconcile goes to [`Self::report_forbidden`]. Otherwise it is logged and retried like any error.
-    const REPORTS_FORBIDDEN: bool;
-    const DELETION: Rules;
     type Status: Serialize + PartialEq + Send + Sync;
 
     /// A work queue for each part of the scope.
@@ -83,10 +81,8 @@ pub(crate) trait Declarable: Renamable {
     /// Wakes the objects that waited for this one to lose its finalizer.
     fn released(&self, context: &Context);
 
-    /// Shows a 403 in the status, if the kind [does that](Self::REPORTS_FORBIDDEN).
-    fn report_forbidden(_: &InForce<Self>, _: &Context, _: &Verdict) -> impl Step<()> {
-        future::ok(())
-    }
+    /// Shows an error of the API server in the status, and changes nothing else. `object` may be the one of the watch.
+    fn report_error(object: &InForce<Self>, context: &Context, verdict: Verdict) -> impl Step<Duration>;
 
     /// Publishes the Events for a change of the status outside its conditions.
     fn announce(&self, _: &Context, _: &Self::Status) -> impl Future<Output = ()> + Send {
@@ -137,6 +133,7 @@ pub(crate) async fn run<K: Declarable, F: FnMut(&Event<InForce<K>>) + Send + 'st
             // An object without a finalizer is deleted without another reconcile, so its entry would stay for ever.
             if let Event::Delete(object) = event {
                 K::failures(&watching).forget(&Key::of(object));
+                deletion::note_silence(object, &watching, false);
             }
             observe(event);
         });
@@ -175,15 +172,14 @@ async fn reconcile<K: Declarable>(
         }
     };
     let failing = failures.note(key);
-    if K::REPORTS_FORBIDDEN
-        && let kube::Error::Api(status) = &error
+    if let kube::Error::Api(status) = &error
         && status.is_forbidden()
         && let Some(verdict) = Verdict::of_refusal(&error)
     {
         timer.failed("forbidden");
         K::log(Line::Forbidden(key, &status.message));
         // Without the right to write the status, only the log tells.
-        let _ = K::report_forbidden(&object, &context, &verdict).await;
+        let _ = K::report_error(&object, &context, verdict).await;
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     timer.failed("api");

@@ -155,6 +155,11 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
         future::ok(Standing::default())
     }
 
+    /// The binding Secret as the status has it.
+    fn noted_binding(_: &InForce<Self>) -> Standing {
+        Standing::default()
+    }
+
     /// Gives the binding Secret to a successor, if the kind has one.
     fn hand_over_binding(
         _: &InForce<Self>,

@@ -110,7 +110,7 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
     let mut facts = facts(context, queue, next.is_some()).await?;
     match &next {
         None if queue.is_renaming() && can_serve_on(context, &facts) => {
-            context.silences.forget(&facts.key);
+            deletion::note_silence(queue, context, false);
             return Ok(Cleanup::Blocked(succession::taken_back::<Queue>()));
         }
         // Nobody will point these at a successor that is deleted already.
@@ -144,11 +144,8 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
             None => withdraw(context, &facts, queue).await,
         },
     };
-    if matches!(cleanup, Cleanup::Blocked(Verdict { kind: Kind::Failing, .. })) {
-        context.silences.note(&facts.key);
-    } else {
-        context.silences.forget(&facts.key);
-    }
+    let is_silent = matches!(cleanup, Cleanup::Blocked(Verdict { kind: Kind::Failing, .. }));
+    deletion::note_silence(queue, context, is_silent);
     // A refused mark holds up the deletion, which neither a forced one nor that of a namespace may wait for.
     let needs_mark = facts.leaves_messages() && was_declared(queue) && !facts.forced && !facts.namespace_goes;
     if needs_mark && matches!(cleanup, Cleanup::Done(..)) {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cmq_crds::current::Broker;
+use kube::ResourceExt;
 
 use super::{Declarable, Line};
 use crate::consent::InForce;
@@ -12,26 +13,9 @@ use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, labels, succession};
 
-/// How long a deletion waits for a broker that does not answer, where giving up loses nothing.
+/// How long a deletion waits for a broker that does not answer, where giving up loses nothing. It counts from the first of
+/// the withdrawals that have failed in a row, so that a deletion which has long waited for consumers does not give up at one lost call.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
-
-/// The rules of a deletion in which the kinds differ.
-pub(crate) struct Rules {
-    pub(crate) patience_starts: PatienceStarts,
-    /// Whether a Broker that the operator may not read can count as gone in the object's own namespace too, and not only in others.
-    pub(crate) trusts_403_in_own_namespace: bool,
-    /// Whether the Event and the log line come before the finalizer is removed. A failed removal then repeats them, but cannot lose them.
-    pub(crate) announces_first: bool,
-    /// Whether a failed removal of the finalizer is the verdict of the object. Otherwise it is an error of the reconcile.
-    pub(crate) shows_failed_release: bool,
-}
-
-/// From when [`PATIENCE`] counts.
-pub(crate) enum PatienceStarts {
-    AtDeletion,
-    /// At the first of the withdrawals that have failed in a row, which the kind notes in `Context::silences`.
-    AtFirstFailedCall,
-}
 
 /// How far a withdrawal has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,53 +45,39 @@ pub(super) async fn finalize<K: Declarable>(
     {
         return Ok(Some(rest));
     }
-    let verdict = match K::withdraw(object, context).await? {
-        Cleanup::Blocked(verdict) => verdict,
-        Cleanup::Done(reason, note) => match release::<K>(object, context, reason, &note).await {
-            Ok(()) => return Ok(None),
-            Err(error) if K::DELETION.shows_failed_release => error.into(),
-            Err(error) => return Err(error),
-        },
+    let (reason, note) = match K::withdraw(object, context).await? {
+        Cleanup::Blocked(verdict) => return K::hold(object, context, verdict).await.map(Some),
+        Cleanup::Done(reason, note) => (reason, note),
     };
-    K::hold(object, context, verdict).await.map(Some)
-}
-
-/// Removes the finalizer, and tells why.
-async fn release<K: Declarable>(
-    object: &K,
-    context: &Context,
-    reason: AnyReason,
-    note: &str,
-) -> kube::Result<()> {
     let key = &Key::of(object);
-    let announce = || {
-        K::log(Line::Released { key, reason, note });
-        context.events.report(object, reason, "Delete", note.to_owned())
-    };
-    if K::DELETION.announces_first {
-        announce().await;
+    // The Event comes first, because a repeated withdrawal finds nothing, and could not say what the first one dropped.
+    K::log(Line::Released { key, reason, note: &note });
+    context.events.report(object, reason, "Delete", note).await;
+    if let Err(error) = finalizer::take(&context.api::<K>(&key.namespace), object).await {
+        // `hold` would keep up children that a successor may own by now.
+        return K::report_error(object, context, error.into()).await.map(Some);
     }
-    finalizer::take(&context.api::<K>(&key.namespace), object).await?;
     object.released(context);
     K::failures(context).forget(key);
-    if !K::DELETION.announces_first {
-        announce().await;
-    }
-    Ok(())
+    Ok(None)
 }
 
 /// How much of [`PATIENCE`] an object has used.
-pub(crate) fn waited<K: Declarable>(object: &K, context: &Context) -> Duration {
-    let waited = match K::DELETION.patience_starts {
-        PatienceStarts::AtFirstFailedCall => {
-            context.silences.since(&Key::of(object)).map(|since| since.elapsed())
-        }
-        PatienceStarts::AtDeletion => {
-            let deleted = object.meta().deletion_timestamp.as_ref();
-            deleted.and_then(|time| context.clock.now().duration_since(time.0).try_into().ok())
-        }
-    };
-    waited.unwrap_or_default()
+pub(crate) fn waited(object: &impl ResourceExt, context: &Context) -> Duration {
+    context.silences.since(&by_uid(object)).map(|since| since.elapsed()).unwrap_or_default()
+}
+
+/// Notes whether the broker fails to withdraw an object. The first failure in a row starts [`PATIENCE`].
+pub(crate) fn note_silence(object: &impl ResourceExt, context: &Context, is_silent: bool) {
+    match is_silent {
+        true => _ = context.silences.note(&by_uid(object)),
+        false => context.silences.forget(&by_uid(object)),
+    }
+}
+
+/// An object may have the name of one of another kind, or of a former one.
+fn by_uid(object: &impl ResourceExt) -> Key {
+    Key::new("", object.uid().unwrap_or_default())
 }
 
 /// Reads the Broker of an object from the API server, because a stale cache must not decide that it is gone.
@@ -116,11 +86,12 @@ pub(crate) async fn current_broker<K: Declarable>(
     context: &Context,
     broker: &Key,
 ) -> kube::Result<Option<Broker>> {
-    let trusts_403 = K::DELETION.trusts_403_in_own_namespace || broker.namespace != Key::of(object).namespace;
+    // In the object's own namespace, a 403 means that a right is missing, which the status has to show.
+    let is_elsewhere = broker.namespace != Key::of(object).namespace;
     match context.api::<Broker>(&broker.namespace).get_opt(&broker.name).await {
         // The Broker's namespace is not watched, or was deleted with the operator's Role in it. A Broker that the watch knows still exists.
         Err(kube::Error::Api(status))
-            if status.is_forbidden() && trusts_403 && context.brokers().get(broker).is_none() =>
+            if status.is_forbidden() && is_elsewhere && context.brokers().get(broker).is_none() =>
         {
             Ok(None)
         }

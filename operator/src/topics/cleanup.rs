@@ -72,7 +72,9 @@ pub(super) async fn withdraw<K: PubSubKind>(
         || (is_stopped(&broker) && volumes_stay);
     // An object that is not being deleted moves to another Broker, and would miss the publishes there.
     let cannot_wait = namespace_ends || !is_deleting(object);
-    let is_overdue = deletion::waited::<K>(object, context) >= PATIENCE;
+    let is_silent = withdrawn.as_ref().is_err_and(|verdict| verdict.reason != AnyReason::Draining);
+    deletion::note_silence(object, context, is_silent && is_deleting(object));
+    let is_overdue = deletion::waited(object, context) >= PATIENCE;
     match withdrawn {
         Ok(0) => Ok((AnyReason::Withdrawn, format!("the {} was deleted from Broker {key}", K::LABEL))),
         Ok(dropped) => {

@@ -11,12 +11,12 @@ use super::{PubSubKind, cleanup};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
-use crate::reconcile::deletion::{Cleanup, PatienceStarts, Rules};
+use crate::reconcile::deletion::Cleanup;
 use crate::reconcile::{Declarable, Line, is_deleting, write_status};
 use crate::retry::{self, Failures};
 use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
-use crate::{labels, namespaces};
+use crate::{labels, namespaces, watch};
 
 /// Interval, before jitter, for what no watch reports: Secrets, labels of namespaces, the state of a broker.
 const POLL: Duration = Duration::from_secs(30);
@@ -27,14 +27,6 @@ impl<K: PubSubKind> Declarable for K {
     const TIME_MAX: Duration = Duration::from_secs(120);
     /// The status records where to withdraw the object, so a stale copy must not overwrite it.
     const ALWAYS_READS: bool = true;
-    const REPORTS_FORBIDDEN: bool = false;
-    const DELETION: Rules = Rules {
-        patience_starts: PatienceStarts::AtDeletion,
-        trusts_403_in_own_namespace: true,
-        // A repeated withdrawal finds nothing, and could not say what the first one dropped.
-        announces_first: true,
-        shows_failed_release: true,
-    };
     type Status = <K as PubSubKind>::Status;
 
     fn wakes(context: &Context) -> &[Arc<Wakes>] {
@@ -111,6 +103,15 @@ impl<K: PubSubKind> Declarable for K {
         if let Some(broker) = broker.filter(is_deleting) {
             context.wake_broker(Key::of(&broker));
         }
+    }
+
+    async fn report_error(stale: &InForce<K>, context: &Context, verdict: Verdict) -> kube::Result<Duration> {
+        // The failed reconcile may have recorded a Broker or a Secret in the status, which must not be overwritten.
+        let Some(object) = watch::current::<K>(&context.client, stale).await? else { return Ok(POLL) };
+        let outcome = Err(verdict);
+        let status = object.next_status(context, &outcome, &K::noted_binding(&object));
+        write_status(&object, context, &status).await?;
+        Ok(next_delay::<K>(&object, context, outcome.err()))
     }
 }
 

@@ -112,6 +112,10 @@ impl PubSubKind for Topic {
         binding::keep(context, topic, row).await
     }
 
+    fn noted_binding(topic: &InForce<Self>) -> Standing {
+        Standing::noted(topic)
+    }
+
     async fn hand_over_binding(
         topic: &InForce<Self>,
         successor: &InForce<Self>,

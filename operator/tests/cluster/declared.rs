@@ -1,4 +1,4 @@
-//! The rules of the reconcile loop. Each case runs for a Queue, a Topic and a Subscription, and names where they differ.
+//! The rules of the reconcile loop. Each case runs for a Queue, a Topic and a Subscription.
 
 use std::time::Duration;
 
@@ -42,6 +42,14 @@ impl Case {
         get(&self.world, self.kind, "work")
     }
 
+    fn deletion_events(&self) -> Vec<String> {
+        let store = self.world.server.read();
+        let events = store.list(named("Event"), Some(SHOP));
+        let events =
+            events.filter(|event| event["regarding"]["kind"] == self.kind && event["action"] == "Delete");
+        events.map(|event| text(&event["reason"])).collect()
+    }
+
     async fn settle(&mut self) {
         run_to_rest(&self.world, &self.faults, &mut self.operator).await;
     }
@@ -69,21 +77,37 @@ fn for_each_kind(test: impl AsyncFn(&mut Case)) {
 }
 
 #[test]
-fn a_403_is_retried_and_only_a_queue_shows_it() {
+fn a_403_reaches_the_status_and_is_retried() {
     for_each_kind(async |case| {
         let kind = case.kind;
         let write = format!("Patch(Apply) {kind} shop/work/status");
         case.faults.plan(vec![Plan { act: 0, write, nth: 0, fault: WriteFailure::Forbidden }]);
         case.change_spec();
         sleep(Duration::from_millis(500)).await;
-        let (stalled, cause) = if kind == "Queue" { ("True Refused", "forbidden") } else { ("", "api") };
-        assert_eq!(case.condition("Stalled"), stalled, "{kind}");
+        assert_eq!(case.condition("Stalled"), "True Refused", "{kind}");
         let metrics = case.operator.metrics.registry().gather();
         let metrics = prometheus::TextEncoder::new().encode_to_string(&metrics).unwrap();
-        let counted = format!(r#"errors_total{{kind="{}",reason="{cause}"}} 1"#, kind.to_lowercase());
+        let counted = format!(r#"errors_total{{kind="{}",reason="forbidden"}} 1"#, kind.to_lowercase());
         assert!(metrics.contains(&counted), "{metrics}");
         case.settle().await;
         ready(&case.world, kind, &["work"]);
+    });
+}
+
+#[test]
+fn a_finalizer_that_cannot_be_removed_reaches_the_status_after_the_event() {
+    for_each_kind(async |case| {
+        let kind = case.kind;
+        let write = format!("Patch(Json) {kind} shop/work");
+        let plan = Plan { act: 0, write, nth: 0, fault: WriteFailure::Internal };
+        case.faults.plan(vec![plan; 1_000]);
+        delete(&case.world, kind, "work");
+        sleep(MINUTE).await;
+        assert_eq!(case.condition("DeletionBlocked"), "True ApiServerFails", "{kind}");
+        assert!(case.deletion_events().contains(&"Withdrawn".into()), "{kind}");
+        case.faults.plan(Vec::new());
+        sleep(2 * MINUTE).await;
+        assert!(case.object().is_null(), "{kind}");
     });
 }
 
@@ -115,10 +139,7 @@ fn a_deletion_does_not_wait_for_a_broker_that_is_gone() {
         delete(&case.world, kind, "work");
         sleep(MINUTE).await;
         assert!(case.object().is_null(), "{kind}");
-        let store = case.world.server.read();
-        let events = store.list(named("Event"), Some(SHOP));
-        let events = events.filter(|event| event["regarding"]["kind"] == kind && event["action"] == "Delete");
-        assert_eq!(Vec::from_iter(events.map(|event| text(&event["reason"]))), ["BrokerGone"], "{kind}");
+        assert_eq!(case.deletion_events(), ["BrokerGone"], "{kind}");
     });
 }
 
