@@ -3,10 +3,18 @@
 //! Public functions keep the released types in their signatures. Each converts its arguments once, in a module `compat` beside the code
 //! that it calls, and so sees only the fields of those types.
 
+use std::panic::RefUnwindSafe;
+
 use cmq_crds::current::{self, OwnBrokerSpec};
 use cmq_crds::{broker, queue};
 
 use crate::consent::{InForce, Review};
+
+// These were released with this auto trait, which the locks of `parking_lot` lack.
+impl RefUnwindSafe for crate::queue::counts::Counts {}
+impl RefUnwindSafe for crate::retry::Failures {}
+impl RefUnwindSafe for crate::wakes::Wakes {}
+impl RefUnwindSafe for crate::neighbours::Neighbours {}
 
 /// A kind that has a released type with fewer fields.
 pub(crate) trait HasReleased {

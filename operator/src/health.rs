@@ -4,14 +4,15 @@
 //! anew. An object that fails never makes it fail.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{self, Poll};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hyper::{Request, Response, StatusCode};
 use kube::client::Body;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tower::{Layer, Service};
 
@@ -49,14 +50,14 @@ impl Health {
 
     /// The watches that were not opened for too long; the process should be restarted if there is one.
     pub fn broken_watches(&self) -> Vec<String> {
-        let watches = self.0.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let watches = self.0.watches.lock();
         let broken = watches.iter().filter(|(_, last)| last.elapsed() > SILENCE_MAX);
         broken.map(|(path, _)| path.clone()).collect()
     }
 
     /// Before the first good answer the time of the first attempt counts.
     fn asked(&self, path: &str) {
-        let mut watches = self.0.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = self.0.watches.lock();
         if !watches.contains_key(path) {
             watches.insert(path.to_owned(), Instant::now());
         }
@@ -74,7 +75,7 @@ impl Health {
         if !works && !matches!(status, Some(StatusCode::FORBIDDEN | StatusCode::NOT_FOUND)) {
             return;
         }
-        let mut watches = self.0.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = self.0.watches.lock();
         watches.insert(path.to_owned(), Instant::now());
     }
 }

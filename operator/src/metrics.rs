@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cmq_crds::current::Broker;
 use kube::ResourceExt;
+use parking_lot::Mutex;
 use prometheus::core::Collector;
 use prometheus::{
     GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
@@ -184,7 +185,7 @@ impl Metrics {
     /// [`Metrics::set_brokers`] for the current type.
     pub(crate) fn show_brokers(&self, brokers: &[impl Deref<Target = Broker>]) {
         self.troubles.set("broker", brokers, |broker| Some(&broker.status.as_ref()?.conditions));
-        let mut shown = self.brokers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.brokers.lock();
         let before = std::mem::take(&mut *shown);
         for broker in brokers {
             let labels = [broker.namespace().unwrap_or_default(), broker.name_any()];
@@ -235,7 +236,7 @@ impl Metrics {
     pub fn roll_step(&self, namespace: &str, broker: &str) {
         self.rollout_steps.with_label_values(&["step"]).inc();
         let labels = [namespace, broker].map(str::to_owned);
-        let mut shown = self.brokers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.brokers.lock();
         self.last_roll_step.with_label_values(&labels).set(unix_time().as_secs() as i64);
         shown.insert(labels);
     }

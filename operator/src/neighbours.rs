@@ -5,13 +5,13 @@
 
 use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 use cmq_crds::current::{Broker, Queue};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::runtime::watcher::Event;
+use parking_lot::RwLock;
 
 use crate::condition::{self, ConditionType};
 use crate::queue_state::{broker_of, is_on_broker};
@@ -179,13 +179,9 @@ impl Part {
 }
 
 impl Neighbours {
-    fn read(&self) -> RwLockReadGuard<'_, Index> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Takes an event of the watch of Queues, and says whom it concerns beside the object itself.
     pub(crate) fn note_queue(&self, part: &mut Part, event: &Event<impl Borrow<Queue>>) -> Concerned {
-        let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut index = self.0.write();
         let mut concerned = Concerned::default();
         match map_event(event, |object| object.borrow()) {
             Event::Apply(queue) => index.put(Key::of(queue), Facts::of(queue), &mut concerned),
@@ -206,7 +202,7 @@ impl Neighbours {
 
     /// Takes an event of the watch of Brokers, and says whom it concerns beside the object itself.
     pub(crate) fn note_broker(&self, part: &mut Part, event: &Event<impl Borrow<Broker>>) -> Concerned {
-        let mut index = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut index = self.0.write();
         let (mut changed, mut makers, mut bindings) = (Vec::new(), Vec::new(), None);
         match map_event(event, |object| object.borrow()) {
             Event::Apply(broker) | Event::InitApply(broker) => {
@@ -238,41 +234,41 @@ impl Neighbours {
 
     /// What is known of a Queue.
     pub fn get(&self, key: &Key) -> Option<Facts> {
-        self.read().queues.get(key).cloned()
+        self.0.read().queues.get(key).cloned()
     }
 
     /// Queues on a Broker.
     pub fn on_broker(&self, broker: &Key) -> Vec<(Key, Facts)> {
-        let index = self.read();
+        let index = self.0.read();
         index.facts(index.by_broker.get(broker))
     }
 
     /// The Queue whose own Broker this is. If the names of several map to it, the one that got it has the finalizer.
     pub fn owner_of(&self, broker: &Key) -> Option<(Key, Facts)> {
-        let index = self.read();
+        let index = self.0.read();
         index.facts(index.by_own_broker.get(broker)).into_iter().max_by_key(|(_, facts)| facts.bound)
     }
 
     /// Queues whose dead letters go to this one.
     pub fn sources(&self, target: &Key) -> Vec<(Key, Facts)> {
-        let index = self.read();
+        let index = self.0.read();
         index.facts(index.by_dead_letter.get(target))
     }
 
     /// Whether the dead letters of `from` reach `to`, directly or through other Queues.
     pub fn leads_to(&self, from: &Key, to: &Key) -> bool {
-        self.read().downstream(from).contains(to)
+        self.0.read().downstream(from).contains(to)
     }
 
     /// Queues that want the same name on the wire of the same Broker.
     pub fn of_wire_name(&self, broker: &Key, wire_name: &str) -> Vec<(Key, Facts)> {
-        let index = self.read();
+        let index = self.0.read();
         index.facts(index.by_wire_name.get(&(broker.clone(), wire_name.to_owned())))
     }
 
     /// Brokers that have Queues.
     pub fn brokers(&self) -> HashSet<Key> {
-        self.read().by_broker.keys().cloned().collect()
+        self.0.read().by_broker.keys().cloned().collect()
     }
 }
 

@@ -1,9 +1,9 @@
 //! How long to wait before an object is looked at again, and since when it fails.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::wakes::Key;
@@ -71,7 +71,7 @@ impl Failures {
 
     /// Whether the last failure of an object was that its Broker did not serve.
     pub fn met_outage(&self, key: &Key) -> bool {
-        self.lock().get(key).is_some_and(|failing| failing.is_outage)
+        self.0.lock().get(key).is_some_and(|failing| failing.is_outage)
     }
 
     /// Notes that an object waits for something that should come by itself: since when is kept, failures begin anew.
@@ -81,21 +81,21 @@ impl Failures {
 
     /// How often an object failed in a row.
     pub fn attempts(&self, key: &Key) -> u32 {
-        self.lock().get(key).map_or(0, |failing| failing.attempts)
+        self.0.lock().get(key).map_or(0, |failing| failing.attempts)
     }
 
     /// Since when an object fails or waits.
     pub fn since(&self, key: &Key) -> Option<Instant> {
-        self.lock().get(key).map(|failing| failing.since)
+        self.0.lock().get(key).map(|failing| failing.since)
     }
 
     /// Forgets the failures of an object that does well, or is gone.
     pub fn forget(&self, key: &Key) {
-        self.lock().remove(key);
+        self.0.lock().remove(key);
     }
 
     fn update(&self, key: &Key, next: impl FnOnce(Failing) -> Failing) -> Failing {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         let failing = all.entry(key.clone()).or_insert(Failing {
             attempts: 0,
             since: Instant::now(),
@@ -103,10 +103,6 @@ impl Failures {
         });
         *failing = next(*failing);
         *failing
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Key, Failing>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,12 +6,12 @@
 //! keeps it until it is declared. An object that is deleted with this record serves on until it has a successor.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use cmq_admin::{HandoverKind, HandoverRequest};
 use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -70,7 +70,7 @@ impl Handovers {
             && !is_deleted(object)
             && predecessor(object, context).is_none();
         let uid = object.uid()?;
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         if !has_taken_over {
             all.remove(&uid);
             return None;

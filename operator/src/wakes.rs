@@ -1,11 +1,12 @@
 //! Objects that should be looked at because something that they depend on changed.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use futures_util::{Stream, stream};
 use kube::ResourceExt;
 use kube::runtime::reflector::{Lookup, ObjectRef};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// Namespace and name of an object.
@@ -45,13 +46,13 @@ pub struct Wakes {
 impl Wakes {
     /// Has an object looked at.
     pub fn wake(&self, key: Key) {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
+        self.pending.lock().insert(key);
         self.woken.notify_one();
     }
 
     async fn next(&self) -> Key {
         loop {
-            let first = self.pending.lock().unwrap_or_else(PoisonError::into_inner).pop_first();
+            let first = self.pending.lock().pop_first();
             match first {
                 Some(key) => return key,
                 None => self.woken.notified().await,

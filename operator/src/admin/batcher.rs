@@ -1,11 +1,12 @@
 //! One call for many: what is to be declared to the same Broker at about the same time goes as one call.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::names::DeclareReport;
 use cmq_crds::current;
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
@@ -132,7 +133,7 @@ impl Batcher {
 
     /// Lets the next call to a Broker through: it has answered another one.
     pub fn end_rest(&self, broker: &Key) {
-        if let Some(requests) = self.0.lock().get_mut(broker) {
+        if let Some(requests) = self.0.brokers.lock().get_mut(broker) {
             requests.breaker.answered();
         }
     }
@@ -142,7 +143,7 @@ impl Batcher {
         let key = pod.broker_key();
         let (answer, answered) = oneshot::channel();
         {
-            let mut brokers = self.0.lock();
+            let mut brokers = self.0.brokers.lock();
             if !brokers.contains_key(&key) {
                 let now = Instant::now();
                 brokers.retain(|_, broker| broker.is_needed(now));
@@ -168,16 +169,12 @@ impl Batcher {
 }
 
 impl Inner {
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<Key, Requests>> {
-        self.brokers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes calls until nobody waits any more.
     async fn serve(self: Arc<Self>, key: Key) {
         sleep(GATHER).await;
         while let Some(batch) = self.next_batch(&key) {
             let answered = self.call(&key, batch).await;
-            let mut brokers = self.lock();
+            let mut brokers = self.brokers.lock();
             let broker = brokers.entry(key.clone()).or_default();
             broker.calling = false;
             match answered {
@@ -195,7 +192,7 @@ impl Inner {
 
     /// The requests of the next call; nothing when nobody waits, and then no task makes calls any more.
     fn next_batch(&self, key: &Key) -> Option<Vec<Request>> {
-        let mut brokers = self.lock();
+        let mut brokers = self.brokers.lock();
         let broker = brokers.get_mut(key)?;
         // A reconcile that was cut off does not wait any more; what it asked for is asked again by the next one.
         broker.waiting.retain(|request| !request.answer.is_closed());
@@ -248,7 +245,7 @@ impl Inner {
         // The latest request knows the pods best.
         let pods = batch.last().map_or(&[][..], |request| &request.pods);
         let mut result = Err(resting("", "it has no pods"));
-        let first = self.lock().get(key).map_or(0, |broker| broker.first_pod(Instant::now()));
+        let first = self.brokers.lock().get(key).map_or(0, |broker| broker.first_pod(Instant::now()));
         let (before, from_first) =
             pods.split_at(pods.iter().position(|pod| pod.ordinal == first).unwrap_or(0));
         for pod in from_first.iter().chain(before) {
@@ -257,7 +254,7 @@ impl Inner {
                 result,
                 Err(CallError::Unreachable { .. } | CallError::Refused { status: 500.., .. })
             ) {
-                if let Some(broker) = self.lock().get_mut(key) {
+                if let Some(broker) = self.brokers.lock().get_mut(key) {
                     // A refusal may be of this pod alone.
                     broker.substitute =
                         result.is_ok().then(|| (pod.ordinal, Instant::now() + SUBSTITUTE_FOR));

@@ -1,7 +1,7 @@
 //! The admin API of a broker pod over HTTPS: each side shows a certificate of the Broker's authority.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +17,7 @@ use hyper_rustls::HttpsConnector as Tls;
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connect, HttpConnector};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::Mutex;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -158,7 +159,7 @@ where
     fn client(&self, pod: &PodAddress) -> Result<HttpClient<C>, CallError> {
         let key = pod.broker_key();
         let now = Instant::now();
-        let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pools = self.pools.lock();
         if let Some(pool) = pools.get_mut(&key)
             && pool.identity == pod.identity
         {

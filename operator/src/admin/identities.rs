@@ -1,10 +1,11 @@
 //! The operator's certificate for each Broker, read from the Broker's Secrets and kept for a while.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kube::Client;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::Identity;
@@ -35,13 +36,13 @@ impl Identities {
     pub(crate) async fn get(&self, broker: &Key, source: Source) -> Result<Arc<Identity>, IdentityError> {
         let now = Instant::now();
         let kept = |read: Instant| now.duration_since(read) < KEPT_FOR;
-        if let Some((identity, read)) = self.lock().get(broker)
+        if let Some((identity, read)) = self.known.lock().get(broker)
             && kept(*read)
         {
             return Ok(identity.clone());
         }
         let identity = Arc::new(pki::identity(&self.client, broker, source, self.clock.now()).await?);
-        let mut known = self.lock();
+        let mut known = self.known.lock();
         known.retain(|_, (_, read)| kept(*read));
         known.insert(broker.clone(), (identity.clone(), now));
         Ok(identity)
@@ -49,10 +50,6 @@ impl Identities {
 
     /// Has the Secrets looked at before the next call: a pod did not answer, and its authority may have changed.
     pub(crate) fn forget(&self, broker: &Key) {
-        self.lock().remove(broker);
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<Key, (Arc<Identity>, Instant)>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock().remove(broker);
     }
 }

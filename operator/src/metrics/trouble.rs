@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Deref;
-use std::sync::{Mutex, PoisonError};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{Resource, ResourceExt};
+use parking_lot::Mutex;
 use prometheus::{IntGaugeVec, Registry};
 
 use crate::reason::AnyReason;
@@ -40,7 +40,7 @@ impl Troubles {
             }
         }
         series.iter().for_each(|labels| self.gauge.with_label_values(labels).set(1));
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = self.shown.lock();
         let shown = shown.entry(kind).or_default();
         shown.difference(&series).for_each(|gone| _ = self.gauge.remove_label_values(gone));
         *shown = series;

@@ -38,7 +38,7 @@ fn queues_are_found_by_what_they_share() {
     assert_eq!(names(&neighbours.on_broker(&key("main"))), ["bills", "dead", "orders"]);
     assert_eq!(names(&neighbours.sources(&key("dead"))), ["orders"]);
     assert_eq!(names(&neighbours.of_wire_name(&key("main"), "Orders")), ["bills"]);
-    assert_eq!(neighbours.read().queues.len(), 4);
+    assert_eq!(neighbours.0.read().queues.len(), 4);
     let facts = neighbours.get(&key("orders")).unwrap();
     assert_eq!((facts.dead_letter, facts.own_broker, facts.fifo), (Some(key("dead")), false, false));
 }
@@ -71,7 +71,8 @@ fn a_new_list_drops_what_is_not_in_it_and_only_in_its_part() {
     for event in [Event::<Queue>::Init, Event::InitDone] {
         neighbours.note_queue(&mut elsewhere, &event);
     }
-    assert_eq!(neighbours.read().queues.len(), 2, "a list of another namespace says nothing about this one");
+    let queues = neighbours.0.read().queues.len();
+    assert_eq!(queues, 2, "a list of another namespace says nothing about this one");
     neighbours.note_queue(&mut all, &Event::<Queue>::Init);
     neighbours.note_queue(&mut all, &Event::InitApply(queue("bills", 0, json!({}))));
     neighbours.note_queue(&mut all, &Event::<Queue>::InitDone);

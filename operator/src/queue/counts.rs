@@ -1,12 +1,13 @@
 //! What is in the queues of each Broker: one walk over all of them a minute, and a Queue is woken when its steps changed.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::{QueueRow, Realm};
 use cmq_crds::queue::schedule::ScheduleStatus;
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use super::status::late_consumers;
@@ -44,12 +45,12 @@ struct Walk {
 impl Counts {
     /// What was in the queue that an object declares at the last walk over its Broker.
     pub(super) fn get(&self, broker: &Key, queue: &Key) -> Option<Coarse> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(broker)?.queues.get(queue).cloned()
+        self.0.lock().get(broker)?.queues.get(queue).cloned()
     }
 
     /// The schedules of a Queue at the last walk over its Broker.
     pub(super) fn schedules(&self, broker: &Key, queue: &Key) -> Option<Vec<ScheduleStatus>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(broker)?.schedules.get(queue).cloned()
+        self.0.lock().get(broker)?.schedules.get(queue).cloned()
     }
 
     /// Makes the next walk over a Broker due now.
@@ -59,7 +60,7 @@ impl Counts {
 
     /// The Brokers whose walk is due; those not named any more are forgotten.
     fn due(&self, brokers: &HashSet<Key>, now: Instant) -> Vec<Key> {
-        let mut walks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut walks = self.0.lock();
         walks.retain(|key, _| brokers.contains(key));
         let mut due = Vec::new();
         for broker in brokers {
@@ -79,7 +80,7 @@ impl Counts {
     }
 
     fn update(&self, broker: &Key, change: impl FnOnce(&mut Walk)) {
-        if let Some(walk) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get_mut(broker) {
+        if let Some(walk) = self.0.lock().get_mut(broker) {
             change(walk);
         }
     }

@@ -3,13 +3,13 @@
 //! The deadlines are in memory. A restart of the operator begins them anew, so its downtime never uses up a grace period.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use cmq_admin::names::qualify;
 use cmq_admin::{Realm, Shortening};
 use cmq_crds::annotation::ALLOW_REMOVAL;
 use cmq_crds::current::{Broker, Queue};
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{declare, status};
@@ -32,7 +32,7 @@ pub(crate) struct Deadlines(Mutex<HashMap<Key, (String, Instant)>>);
 impl Deadlines {
     /// Whether a change has waited long enough. Another change of the same Queue begins anew.
     fn is_over(&self, queue: &Key, change: &str) -> bool {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         let known = all.get(queue).filter(|(known, _)| known == change).map(|(_, end)| *end);
         let end = known.unwrap_or_else(|| Instant::now() + PERIOD);
         all.insert(queue.clone(), (change.to_owned(), end));
@@ -40,11 +40,7 @@ impl Deadlines {
     }
 
     pub(super) fn forget(&self, queue: &Key) {
-        self.lock().remove(queue);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Key, (String, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().remove(queue);
     }
 }
 

@@ -1,13 +1,14 @@
 //! Polls each Broker for the delivery state of its subscriptions, and requeues those whose status is out of date.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::Realm;
 use cmq_admin::topics::SubscriptionStatus;
 use cmq_crds::current::Subscription;
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::status::{self, Report};
@@ -36,14 +37,10 @@ pub(super) struct Deliveries(Mutex<HashMap<Key, Rows>>);
 impl Deliveries {
     pub(super) fn last_report(&self, subscription: &Subscription) -> Report {
         let Some(broker) = subscription.bound_broker() else { return Report::Missing };
-        match self.lock().get(&broker) {
+        match self.0.lock().get(&broker) {
             Some(rows) => rows.get(&Key::of(subscription)).cloned().map_or(Report::Missing, Report::Row),
             None => Report::Pending,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<Key, Rows>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -57,7 +54,7 @@ pub(super) async fn run(context: &Context) {
                 brokers.entry(broker).or_default().insert(Key::of(&*subscription), subscription);
             }
         }
-        context.pubsub.deliveries.lock().retain(|broker, _| brokers.contains_key(broker));
+        context.pubsub.deliveries.0.lock().retain(|broker, _| brokers.contains_key(broker));
         let update = |(broker, subscriptions)| update(context, broker, subscriptions, round == 0);
         stream::iter(brokers).for_each_concurrent(CONCURRENT_BROKERS, update).await;
     }
@@ -66,7 +63,7 @@ pub(super) async fn run(context: &Context) {
 async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, refresh_figures: bool) {
     let deliveries = &context.pubsub.deliveries;
     let rows = timeout(POLL_TIME_MAX, poll(context, &broker, &subscriptions)).await;
-    deliveries.lock().insert(broker, rows.ok().and_then(Result::ok).unwrap_or_default());
+    deliveries.0.lock().insert(broker, rows.ok().and_then(Result::ok).unwrap_or_default());
     for (key, subscription) in subscriptions {
         let Some(shown) = &subscription.status else { continue };
         let report = deliveries.last_report(&subscription);

@@ -3,11 +3,12 @@
 //! A [`Cache`] has a store for each watched namespace, and a [`Feed`] is the watch that fills one. Programs that use the released API also get a
 //! copy in the released type, or fill that copy themselves.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use kube::runtime::reflector::store::{Writer, WriterDropped};
 use kube::runtime::reflector::{ObjectRef, Store};
+use parking_lot::Mutex;
 
 use super::{Feed, Scope, View, Watchable, filled};
 use crate::consent::InForce;
@@ -39,7 +40,7 @@ impl<K: Watchable> Cache<K> {
         feed: impl FnMut(Writer<InForce<K>>) -> Feed<K>,
         parts: usize,
     ) -> Vec<Feed<K>> {
-        let writers = std::mem::take(&mut *self.writers.lock().unwrap_or_else(PoisonError::into_inner));
+        let writers = std::mem::take(&mut *self.writers.lock());
         let feeds = Vec::from_iter(writers.into_iter().take(parts).map(feed));
         self.watched.fetch_max(feeds.len(), Ordering::SeqCst);
         feeds

@@ -23,7 +23,7 @@ struct Broker {
 
 impl Broker {
     fn sizes(&self) -> Vec<usize> {
-        self.calls.lock().unwrap().iter().map(|(_, call)| call.queues.len() + call.withdraw.len()).collect()
+        self.calls.lock().iter().map(|(_, call)| call.queues.len() + call.withdraw.len()).collect()
     }
 }
 
@@ -61,7 +61,7 @@ impl BrokerConnector for Broker {
             assert_eq!(self.at_once.fetch_add(1, Ordering::SeqCst), 0, "one call to a Broker at a time");
             sleep(Duration::from_secs(1)).await;
             self.at_once.fetch_sub(1, Ordering::SeqCst);
-            self.calls.lock().unwrap().push((pod.ordinal, request.clone()));
+            self.calls.lock().push((pod.ordinal, request.clone()));
             if self.dead.load(Ordering::SeqCst) || self.dead_pods.contains(&pod.ordinal) {
                 return Err(CallError::Unreachable {
                     pod: pod.ordinal.to_string(),
@@ -164,7 +164,7 @@ async fn requests_that_are_there_together_are_one_call_and_each_gets_its_answer(
     assert_eq!(later, [created, Declared::Unchanged]);
     assert_eq!(withdrawn.unwrap(), gone("x"));
     assert_eq!(broker.sizes(), [3, 0, 3]);
-    assert!(batcher.0.lock().is_empty(), "nothing is kept of a Broker that nobody asks for");
+    assert!(batcher.0.brokers.lock().is_empty(), "nothing is kept of a Broker that nobody asks for");
 }
 
 #[tokio::test(start_paused = true)]
@@ -207,7 +207,7 @@ async fn the_next_pod_is_asked_when_one_does_not_answer() {
     let broker = Arc::new(Broker { dead_pods: vec![0, 1], ..Broker::default() });
     let batcher = Batcher::new(broker.clone());
     assert_eq!(batcher.declare(&pods("orders", 3), queue("old")).await, Ok(Declared::Unchanged));
-    let asked = || Vec::from_iter(broker.calls.lock().unwrap().drain(..).map(|(ordinal, _)| ordinal));
+    let asked = || Vec::from_iter(broker.calls.lock().drain(..).map(|(ordinal, _)| ordinal));
     assert_eq!(asked(), [0, 1, 2]);
 
     sleep(Duration::from_secs(60)).await;
@@ -232,7 +232,7 @@ async fn a_withdrawal_names_the_revision_that_its_pod_has_just_told() {
     let broker = Arc::new(Broker { dead_pods: vec![0], ..Broker::default() });
     let batcher = Batcher::new(broker.clone());
     assert_eq!(batcher.withdraw(&pods("orders", 2), withdrawal("x")).await, Ok(gone("x")));
-    let calls = broker.calls.lock().unwrap();
+    let calls = broker.calls.lock();
     let asked: Vec<_> = calls.iter().map(|(ordinal, call)| (*ordinal, call.withdraw.clone())).collect();
     let named = Withdrawal { revision: Some(2), ..withdrawal("x") };
     assert_eq!(asked, [(0, vec![]), (1, vec![]), (1, vec![named])]);
