@@ -271,6 +271,7 @@ async fn delete_if<K>(
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
+    debug_assert!(preconditions.uid.is_some(), "a delete without a UID could hit a newer object");
     let parameters = DeleteParams {
         preconditions: Some(preconditions),
         propagation_policy: Some(propagation),

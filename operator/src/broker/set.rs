@@ -47,8 +47,8 @@ const WORDS_MAX: usize = 400;
 /// Time that a pod of a new revision may lack, of one or two. The old one is gone by then, and no other serves in its place.
 const ABSENCE_OF_NEW_MAX: Duration = Duration::from_secs(60);
 
-/// What was done.
-pub(super) struct Done {
+/// The step that a roll has taken, and what holds it up.
+pub(super) struct RollOutcome {
     /// The step of the roll.
     pub(super) step: Step,
     /// Why the wanted template was given up.
@@ -59,7 +59,7 @@ pub(super) struct Done {
     pub(super) absence: Option<Refusal>,
 }
 
-impl Done {
+impl RollOutcome {
     /// Whether all pods run the wanted template.
     pub(super) fn is_in_force(&self) -> bool {
         self.step == Step::Settled && self.given_up.is_none() && self.waits.is_none()
@@ -79,7 +79,7 @@ pub(super) async fn ensure(
     growth: &Growth,
     pods: i32,
     may_start: bool,
-) -> Result<Done, Error> {
+) -> Result<RollOutcome, Error> {
     let restore = permitted_restore(context, model).await?;
     let mut template =
         pod::template(&Model { restore: restore.as_ref(), ..model.clone() }).map_err(|message| {
@@ -89,14 +89,14 @@ pub(super) async fn ensure(
     let mut wanted = digest(&template);
     let Some(set) = &observed.set else {
         if !may_start && observed.pods.is_empty() {
-            return Ok(Done::waiting());
+            return Ok(RollOutcome::waiting());
         }
         return create(context, broker, model, observed, pods, template, wanted).await;
     };
     let reference = owner_reference(broker);
     let uid = owned(&set.metadata, "StatefulSet", &reference)?;
     if set.metadata.deletion_timestamp.is_some() {
-        return Ok(Done::waiting());
+        return Ok(RollOutcome::waiting());
     }
     let sets = context.api::<StatefulSet>(model.namespace);
     let mut view = SetView::of(set);
@@ -111,7 +111,7 @@ pub(super) async fn ensure(
         );
         apply::delete_orphaning(&sets, &names::child(model.name), &uid).await?;
         context.metrics.resize("done");
-        return Ok(Done::waiting());
+        return Ok(RollOutcome::waiting());
     }
     // What a person asked for in vain is not tried again because the operator changed: it would fail, and stop the upgrade of all
     // other Brokers. Template and spec each keep the refusal while the other one changes.
@@ -200,7 +200,7 @@ struct Roller<'a> {
 
 impl Roller<'_> {
     /// Chooses the step, carries it out, and applies the StatefulSet. `memory` is what its annotations say now.
-    async fn advance(&self, mut memory: Memory, growth: &Growth) -> Result<Done, Error> {
+    async fn advance(&self, mut memory: Memory, growth: &Growth) -> Result<RollOutcome, Error> {
         let (context, model) = (self.context, self.model);
         let mut step = self.next(&self.view);
         let is_upgrade = self.is_upgrade();
@@ -245,7 +245,7 @@ impl Roller<'_> {
         }
         applied?;
         let absence = self.absence.as_ref().map(|absence| absence.cause.clone());
-        Ok(Done { step, given_up: memory.refused.map(|refused| refused.why), waits, absence })
+        Ok(RollOutcome { step, given_up: memory.refused.map(|refused| refused.why), waits, absence })
     }
 
     async fn apply(&self, form: Form, step: &Step) -> Result<(), ApplyError> {
@@ -302,7 +302,7 @@ impl Roller<'_> {
 
     /// Whether a change would come from a new version of the operator alone, and so has to wait for its turn.
     fn is_upgrade(&self) -> bool {
-        // Whoever asked for a restore asked for its end too.
+        // The rollout that ends a restore counts as requested by the user, so it does not wait for an upgrade turn.
         let is_asked = self.spec_changes_pods()
             || note(&live(self.set), RESTART_AT) != note(&self.template, RESTART_AT)
             || restores(self.set);
@@ -350,6 +350,7 @@ impl Roller<'_> {
         memory.attempt = Attempt::now(&self.view, &self.staying);
         match step {
             Step::Begin => {
+                debug_assert!(!self.view.memory.refuses(&self.wanted), "a refused template is tried again");
                 // An upgrade that is tried again on order still holds up the other Brokers.
                 let is_retry = memory.upgrade && !self.spec_changes_pods() && self.any_serves();
                 *memory = Memory {
@@ -375,6 +376,8 @@ impl Roller<'_> {
                     .expect("the step names one of them");
                 // The pod without a node has used up the disruption budget.
                 let makes_room = self.make_room(&self.view).as_ref() == Some(step);
+                let all_serve = || (0..self.pods).all(|ordinal| self.serves(ordinal));
+                debug_assert!(makes_room || !pod.ready || all_serve(), "a second pod would stop serving");
                 if makes_room {
                     restart_pods(context, model, &[(pod.name.clone(), pod.uid.clone())]).await?;
                 }
@@ -576,7 +579,7 @@ async fn create(
     pods: i32,
     mut template: PodTemplateSpec,
     wanted: String,
-) -> Result<Done, Error> {
+) -> Result<RollOutcome, Error> {
     name_default_container(&mut template);
     // Its revision becomes the one to go back to. A pod that tries another one is younger.
     let around = match observed.pods.iter().min_by_key(|pod| (!pod.ready, pod.created)) {
@@ -603,7 +606,7 @@ async fn create(
     if observed.pods.is_empty() {
         context.events.normal(broker, Reason::Starting, "Create", Reason::Starting.meaning().into()).await;
     }
-    Ok(Done::waiting())
+    Ok(RollOutcome::waiting())
 }
 
 /// The template of a revision, where it is still there.
