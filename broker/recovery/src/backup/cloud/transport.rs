@@ -1,15 +1,21 @@
 //! Carries the requests of `object_store`. It follows no redirect, so messages go only to the configured host.
 
+use std::error::Error;
 use std::io;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use http_body_util::BodyExt;
+use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_LENGTH, HOST, HeaderValue};
+use hyper::header::{CONTENT_LENGTH, HOST, HeaderValue, PROXY_AUTHORIZATION};
 use hyper::{Method, Request, Response, Uri};
+use hyper_rustls::HttpsConnector;
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::{Connect, HttpConnector as TcpConnector};
 use hyper_util::client::proxy::matcher::Intercept;
+use hyper_util::rt::TokioExecutor;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody,
@@ -17,13 +23,14 @@ use object_store::client::{
 };
 use rustls::ClientConfig;
 use time::OffsetDateTime;
+use tokio::net::lookup_host;
 use url::{Position, Url};
 
 use super::environment;
 use super::failure::{Failure, check_response};
 use super::page::{EMPTY_LIST, Listed, Page};
 use super::raw_key::RawKey;
-use crate::backup::http::{Server, in_time, with_cause};
+use crate::backup::http::{CONNECT_WITHIN, in_time, with_cause};
 use crate::backup::s3::DOCUMENT_BYTES_MAX;
 
 /// The extension of a request whose response is a backup. All other responses are read into memory.
@@ -58,12 +65,11 @@ impl Transport {
     async fn respond(&self, url: &Url, request: HttpRequest) -> Result<HttpResponse, Failure> {
         let is_streamed = request.extensions().get::<Streamed>().is_some();
         let is_list = request.extensions().get::<Listed>().is_some();
-        let uri = request.uri().clone();
         let mut request = in_origin_form(url, request).await?;
         if !is_list && let (Some(key), Some(region)) = (&self.raw_key, &self.s3_region) {
             key.rewrite(&mut request, region, OffsetDateTime::now_utc()).await?;
         }
-        let (mut head, body) = self.send(&uri, request).await?.into_parts();
+        let (mut head, body) = self.send(url, request).await?.into_parts();
         if is_streamed && head.status.is_success() {
             let host = host_of(url).to_owned();
             let body = body.map_err(move |error| Failure::from(with_cause(error)).into_http_error(&host));
@@ -80,20 +86,57 @@ impl Transport {
         Ok(Response::from_parts(head, body.into()))
     }
 
-    async fn send(&self, uri: &Uri, request: Request<Bytes>) -> Result<Response<Incoming>, Failure> {
-        let has_tls = uri.scheme_str() == Some("https");
-        let tls = has_tls.then(|| self.tls.clone()).transpose().map_err(Failure::Permanent)?;
-        let server = Server::at(uri, tls)
-            .ok_or_else(|| Failure::Permanent("an endpoint must begin with http:// or https://".into()))?;
-        // Without TLS a proxy could read backups, and the credentials that local agents hand out.
-        if has_tls && let Some(proxy) = &self.proxy {
-            let tunnel = server.tunnel(proxy).await;
-            let tunnel =
-                tunnel.map_err(|error| Failure::Transient(format!("the proxy {}: {error}", proxy.uri())))?;
-            return Ok(server.send(tunnel, request).await?);
-        }
-        let stream = server.connect()?;
-        Ok(server.send(stream, request).await?)
+    async fn send(&self, url: &Url, mut request: Request<Bytes>) -> Result<Response<Incoming>, Failure> {
+        let uri = format!("{}://{}{}", url.scheme(), host_of(url), request.uri());
+        *request.uri_mut() = uri.parse().map_err(io::Error::other)?;
+        let tls = match url.scheme() {
+            // Without TLS a proxy could read backups, and the credentials that local agents hand out.
+            "http" => return Ok(exchange(tcp(request.uri()).await?, request).await?),
+            "https" => self.tls.clone().map_err(Failure::Permanent)?,
+            _ => return Err(Failure::Permanent("an endpoint must begin with http:// or https://".into())),
+        };
+        let Some(proxy) = &self.proxy else {
+            return Ok(exchange(HttpsConnector::from((tcp(request.uri()).await?, tls)), request).await?);
+        };
+        let credentials = proxy.basic_auth().map(|value| (PROXY_AUTHORIZATION, value.clone()));
+        let tunnel = Tunnel::new(proxy.uri().clone(), tcp(proxy.uri()).await.map_err(through(proxy))?);
+        let tunnel = tunnel.with_headers(credentials.into_iter().collect());
+        exchange(HttpsConnector::from((tunnel, tls)), request).await.map_err(through(proxy))
+    }
+}
+
+/// A connector that gives each address of this host [`CONNECT_WITHIN`]. hyper-util divides its timeout among the addresses.
+async fn tcp(uri: &Uri) -> io::Result<TcpConnector> {
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let mut tcp = TcpConnector::new();
+    tcp.set_connect_timeout(Some(lookup_host((host, 0)).await?.map(|_| CONNECT_WITHIN).sum()));
+    tcp.set_happy_eyeballs_timeout(None);
+    tcp.set_nodelay(true);
+    tcp.enforce_http(false);
+    Ok(tcp)
+}
+
+/// Uses a new connection. A bucket's runtime stands still between calls, so a pool would miss that the server has closed one.
+async fn exchange(
+    connector: impl Connect + Clone + Send + Sync + 'static,
+    request: Request<Bytes>,
+) -> io::Result<Response<Incoming>> {
+    let client = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector);
+    let response = in_time(client.request(request.map(Full::new))).await?;
+    // The client's own text names only the stage that failed.
+    response.map_err(|error| with_cause(error.source().unwrap_or(&error)))
+}
+
+/// Names the proxy in an error, and explains its refusals. hyper-util exports no type for them, and drops their status.
+fn through(proxy: &Intercept) -> impl Fn(io::Error) -> Failure {
+    |error| {
+        let text = error.to_string();
+        let why = match text.as_str() {
+            "tunnel error: proxy authorization required" => "407 Proxy Authentication Required",
+            "tunnel error: unsuccessful" => "it forbids this host or cannot reach it; its log may say why",
+            why => why,
+        };
+        Failure::Transient(format!("through the proxy {}: {why}", proxy.uri()))
     }
 }
 
