@@ -149,7 +149,8 @@ async fn change(
     if let Some(seconds) = expiring {
         let (broker, oldest) = (client.broker().await?.name, age(oldest_ms));
         let oldest = if may_hide_older { format!("at least {oldest}") } else { oldest };
-        let kept = in_force.map(|seconds| format!(", and {seconds}s are in force")).unwrap_or_default();
+        let longer = in_force.filter(|seconds| *seconds > present.attributes.settings.retention_seconds);
+        let kept = longer.map(|seconds| format!(", and {seconds}s are in force")).unwrap_or_default();
         terminal.confirm(format!(
             "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old{kept}. It cannot be undone."
         ))?;
