@@ -3,6 +3,7 @@
 //! It never parses a request or checks a grant: the protocols and the service do that. Start at [`Access`].
 
 pub mod audit;
+mod compat;
 mod credentials;
 pub mod exchange;
 mod file;

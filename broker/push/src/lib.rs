@@ -7,6 +7,7 @@
 //! It never decides who gets a message: the service fills the outboxes. Start at [`Pusher`].
 
 mod client;
+mod compat;
 mod connector;
 mod delivery;
 mod flow;

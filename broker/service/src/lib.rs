@@ -12,6 +12,7 @@ pub mod autoscaling;
 pub mod backup;
 mod cluster;
 mod cmq_rules;
+mod compat;
 pub mod completion;
 mod core;
 pub mod declare;
