@@ -140,9 +140,7 @@ def test_erasing_a_queue_spares_and_names_that_of_another_namespace(broker):
     broker.cmq("send", "work", "declared")
     broker.cmq("apply", "-f", "-", "--prune", "--yes", stdin=manifest("Queue", "other"))
     fill(broker, "work", "undeclared")
-    assert (
-        "keeps 1 message that work had in namespace shop" in broker.cmq("purge", "work", "--erase", "--yes").stderr
-    )
+    assert "keeps 1 message that work had in namespace shop" in broker.cmq("purge", "work", "--erase", "--yes").stderr
     assert trash(broker) == [("work", "deleted_queue", 1)]
 
 
