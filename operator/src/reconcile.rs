@@ -1,8 +1,7 @@
 //! The reconcile loop of the kinds that are declared on a broker: Queue, Topic and Subscription.
 //!
 //! A reconcile prepares, then takes one of three ways: it deletes, pauses or declares. Each way ends in [`write_status`], and says when
-//! the next reconcile is due. [`Declarable`] supplies the steps of a kind. The rules are the same for all, except
-//! [`Declarable::ALWAYS_READS`].
+//! the next reconcile is due. [`Declarable`] supplies the steps of a kind; the rules of the loop are the same for all.
 
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -178,8 +177,13 @@ async fn reconcile<K: Declarable>(
     {
         timer.failed("forbidden");
         K::log(Line::Forbidden(key, &status.message));
-        // Without the right to write the status, only the log tells.
-        let _ = K::report_error(&object, &context, verdict).await;
+        // Only its conditions keep an object from a name that another namespace had, so a report must not replace them.
+        let conflicts = [AnyReason::OtherQueueDeclares, AnyReason::OtherTopicDeclares].map(AnyReason::as_str);
+        let conditions = object.stored_status().map(K::conditions).unwrap_or_default();
+        if !conditions.iter().any(|condition| conflicts.contains(&&*condition.reason)) {
+            // Without the right to write the status, only the log tells.
+            let _ = K::report_error(&object, &context, verdict).await;
+        }
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     timer.failed("api");
