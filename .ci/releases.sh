@@ -25,15 +25,14 @@ need_release() (
         programs=(cmq-broker)
         selection=(-p cmq-broker --config profile.dev.opt-level=0 --config 'profile.dev.package."*".opt-level=0')
     fi
-    mkdir -p "$folder"
-    exec 9>target/releases/lock
+    mkdir -p "$folder" "$cache"
+    exec 9>"$cache/../lock"
     flock 9
     [[ ! -e $folder/built ]] || return 0
     extract_release "$1" "$folder/source"
     if [[ ! -e $cache/built ]]; then
         CARGO_BUILD_BUILD_DIR="$PWD/target" cargo build --locked --quiet --manifest-path "$folder/source/Cargo.toml" \
             --target-dir "$folder/target" "${selection[@]}" "${programs[@]/#/--bin=}"
-        mkdir -p "$cache"
         cp "${programs[@]/#/$folder/target/debug/}" "$cache"
         touch "$cache/built"
     fi

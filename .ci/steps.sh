@@ -51,8 +51,11 @@ run_step() (
     CURRENT=$1
     OUTCOME="ok"
     SECONDS=0
+    HAS_RETURNED=""
+    echo "$BASHPID" >"$SCRATCH/step"
     trap end_step EXIT
     if [[ " ${CALLED_AHEAD[*]} " == *" step_$1 "* ]]; then collect "step_$1"; else "step_$1"; fi
+    HAS_RETURNED=yes
 )
 
 end_step() {
@@ -61,8 +64,10 @@ end_step() {
         kill -9 -- "$process" 2>/dev/null || true
     done
     ((${#TAKE_DOWN[@]} == 0)) || "${TAKE_DOWN[@]}" || true
-    ((code == 0)) || OUTCOME="FAILED"
+    # After a signal, the exit code is still that of the last command.
+    [[ -n $HAS_RETURNED ]] || { OUTCOME="FAILED"; ((code)) || code=1; }
     printf '%-14s %-8s%5d s\n' "$CURRENT" "$OUTCOME" "$SECONDS" >>"$SCRATCH/summary"
+    rm "$SCRATCH/step"
     exit "$code"
 }
 
@@ -116,7 +121,12 @@ forbid_skips() {
 }
 
 finish() {
-    local code=$?
+    local code=$? step
+    # A run that is stopped by a signal lets its step take down what it has set up.
+    if step="$(cat "$SCRATCH/step" 2>/dev/null)"; then
+        kill "$step" 2>/dev/null || true
+        while [[ -e $SCRATCH/step ]] && kill -0 "$step" 2>/dev/null; do sleep 0.1; done
+    fi
     # Once the background work has ended, its number may be that of another program.
     if [[ -n $AHEAD ]] && grep -qx "$AHEAD" <<<"$(jobs -rp)"; then kill -9 -- "-$AHEAD" 2>/dev/null || true; fi
     echo ":::"
