@@ -180,10 +180,12 @@ async fn reconcile<K: Declarable>(
         // Only its conditions keep an object from a name that another namespace had, so a report must not replace them.
         let conflicts = [AnyReason::OtherQueueDeclares, AnyReason::OtherTopicDeclares].map(AnyReason::as_str);
         let conditions = object.stored_status().map(K::conditions).unwrap_or_default();
-        if !conditions.iter().any(|condition| conflicts.contains(&&*condition.reason)) {
-            // Without the right to write the status, only the log tells.
-            let _ = K::report_error(&object, &context, verdict).await;
+        if !conditions.iter().any(|condition| conflicts.contains(&&*condition.reason))
+            && let Ok(wait) = K::report_error(&object, &context, verdict).await
+        {
+            return Ok(Action::requeue(wait));
         }
+        // Without the right to write the status, only the log tells.
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     timer.failed("api");

@@ -144,8 +144,10 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
             None => withdraw(context, &facts, queue).await,
         },
     };
-    let is_silent = matches!(cleanup, Cleanup::Blocked(Verdict { kind: Kind::Failing, .. }));
-    deletion::note_silence(queue, context, is_silent);
+    // A deletion that has given up stays so, in case its finalizer cannot be removed at once.
+    if let Cleanup::Blocked(verdict) = &cleanup {
+        deletion::note_silence(queue, context, verdict.kind == Kind::Failing);
+    }
     // A refused mark holds up the deletion, which neither a forced one nor that of a namespace may wait for.
     let needs_mark = facts.leaves_messages() && was_declared(queue) && !facts.forced && !facts.namespace_goes;
     if needs_mark && matches!(cleanup, Cleanup::Done(..)) {

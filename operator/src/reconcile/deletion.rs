@@ -54,8 +54,17 @@ pub(super) async fn finalize<K: Declarable>(
     K::log(Line::Released { key, reason, note: &note });
     context.events.report(object, reason, "Delete", note).await;
     if let Err(error) = finalizer::take(&context.api::<K>(&key.namespace), object).await {
-        // `hold` would keep up children that a successor may own by now.
-        return K::report_error(object, context, error.into()).await.map(Some);
+        // The loop reports a 403. Any other refusal means that the finalizers have changed since the read.
+        if Verdict::of_refusal(&error).is_none() {
+            // `hold` would keep up children that a successor may own by now.
+            _ = K::report_error(
+                object,
+                context,
+                Verdict::failing(AnyReason::ApiServerFails, error.to_string()),
+            )
+            .await;
+        }
+        return Err(error);
     }
     object.released(context);
     K::failures(context).forget(key);

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -30,7 +31,7 @@ use super::environment;
 use super::failure::{Failure, check_response};
 use super::page::{EMPTY_LIST, Listed, Page};
 use super::raw_key::RawKey;
-use crate::backup::http::{CONNECT_WITHIN, in_time, with_cause};
+use crate::backup::http::{ANSWER_WITHIN, CONNECT_WITHIN, in_time, with_cause};
 use crate::backup::s3::DOCUMENT_BYTES_MAX;
 
 /// The extension of a request whose response is a backup. All other responses are read into memory.
@@ -105,12 +106,12 @@ impl Transport {
     }
 }
 
-/// A connector that gives each address of this host [`CONNECT_WITHIN`]. hyper-util divides its timeout among the addresses.
+/// A connector that gives each address [`CONNECT_WITHIN`], and all half the time of a request. hyper-util divides its timeout among the addresses.
 async fn tcp(uri: &Uri) -> io::Result<TcpConnector> {
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
     let mut tcp = TcpConnector::new();
-    tcp.set_connect_timeout(Some(lookup_host((host, 0)).await?.map(|_| CONNECT_WITHIN).sum()));
-    tcp.set_happy_eyeballs_timeout(None);
+    let of_all: Duration = lookup_host((host, 0)).await?.map(|_| CONNECT_WITHIN).sum();
+    tcp.set_connect_timeout(Some(of_all.min(ANSWER_WITHIN / 2)));
     tcp.set_nodelay(true);
     tcp.enforce_http(false);
     Ok(tcp)
