@@ -25,7 +25,7 @@ pub(crate) use space::VolumeReading;
 pub(crate) use trash::TrashUsage;
 
 /// Queues times shards in one query.
-const QUEUE_PARTS_PER_QUERY: usize = 1_024;
+const QUEUE_PARTS_PER_QUERY: usize = 16_384;
 
 type Queried<T> = Result<T, QueryError>;
 
@@ -61,7 +61,6 @@ impl Replica {
 
     /// Whether the catalogue understands the commands of an engine version.
     pub(crate) async fn catalogue_supports(&self, version: u32) -> Queried<bool> {
-        let _permit = self.client_queries.acquire().await;
         Ok(self.engine().await?.0 >= version)
     }
 
@@ -151,7 +150,7 @@ impl Replica {
         self.read_pages(keys, QUEUE_PARTS_PER_QUERY, read).await
     }
 
-    /// As [`Replica::read_each`], with at most `parts_max` keys times shards in one query, or one key.
+    /// As [`Replica::read_each`], with [`SURVEY_QUEUES`] keys in one query at most, and `parts_max` keys times shards.
     async fn read_pages<K: Clone + Send + 'static, R: Send + 'static>(
         &self,
         keys: &[K],

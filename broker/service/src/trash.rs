@@ -31,7 +31,7 @@ const COMMANDS_AT_ONCE: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct TrashKeeper {
     drained: sweep::Drained,
-    /// TrashUsage during the undo of a team, so that the check of its quota sees the undos before it.
+    /// Held during the undo of a team, so that the check of its quota sees the undos before it.
     undoing: tokio::sync::Mutex<()>,
 }
 

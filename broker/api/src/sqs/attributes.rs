@@ -9,7 +9,7 @@ use cmq_service::Service;
 use cmq_service::types::{QueueDescription, ServiceError};
 use serde::{Deserialize, Serialize};
 
-use super::bounded_list::{BoundedList, FewByName};
+use super::bounded_list::{BoundedList, BoundedMap};
 use super::error::{Error, Kind};
 use super::names::{self, Names};
 use super::redrive::RedrivePolicy;
@@ -21,7 +21,7 @@ pub(super) use read::Changes;
 /// Names and values, which are always text.
 pub(super) type Texts = BTreeMap<String, String>;
 /// Attributes as callers send them.
-pub(super) type GivenAttributes = FewByName<String, { NAMES.len() }>;
+pub(super) type GivenAttributes = BoundedMap<String, { NAMES.len() }>;
 
 impl GivenAttributes {
     /// The attributes.

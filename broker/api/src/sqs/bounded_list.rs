@@ -15,7 +15,7 @@ pub(super) enum BoundedList<T, const MAX: usize> {
 
 /// As [`BoundedList`], for elements that have names.
 #[derive(Debug)]
-pub(super) enum FewByName<T, const MAX: usize> {
+pub(super) enum BoundedMap<T, const MAX: usize> {
     All(BTreeMap<String, T>),
     TooMany(usize),
 }
@@ -30,7 +30,7 @@ impl<T, const MAX: usize> BoundedList<T, MAX> {
     }
 }
 
-impl<T, const MAX: usize> FewByName<T, MAX> {
+impl<T, const MAX: usize> BoundedMap<T, MAX> {
     /// The elements; if there are more than allowed, their number.
     pub(super) fn all(self) -> Result<BTreeMap<String, T>, usize> {
         match self {
@@ -69,11 +69,11 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for BoundedLis
     }
 }
 
-impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for FewByName<T, MAX> {
+impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for BoundedMap<T, MAX> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         struct Object<T, const MAX: usize>(PhantomData<T>);
         impl<'de, T: Deserialize<'de>, const MAX: usize> Visitor<'de> for Object<T, MAX> {
-            type Value = FewByName<T, MAX>;
+            type Value = BoundedMap<T, MAX>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("an object")
@@ -84,14 +84,14 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for FewByName<
                 while elements.len() < MAX {
                     match from.next_entry()? {
                         Some((name, element)) => _ = elements.insert(name, element),
-                        None => return Ok(FewByName::All(elements)),
+                        None => return Ok(BoundedMap::All(elements)),
                     }
                 }
                 let mut count = MAX;
                 while from.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {
                     count += 1;
                 }
-                Ok(if count > MAX { FewByName::TooMany(count) } else { FewByName::All(elements) })
+                Ok(if count > MAX { BoundedMap::TooMany(count) } else { BoundedMap::All(elements) })
             }
         }
         from.deserialize_map(Object(PhantomData))
@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(list("[]"), Ok(vec![]));
         assert_eq!(list("[1,2]"), Ok(vec![1, 2]));
         assert_eq!(list("[1,2,{\"a\":[3]},4]"), Err(4));
-        let object = |json| serde_json::from_str::<FewByName<u8, 1>>(json).unwrap().all();
+        let object = |json| serde_json::from_str::<BoundedMap<u8, 1>>(json).unwrap().all();
         assert_eq!(object("{\"a\":1}"), Ok(BTreeMap::from([("a".to_owned(), 1)])));
         assert_eq!(object("{\"a\":1,\"b\":[],\"c\":2}"), Err(3));
         assert!(serde_json::from_str::<BoundedList<u8, 2>>("{}").is_err());

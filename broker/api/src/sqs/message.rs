@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, AttributeValue};
 use serde::{Deserialize, Serialize};
 
-use super::bounded_list::FewByName;
+use super::bounded_list::BoundedMap;
 use super::error::Error;
 use super::value::{Binary, is_allowed, unchecked_text};
 
@@ -29,14 +29,14 @@ pub(super) struct Value {
 /// Attributes on the wire, by name.
 pub(super) type Values = BTreeMap<String, Value>;
 /// Attributes as senders give them.
-pub(super) type GivenValues = FewByName<Value, ATTRIBUTES_MAX>;
+pub(super) type GivenValues = BoundedMap<Value, ATTRIBUTES_MAX>;
 
 /// Reads the attributes that a sender gives.
 ///
 /// # Errors
 /// Too many, or a name, a type or a value that the protocol does not allow.
 pub(super) fn read(values: Option<GivenValues>) -> Result<Vec<Attribute>, Error> {
-    let values = values.map_or(Ok(Values::new()), FewByName::all).map_err(|given| {
+    let values = values.map_or(Ok(Values::new()), BoundedMap::all).map_err(|given| {
         invalid(format!(
             "Number of message attributes [{given}] exceeds the allowed maximum [{ATTRIBUTES_MAX}]."
         ))
@@ -47,8 +47,8 @@ pub(super) fn read(values: Option<GivenValues>) -> Result<Vec<Attribute>, Error>
 /// Bytes of names, types and values, as the limits of the protocol count them.
 pub(super) fn size(values: &GivenValues) -> usize {
     match values {
-        FewByName::All(values) => values.iter().map(|(name, value)| name.len() + value.size()).sum(),
-        FewByName::TooMany(_) => 0,
+        BoundedMap::All(values) => values.iter().map(|(name, value)| name.len() + value.size()).sum(),
+        BoundedMap::TooMany(_) => 0,
     }
 }
 
@@ -70,7 +70,7 @@ pub(crate) fn checked(attributes: Vec<Attribute>) -> Result<Vec<Attribute>, Erro
     if values.len() < given {
         return Err(invalid("Two message attributes have the same name.".into()));
     }
-    read(Some(if given > ATTRIBUTES_MAX { FewByName::TooMany(given) } else { FewByName::All(values) }))
+    read(Some(if given > ATTRIBUTES_MAX { BoundedMap::TooMany(given) } else { BoundedMap::All(values) }))
 }
 
 impl Value {
@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     fn read_one(name: &str, value: serde_json::Value) -> Result<Vec<Attribute>, Error> {
-        read(Some(FewByName::All(Values::from([(name.to_owned(), serde_json::from_value(value).unwrap())]))))
+        read(Some(BoundedMap::All(Values::from([(name.to_owned(), serde_json::from_value(value).unwrap())]))))
     }
 
     #[test]
@@ -219,7 +219,7 @@ mod tests {
             assert!(error.text.contains(due), "{value}: {error}");
         }
         assert!(
-            read(Some(FewByName::TooMany(11)))
+            read(Some(BoundedMap::TooMany(11)))
                 .unwrap_err()
                 .text
                 .contains("[11] exceeds the allowed maximum [10]")

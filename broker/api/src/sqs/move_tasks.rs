@@ -113,7 +113,7 @@ impl StartMessageMoveTask {
             }
         };
         let begun = context.service.redrive(&source.name, to.as_ref().map(|to| &*to.name), rate).await;
-        let begun = begun.map_err(of_operator)?;
+        let begun = begun.map_err(of_triage)?;
         Ok(Started { task_handle: handle(&begun, &source_arn) })
     }
 }
@@ -129,7 +129,7 @@ impl CancelMessageMoveTask {
         let unknown = || Error::new(Kind::ResourceNotFound, "Task does not exist.");
         let known = context.service.redrives(queue).await.map_err(|error| match error {
             TriageError::Service(ServiceError::QueueMissing(_)) => unknown(),
-            error => of_operator(error),
+            error => of_triage(error),
         })?;
         let is_meant = |known: &&Redriven| task.as_ref().is_some_and(|task| task["taskId"] == task_id(known));
         let meant = known.iter().find(is_meant).ok_or_else(unknown)?.progress;
@@ -137,7 +137,7 @@ impl CancelMessageMoveTask {
         if !meant.is_running {
             return Err(is_over());
         }
-        let stopped = context.service.stop_redrive(queue, Some(meant.number)).await.map_err(of_operator)?;
+        let stopped = context.service.stop_redrive(queue, Some(meant.number)).await.map_err(of_triage)?;
         if stopped.progress.number != meant.number {
             return Err(is_over());
         }
@@ -152,7 +152,7 @@ impl ListMessageMoveTasks {
             return Err(Error::invalid(max, "MaxResults", "MaxResults must be between 1 and 10."));
         }
         let (source, source_arn) = source(context, self.source_arn).await?;
-        let tasks = context.service.redrives(&source.name).await.map_err(of_operator)?;
+        let tasks = context.service.redrives(&source.name).await.map_err(of_triage)?;
         let tasks = tasks.into_iter().take(max as usize).map(|task| {
             let destination =
                 task.to.as_deref().or(context.service.former_target(&source, task.progress.number));
@@ -232,7 +232,7 @@ fn task_id(task: &Redriven) -> String {
     Uuid::from_u64_pair(task.started_ms.unwrap_or(0), task.progress.number).to_string()
 }
 
-fn of_operator(error: TriageError) -> Error {
+fn of_triage(error: TriageError) -> Error {
     match error {
         TriageError::Service(error) => error.into(),
         TriageError::RedriveRunning => {

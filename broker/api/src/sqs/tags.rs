@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 
 use super::Context;
 use super::attributes::Texts;
-use super::bounded_list::{BoundedList, FewByName};
+use super::bounded_list::{BoundedList, BoundedMap};
 use super::error::Error;
 use crate::tags::{PREFIX, TAGS_MAX, label, of};
 
 /// Tags as callers send them.
-pub(super) type GivenTags = FewByName<String, TAGS_MAX>;
+pub(super) type GivenTags = BoundedMap<String, TAGS_MAX>;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]

@@ -62,7 +62,7 @@ impl<T: Token> Group<T> {
         self.accepts_sends(shared)
             || command.messages().first().and_then(NewMessage::transfer).is_some_and(|transfer| {
                 let caught_up_index = self.membership.caught_up_index();
-                capacity::accepts_leader_transfer(
+                capacity::accepts_transfer(
                     transfer,
                     &self.raft,
                     caught_up_index,

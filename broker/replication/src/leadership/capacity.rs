@@ -33,7 +33,7 @@ pub(crate) fn accepts_sends(raft: &RaftNode, caught_up_index: u64, pulses: &Puls
 }
 
 /// Whether the leader and a quorum have enough of their reserve left for a transfer.
-pub(crate) fn accepts_leader_transfer(
+pub(crate) fn accepts_transfer(
     transfer: Transfer,
     raft: &RaftNode,
     caught_up_index: u64,

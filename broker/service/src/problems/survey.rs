@@ -90,7 +90,7 @@ impl Survey {
             consume_budget().await;
             findings.check_schedules(&queue);
         }
-        let (deleted, removals) = (survey_deleted(core).await?, core.replica.all_removals().await?);
+        let (deleted, removals) = survey_deleted(core).await?;
         findings.check_deleted(deleted.values());
         let (quotas, now_ms) = (core.quotas.stats(), findings.now_ms());
         refusals.refusing(&quotas, now_ms).into_iter().for_each(|quota| findings.add_quota(quota));
@@ -179,8 +179,8 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     Ok(holders)
 }
 
-async fn survey_deleted(core: &Core) -> Result<BTreeMap<QueueId, Deleted>, ServiceError> {
-    let all = core.replica.deleted_queues().await?;
+async fn survey_deleted(core: &Core) -> Result<(BTreeMap<QueueId, Deleted>, Removals), ServiceError> {
+    let (all, removals) = core.replica.deleted_queues().await?;
     let trash =
         core.replica.trash(|it| it.cause == TrashCause::Deleted && all.contains_key(&it.queue.id)).await?;
     let kept: HashSet<_> = trash.iter().filter(|it| it.messages > 0).map(|it| it.entry.queue.id).collect();
@@ -200,7 +200,7 @@ async fn survey_deleted(core: &Core) -> Result<BTreeMap<QueueId, Deleted>, Servi
             },
         )
     });
-    Ok(deleted.collect())
+    Ok((deleted.collect(), removals))
 }
 
 /// A hidden queue is stored as `ROLE:TOPIC` or `ROLE:TOPIC:SUBSCRIPTION`. No other queue has a colon in its name.

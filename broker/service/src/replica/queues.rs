@@ -171,8 +171,7 @@ impl Replica {
 
     /// The removals of all queues, deleted ones included. Each shard keeps their sum.
     pub(crate) async fn all_removals(&self) -> Queried<Removals> {
-        let add = |sum: Removals, shard: &Shard| sum.plus(&shard.removals());
-        self.node.query(move |driver| driver.shard_machines().fold(Removals::default(), add)).await
+        self.node.query(all_removals).await
     }
 
     /// Each shard keeps its part.
@@ -208,4 +207,8 @@ impl Replica {
 
 fn machine(driver: &Driver<Token>, shard: GroupId) -> Option<&Shard> {
     driver.shard_machines().nth(usize::from(shard.0).checked_sub(1)?)
+}
+
+pub(super) fn all_removals(driver: &Driver<Token>) -> Removals {
+    driver.shard_machines().fold(Removals::default(), |sum, shard| sum.plus(&shard.removals()))
 }

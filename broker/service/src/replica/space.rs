@@ -9,12 +9,10 @@ use cmq_replication::driver::Driver;
 use cmq_replication::leadership::pulse::{DiskState, PRESENT_MS};
 use cmq_replication::runtime::Token;
 
-use super::{Queried, Replica};
+use super::{QUEUE_PARTS_PER_QUERY, Queried, Replica};
 
 /// What a message takes on disk beside its body, about. It also stands in for bodies whose bytes are not counted, as after a repair.
 const MESSAGE_OVERHEAD_BYTES: u64 = 64;
-/// Queues times shards in one query, which only adds up two counters of each.
-const SUMMANDS_PER_QUERY: usize = 16_384;
 
 /// What a member has last reported of its volume, and what its shards hold now.
 #[derive(Clone, Debug, Default)]
@@ -31,7 +29,7 @@ pub(crate) struct VolumeReading {
 
 impl Replica {
     /// The volume of each member that stores messages, and the state memory that live messages leave. A query sums up
-    /// [`SUMMANDS_PER_QUERY`] parts of queues, or one shard.
+    /// [`QUEUE_PARTS_PER_QUERY`] parts of queues, or one shard.
     pub(crate) async fn space(&self) -> Queried<(Vec<VolumeReading>, u64)> {
         let own = self.node.id();
         let first_look = self.node.query(move |driver| {
@@ -42,7 +40,7 @@ impl Replica {
             (read_members(driver, own), memory_bytes, driver.shard_machines().count(), entries)
         });
         let (mut readings, memory_bytes, shards, entries) = first_look.await?;
-        let (mut stored, page_size) = (Vec::new(), SUMMANDS_PER_QUERY.div_ceil(entries.max(1)));
+        let (mut stored, page_size) = (Vec::new(), QUEUE_PARTS_PER_QUERY.div_ceil(entries.max(1)));
         for first in (0..shards).step_by(page_size) {
             let page = self.node.query(move |driver| {
                 let page = driver.shard_machines().skip(first).take(page_size);

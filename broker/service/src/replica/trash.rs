@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, TrashEntry};
-use cmq_engine::ledger::Tally;
+use cmq_engine::ledger::{Removals, Tally};
 use cmq_engine::version::TRASH_SINCE;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::Token;
 
+use super::queues::all_removals;
 use super::space::disk_bytes;
 use super::{Queried, Replica};
 
@@ -56,8 +57,8 @@ impl Replica {
         self.read_each(&entries, usage).await
     }
 
-    /// Each shard remembers only its latest few.
-    pub(crate) async fn deleted_queues(&self) -> Queried<BTreeMap<QueueId, DeletedQueue>> {
+    /// Each shard remembers only its latest few. The removals of all queues are of the same moment, so each deletion in them has a name.
+    pub(crate) async fn deleted_queues(&self) -> Queried<(BTreeMap<QueueId, DeletedQueue>, Removals)> {
         let read = |driver: &Driver<Token>| {
             let mut all = BTreeMap::new();
             for part in driver.shard_machines().flat_map(|shard| shard.deleted_queues()) {
@@ -69,7 +70,7 @@ impl Replica {
                 });
                 deleted.messages += part.messages;
             }
-            all
+            (all, all_removals(driver))
         };
         self.node.query(read).await
     }
