@@ -154,3 +154,24 @@ fn the_end_of_a_namespace_does_not_wait_for_a_stopped_broker() {
         assert!(case.world.server.read().get(namespaces, "", SHOP).is_none(), "{}", case.kind);
     });
 }
+
+#[test]
+fn a_silent_broker_gets_its_minute_however_old_the_deletion_is() {
+    for_each_kind(async |case| {
+        let kind = case.kind;
+        // The policies under which giving up loses nothing.
+        let policy = if kind == "Queue" { "Retain" } else { "Delete" };
+        set(&case.world, kind, "work", "/spec/deletionPolicy", json!(policy));
+        case.settle().await;
+        case.operator.kill();
+        case.world.brokers().unreachable.insert("shop/bus-cmq-0".into());
+        delete(&case.world, "Broker", "bus");
+        delete(&case.world, kind, "work");
+        sleep(5 * MINUTE).await;
+        case.operator = Operator::start(&case.world, &case.faults);
+        sleep(MINUTE / 2).await;
+        assert!(case.object().is_object(), "{kind}");
+        sleep(5 * MINUTE).await;
+        assert!(case.object().is_null(), "{kind}");
+    });
+}
