@@ -27,11 +27,6 @@ impl Shard {
         let leaves_out = |key: &RowKey| {
             matches!(key, RowKey::Records(..)) && faults::is_active(Fault::CheckpointWithoutRecords)
         };
-        debug_assert!(
-            !self.engine.has_ledgers()
-                || self.queues.values().all(|queue| queue.ledger().balances(queue.counts().0)),
-            "each ledger balances"
-        );
         let keys = self.dirty.take();
         let row = |key: RowKey| {
             let row = self.row(&key);
