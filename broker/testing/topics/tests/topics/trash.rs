@@ -118,6 +118,8 @@ impl Run {
             Round::Unsubscription => (self.publish(&name).await, Vec::new()),
             _ => (self.send(&name).await, self.lease(&name).await),
         };
+        // A disk that fills up before the next measurement was filled by these messages, for all that a broker can tell.
+        sleep(3 * SECOND).await;
         let (mut deletes, (early, late)) = (Deletes::default(), leased.split_at(leased.len() / 2));
         self.with_fault(self.remove(round, &queue, &name)).await;
         if round == Round::Purge {
