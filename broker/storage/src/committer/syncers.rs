@@ -39,7 +39,7 @@ impl Syncers {
         }
         let Some(begun) = self.syncer.store.begin_commit(batches)? else { return Ok(false) };
         if begun.overlaps() && !std::mem::replace(&mut self.has_overlapped, true) {
-            tracing::info!("overlaps syncs while they take a millisecond or more");
+            tracing::info!("overlaps syncs while most take half a millisecond or more");
         }
         self.threads[self.next].0.send(begun).expect("a syncer runs until its sender is dropped");
         self.next = (self.next + 1) % SYNCS_MAX;
