@@ -4,6 +4,7 @@
 //! [`pipeline`] keeps messages back until what they promise is durable.
 
 mod elections;
+pub(crate) mod latency;
 mod members;
 mod messages;
 pub(crate) mod pipeline;

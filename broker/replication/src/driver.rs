@@ -2,7 +2,8 @@
 //!
 //! The batch on its way to the disk is the batching window: while it is synced, requests gather, and the next turn makes
 //! one entry a group of them. With several replicas the window also lasts until the entry before is committed. A request
-//! that comes alone waits for nothing. Where syncs are slow, [several batches are on their way](Driver::report_syncs).
+//! that comes alone waits for nothing. Where commits are slow, several entries are on their way, and where syncs are slow,
+//! [several batches](Driver::report_syncs).
 
 pub mod browse;
 mod budget;
@@ -12,6 +13,7 @@ mod leads;
 mod limits;
 mod lineage;
 mod orders;
+mod pacing;
 mod pulses;
 mod reads;
 mod receives;
@@ -29,9 +31,8 @@ use std::sync::Arc;
 use cmq_engine::catalogue::{Catalogue, Member};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::row::RowKey;
-use cmq_engine::version::{ENGINE_VERSIONS, OVERLAP_SINCE};
+use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_storage::Store;
-use cmq_storage::committer::SyncSpeed;
 
 use crate::backup::KEPT_MAX;
 use crate::group::Group;
@@ -60,10 +61,11 @@ pub const CATCH_UP_BYTES_MAX: usize = 4 << 20;
 pub const FETCHING_MAX: usize = 4;
 /// Messages of Raft, and sets of them, that wait for the disk. With so many, a group says and hears nothing until the disk answers.
 pub const UNSENT_MAX: usize = 16_384;
-/// Batches a second that go to the disk while another is in flight: half of the operations that common cloud volumes allow.
+/// Batches a second while syncs overlap, and entries a second while those are pipelined: half of the operations that common cloud volumes allow.
 ///
 /// Beyond it: requests gather for the next sync.
 pub const OVERLAPS_PER_SECOND: u64 = 1_500;
+pub(crate) const OVERLAP_INTERVAL_US: u64 = 1_000_000_u64.div_ceil(OVERLAPS_PER_SECOND);
 /// Bytes in flight from which no further batch joins them: the disk's bandwidth is the limit then, and not its latency.
 pub const OVERLAP_BYTES_MAX: usize = 1 << 20;
 /// Milliseconds after which a sync or commit may have stalled. Receives that entered the log behind it might reach nobody.
@@ -331,7 +333,7 @@ impl<T: Token> Driver<T> {
         let sweeping = self
             .groups
             .iter_mut()
-            .find(|group| !shared.batch.is_blocked(shared.now_ms()) && group.has_to_sweep(shared));
+            .find(|group| !shared.batch.is_blocked(shared.now_us()) && group.has_to_sweep(shared));
         sweeping.map_or(Ok(()), |group| group.sweep(shared))
     }
 
@@ -410,7 +412,7 @@ impl<T: Token> Driver<T> {
         let batch = if faults::confuses_syncs() { self.shared.batch.number() - 1 } else { batch };
         let now_ms = self.shared.now_ms();
         self.shared.health.synced(self.shared.batch.age_ms(now_ms), now_ms);
-        self.shared.batch.persisted(batch);
+        self.shared.batch.persisted(batch, self.shared.now_us());
         for group in &mut self.groups {
             group.persisted(batch, &mut self.shared);
         }
@@ -429,57 +431,10 @@ impl<T: Token> Driver<T> {
 
     fn emit(&mut self) {
         let shared = &mut self.shared;
-        shared.out.batch = shared.batch.submit(shared.is_batch_full() || shared.is_stopping, shared.now_ms());
+        shared.out.batch = shared.batch.submit(shared.is_batch_full() || shared.is_stopping, shared.now_us());
         if let Some((batch, _)) = &shared.out.batch {
             self.groups.iter_mut().for_each(|group| group.submitted(batch.number));
         }
-    }
-
-    /// Monotonic milliseconds at which a turn is due though nothing comes in; None: never.
-    pub fn next_wake_ms(&mut self) -> Option<u64> {
-        let waits = !self.shared.forwarder.is_empty()
-            || !self.shared.operations.is_empty()
-            || self.shared.barrier.awaits_round()
-            || self.groups.iter().any(Group::has_remote_reads);
-        let mut wakes = [
-            (!self.shared.topology.is_alone() || waits).then_some(self.next_tick_ms),
-            self.shared.receives.waiters().next_due_ms(),
-            self.upgrade_wake_ms(),
-            self.groups.iter().filter_map(Group::dispositions_due_ms).min(),
-            self.shared.batch.flush_due_ms(),
-        ]
-        .into_iter()
-        .flatten()
-        .min();
-        if self.shared.receives.has_woken() || self.has_reads_to_answer() {
-            return Some(self.shared.now_ms());
-        }
-        if self.is_outstanding() {
-            // Everything else moves on when the disk takes the next batch.
-            return wakes.into_iter().chain(self.shared.batch.next_overlap_ms(self.shared.now_ms())).min();
-        }
-        for group in &mut self.groups {
-            let wake_ms = group.next_wake_ms(&self.shared);
-            wakes = [wakes, wake_ms].into_iter().flatten().min();
-        }
-        wakes
-    }
-
-    /// Whether a batch is on its way, and no other may follow yet: new requests only gather.
-    pub fn is_outstanding(&self) -> bool {
-        self.shared.batch.is_blocked(self.shared.now_ms())
-    }
-
-    pub(crate) fn is_writing(&self) -> bool {
-        self.shared.batch.is_writing()
-    }
-
-    /// Says before a turn how the disk syncs. Returns whether turns now put out batches before earlier ones are persisted. The caller must
-    /// write them in order, and a crash must leave none without those before it.
-    pub fn report_syncs(&mut self, speed: SyncSpeed) -> bool {
-        let is_allowed = self.ruling_engine() >= OVERLAP_SINCE;
-        self.shared.batch.set_speed(if is_allowed { speed } else { SyncSpeed::Fast });
-        self.shared.batch.overlaps()
     }
 
     /// Traces the selected queues from the next turn on. The caller must then take the reports after each turn.

@@ -23,18 +23,42 @@ pub const SURVEY_QUEUES: usize = 256;
 pub(crate) struct Counters {
     entry_requests: Histogram,
     entry_bytes: Histogram,
+    shortcuts: Shortcuts,
+}
+
+/// How often requests did not wait for a commit.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Shortcuts {
+    /// Entries that were pipelined behind uncommitted ones.
+    pub pipelined_entries: u64,
+    /// Long polls that followed an uncommitted send into the log.
+    pub speculative_receives: u64,
 }
 
 impl Default for Counters {
     fn default() -> Self {
-        Self { entry_requests: Histogram::new(REQUESTS), entry_bytes: Histogram::new(BYTES) }
+        Self {
+            entry_requests: Histogram::new(REQUESTS),
+            entry_bytes: Histogram::new(BYTES),
+            shortcuts: Shortcuts::default(),
+        }
     }
 }
 
 impl Counters {
-    pub(crate) fn proposed(&self, requests: usize, bytes: usize) {
+    pub(crate) fn proposed(&mut self, requests: usize, bytes: usize, is_pipelined: bool) {
+        self.shortcuts.pipelined_entries += u64::from(is_pipelined);
         self.entry_requests.observe(requests as u64);
         self.entry_bytes.observe(bytes as u64);
+    }
+
+    pub(crate) fn speculated(&mut self) {
+        self.shortcuts.speculative_receives += 1;
+    }
+
+    pub(crate) fn take_shortcuts(&mut self) -> Shortcuts {
+        std::mem::take(&mut self.shortcuts)
     }
 
     pub(super) fn fill(&self, figures: &mut DriverFigures) {

@@ -23,6 +23,7 @@ use crate::backup::pin::BackupPin;
 use crate::bodies::backfill::{Backfill, DeletionWatermark};
 use crate::bodies::remote::RemoteReads;
 use crate::consensus::RaftNode;
+use crate::consensus::latency::CommitLatency;
 use crate::consensus::pipeline::ReadyPipeline;
 use crate::figures::{GroupFigures, Replica};
 use crate::integrity::corruption::Corruption;
@@ -52,6 +53,7 @@ pub(crate) struct Group<T> {
     id: GroupId,
     raft: RaftNode,
     pipeline: ReadyPipeline,
+    latency: CommitLatency,
     proposer: Proposer<T>,
     rounds: Rounds,
     dispositions: Dispositions,
@@ -91,6 +93,7 @@ impl<T: Token> Group<T> {
         let mut group = Self {
             id,
             pipeline: ReadyPipeline::default(),
+            latency: CommitLatency::default(),
             proposer: Proposer::new(),
             rounds: shared.barrier.new_rounds(),
             dispositions: Dispositions::default(),

@@ -5,6 +5,7 @@ pub(crate) mod budget;
 pub mod entry;
 pub mod id;
 pub mod keys;
+mod pace;
 mod spans;
 mod stored;
 

@@ -1,7 +1,7 @@
 //! The driver in production: one thread that turns, fed by an inbox, with the committer and the readers at its side.
 //!
-//! While the disk takes no batch, requests gather in the inbox without waking the thread: it would only have to wait for the
-//! disk. So do the calls of other nodes. All else that the disk or a peer says wakes it at once.
+//! While the disk takes no batch, requests gather in the inbox without waking the thread, unless it could forward them meanwhile. So do
+//! the calls of other nodes. All else that the disk or a peer says wakes it at once.
 
 pub mod browse;
 mod clock;
@@ -202,6 +202,7 @@ impl Turning {
         let (mut stops_at, mut ready_until) = (None, Instant::now());
         loop {
             let started = Instant::now();
+            self.driver.report_clock((started - self.clock.started).as_micros() as u64);
             self.driver.report_space(self.store.free_bytes(), self.store.total_bytes());
             self.committer.set_overlap(self.driver.report_syncs(self.committer.sync_speed()));
             let output =
@@ -264,9 +265,9 @@ impl Turning {
         inputs: &mut Vec<Input<Token>>,
         end: Option<Instant>,
     ) -> Result<(Vec<Query>, Vec<ColdRead>), Fatal> {
-        let end_ms = end.map(|end| end.saturating_duration_since(self.clock.started).as_millis() as u64 + 1);
-        let wake_ms = self.driver.next_wake_ms().into_iter().chain(end_ms).min();
-        let wants = if self.driver.is_outstanding() { Waiting::Urgent } else { Waiting::Anything };
+        let due = self.driver.next_wake_us().map(Duration::from_micros);
+        let wake = due.into_iter().chain(end.map(|end| end - self.clock.started)).min();
+        let wants = if self.driver.defers_requests() { Waiting::Urgent } else { Waiting::Anything };
         let mut mail = self.inbox.lock();
         loop {
             if let Some(error) = mail.failure.take() {
@@ -285,7 +286,7 @@ impl Turning {
                 break;
             }
             let now = self.clock.started.elapsed();
-            let timeout = wake_ms.map(|wake_ms| Duration::from_millis(wake_ms).saturating_sub(now));
+            let timeout = wake.map(|wake| wake.saturating_sub(now));
             if timeout == Some(Duration::ZERO) {
                 break;
             }

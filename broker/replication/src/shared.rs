@@ -30,6 +30,8 @@ use crate::{GroupId, NodeId, Output, PeerBody, PeerMessage, Reply, Token, World}
 pub(crate) struct Shared<T> {
     pub(crate) config: Config,
     pub(crate) world: World,
+    /// The monotonic clock as it was last reported, more finely than in `world`.
+    pub(crate) clock_us: u64,
     pub(crate) is_stopping: bool,
     /// The newest timestamp that any group has applied.
     pub(crate) newest_stamp_ms: u64,
@@ -66,6 +68,7 @@ impl<T: Token> Shared<T> {
         let forwarder = Forwarder::new(random.draw());
         Ok(Self {
             world,
+            clock_us: 0,
             is_stopping: false,
             newest_stamp_ms: 0,
             out: Output::default(),
@@ -96,6 +99,11 @@ impl<T: Token> Shared<T> {
     /// The monotonic time of this turn.
     pub(crate) fn now_ms(&self) -> u64 {
         self.world.monotonic_ms
+    }
+
+    /// The same in microseconds, for the pace of entries and batches.
+    pub(crate) fn now_us(&self) -> u64 {
+        self.clock_us.max(1_000 * self.now_ms())
     }
 
     /// Until when a request that arrives now may wait for other nodes.

@@ -40,8 +40,10 @@ impl RaftNode {
                 batch.put(Tree::Meta, keys::hard_state(group), encode_hard_state(&state));
             }
         }
-        if durability != Durability::Lazy {
-            batch.require_sync();
+        match durability {
+            Durability::Lazy => {}
+            Durability::Log => batch.require_sync(),
+            Durability::Vote => batch.require_vote_sync(),
         }
         Ok(durability)
     }

@@ -1,4 +1,4 @@
-//! Where syncs are slow, a long poll follows a send into the log before that is committed, which saves it a sync.
+//! Where commits are slow, a long poll follows a send into the log before that is committed, which saves it a commit.
 //!
 //! Such a *speculative receive* is an ordinary command. A leader puts it into the entry of the send, and a follower forwards it when it
 //! appends that entry. If it gets nothing, or another leader overwrites it, the long poll waits on at its old place.
@@ -68,6 +68,7 @@ impl<T: Token> Driver<T> {
         let half_lease_ms = waiter.visibility_ms.unwrap_or(visibility_ms) / 2;
         let until_ms = waiter.deadline_ms.min(shared.now_ms() + half_lease_ms).max(shared.deadline_ms());
         waiter.speculates_until_ms = Some(until_ms);
+        shared.counters.speculated();
         if group.is_serving() {
             group.take_receive(waiter, command, shared);
         } else {

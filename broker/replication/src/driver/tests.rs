@@ -13,6 +13,7 @@ use bytes::Bytes;
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
 use cmq_engine::command::{NewMessage, StaleHandle};
+use cmq_storage::committer::SyncSpeed;
 use cmq_storage::{Batch, ScanLimit, StoreError, Tree, Write};
 use parking_lot::Mutex;
 use raft::eraftpb::{Entry, Message, MessageType};

@@ -75,7 +75,8 @@ impl<T: Token> Driver<T> {
             |group: &Group<T>| group.is_idle() && (!group.raft().leads() || group.raft().has_only_vote());
         // A follower with a slow disk always has a batch in flight under load. It waits only for its votes, which a successor may need.
         let has_written = !self.is_writing()
-            || self.shared.batch.is_steadily_slow(self.shared.now_ms())
+            || self.shared.batch.is_costly()
+                && !self.shared.batch.is_stalled(self.shared.now_ms())
                 && self.groups.iter().all(Group::is_vote_durable);
         has_written && self.has_answered() && self.groups.iter().all(has_left)
     }

@@ -20,7 +20,7 @@ use crate::{Fatal, Token};
 
 impl<T: Token> Group<T> {
     /// The monotonic time at which this group has work even without input.
-    pub(crate) fn next_wake_ms(&mut self, shared: &Shared<T>) -> Option<u64> {
+    pub(crate) fn next_wake_us(&mut self, shared: &Shared<T>) -> Option<u64> {
         let has_garbage = self.has_stale_rows(shared)
             || self.may_free()
             || self.snapshot_sender.has_chunks_to_delete()
@@ -29,11 +29,11 @@ impl<T: Token> Group<T> {
         let wakes = [
             // The end of a backup is an input.
             self.checkpointer.deadline_ms(&shared.config).filter(|_| self.backup.allows_checkpoint()),
-            self.proposer.gathers_until(&self.raft, &shared.topology, &shared.batch, shared.now_ms()),
             self.next_expire_ms(shared),
             (has_garbage && !shared.is_stopping).then(|| shared.now_ms() + 1),
         ];
-        wakes.into_iter().flatten().min()
+        let wakes_us = wakes.into_iter().flatten().map(|wake_ms| wake_ms.saturating_mul(1_000));
+        wakes_us.chain(self.gathers_until_us(shared)).min()
     }
 
     fn next_expire_ms(&mut self, shared: &Shared<T>) -> Option<u64> {
@@ -49,7 +49,7 @@ impl<T: Token> Group<T> {
     pub(crate) fn maintain(&mut self, shared: &mut Shared<T>) -> Result<(), Fatal> {
         let (is_stopping, world) = (shared.is_stopping, shared.world);
         // Behind a slow disk, deletes would fill the next batch, and a full batch silences all groups.
-        let may_delete = !shared.batch.is_blocked(shared.now_ms());
+        let may_delete = !shared.batch.is_blocked(shared.now_us());
         self.backup.enforce_limits(&self.machine, shared.config.kept_max, is_stopping, world);
         if may_delete {
             self.backup.delete_released(self.prefix(), is_stopping, &mut shared.batch);

@@ -4,9 +4,11 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::command::{Command, NewMessage};
 use cmq_engine::limits::LOG_INDEX_MAX;
+use cmq_storage::committer::SyncSpeed;
 
 use super::Group;
 use crate::consensus::RaftNode;
+use crate::driver::OVERLAP_INTERVAL_US;
 use crate::leadership::capacity;
 use crate::requests::forwarder::{Call, CallId, PeerCall, Rejection, Work};
 use crate::requests::pending::{Allowance, Operation, ReplyTo};
@@ -117,9 +119,10 @@ impl<T: Token> Group<T> {
         }
         let stamp_ms = self.stamp_ms(shared);
         self.queue_maintenance(catalogue, stamp_ms, shared);
-        if self.proposer.gathers_until(&self.raft, &shared.topology, &shared.batch, now_ms).is_some() {
+        if self.gathers_until_us(shared).is_some() {
             return Ok(());
         }
+        let is_pipelining = self.proposer.is_pipelining(now_ms);
         let mut allowance = Allowance::with_sends(self.proposer.send_capacity(&self.raft, &shared.topology));
         while self.proposer.can_draft(&allowance, &self.raft) {
             if self.raft.last_index() >= LOG_INDEX_MAX {
@@ -131,7 +134,7 @@ impl<T: Token> Group<T> {
                 continue;
             };
             let data = draft.encode(self.machine.engine().number);
-            shared.counters.proposed(draft.requests(), data.len());
+            shared.counters.proposed(draft.requests(), data.len(), is_pipelining);
             if !self.raft.propose(data, &mut shared.random)? {
                 self.proposer
                     .dropped(draft)
@@ -139,9 +142,20 @@ impl<T: Token> Group<T> {
                     .for_each(|caller| shared.fail(caller, Reply::NoLeader));
                 break;
             }
-            self.proposer.appended(draft, &self.raft, &shared.topology, now_ms);
+            self.proposer.appended(draft, &self.raft, &shared.topology, shared.now_us());
         }
         Ok(())
+    }
+
+    /// Until when requests wait behind the uncommitted entries, if they do. Where commits are slow, entries are pipelined.
+    pub(super) fn gathers_until_us(&self, shared: &Shared<T>) -> Option<u64> {
+        let spacing_us = match shared.batch.speed() {
+            // The pace of overlapping batches spaces their entries.
+            SyncSpeed::Slow => Some(0),
+            SyncSpeed::Fast if self.latency.is_slow() => Some(OVERLAP_INTERVAL_US),
+            _ => None,
+        };
+        self.proposer.gathers_until_us(&self.raft, &shared.topology, spacing_us, shared.now_us())
     }
 
     fn queue_maintenance(&mut self, catalogue: Option<&Catalogue>, stamp_ms: u64, shared: &Shared<T>) {

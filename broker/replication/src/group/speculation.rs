@@ -5,6 +5,7 @@ use std::mem;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::Command;
+use cmq_engine::version::OVERLAP_SINCE;
 use raft::eraftpb::{Entry, EntryType};
 
 use super::Group;
@@ -46,7 +47,8 @@ impl<T: Token> Group<T> {
         let mut arrivals = Arrivals::new();
         if self.may_speculate(shared)
             && self.is_serving()
-            && self.proposer.proposes_promptly(&self.raft, &shared.topology, &shared.batch, shared.now_ms())
+            && self.proposer.proposes_promptly(&self.raft, &shared.topology, shared.now_ms())
+            && self.gathers_until_us(shared).is_none()
         {
             self.count_arrivals(self.proposer.pending().sends(), &mut arrivals, shared);
         }
@@ -55,8 +57,10 @@ impl<T: Token> Group<T> {
 
     /// A shard that is behind the catalogue would be judged by outdated attributes.
     fn may_speculate(&self, shared: &Shared<T>) -> bool {
-        shared.batch.is_steadily_slow(shared.now_ms())
-            && shared.receives.waiters().len() > 0
+        shared.receives.waiters().len() > 0
+            && (shared.batch.is_costly() || self.latency.is_slow())
+            && !shared.batch.is_stalled(shared.now_ms())
+            && self.machine.engine().number >= OVERLAP_SINCE
             && self
                 .machine
                 .shard()

@@ -2,13 +2,15 @@
 
 use std::collections::VecDeque;
 use std::mem;
+use std::num::NonZeroU32;
 
 use bytes::Bytes;
 use cmq_storage::committer::SyncSpeed;
 use cmq_storage::options::SYNCS_MAX;
 use cmq_storage::{Batch, Tree, Write};
 
-use crate::driver::{OVERLAP_BYTES_MAX, OVERLAP_WITHIN_MS, OVERLAPS_PER_SECOND};
+use super::pace::{Pace, Utilization};
+use crate::driver::{OVERLAP_BYTES_MAX, OVERLAP_INTERVAL_US, OVERLAP_WITHIN_MS};
 
 /// Milliseconds after which writes that nobody waits for are flushed.
 const FLUSH_MS: u64 = 1_000;
@@ -19,16 +21,26 @@ const BATCH_BYTES: usize = 64 << 20;
 #[derive(Debug)]
 struct InFlight {
     number: u64,
-    since_ms: u64,
+    since_us: u64,
     bytes: usize,
 }
 
+/// Who waits for the open batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Demand {
+    Nobody,
+    /// A client or a peer.
+    Sync,
+    /// An election, which does not wait for the pace.
+    Vote,
+}
+
 /// Collects the next batch for the disk, and tracks which batches are durable.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct BatchBuilder {
     writes: Vec<Write>,
     entry_bytes: usize,
-    must_sync: bool,
+    demand: Demand,
     /// The number of the newest batch that was handed to the disk.
     submitted: u64,
     submitted_ms: u64,
@@ -38,14 +50,36 @@ pub(crate) struct BatchBuilder {
     lazy_since_ms: Option<u64>,
     in_flight: VecDeque<InFlight>,
     speed: SyncSpeed,
-    /// Monotonic microseconds from which the rate limit lets a batch overlap.
-    next_overlap_us: u64,
+    /// Holds back the batches that would overlap.
+    overlap_pace: Pace,
+    /// Holds back all batches. None: the volume's IOPS are unknown.
+    volume_pace: Option<Pace>,
+    utilization: Utilization,
+}
+
+impl Default for BatchBuilder {
+    fn default() -> Self {
+        Self::after(0)
+    }
 }
 
 impl BatchBuilder {
     /// Continues after the newest batch of a volume.
     pub(crate) fn after(last: u64) -> Self {
-        Self { submitted: last, durable: last, ..Self::default() }
+        Self {
+            writes: Vec::new(),
+            entry_bytes: 0,
+            demand: Demand::Nobody,
+            submitted: last,
+            submitted_ms: 0,
+            durable: last,
+            lazy_since_ms: None,
+            in_flight: VecDeque::new(),
+            speed: SyncSpeed::Fast,
+            overlap_pace: Pace::every(OVERLAP_INTERVAL_US),
+            volume_pace: None,
+            utilization: Utilization::default(),
+        }
     }
 
     pub(crate) fn put(&mut self, tree: Tree, key: Bytes, value: Bytes) {
@@ -64,7 +98,12 @@ impl BatchBuilder {
 
     /// Has the open batch submitted as soon as possible, and synced.
     pub(crate) fn require_sync(&mut self) {
-        self.must_sync = true;
+        self.demand = self.demand.max(Demand::Sync);
+    }
+
+    /// Like [`Self::require_sync`], and exempts the open batch from the pace.
+    pub(crate) fn require_vote_sync(&mut self) {
+        self.demand = Demand::Vote;
     }
 
     /// Counts appended log entries against the size limit.
@@ -107,36 +146,61 @@ impl BatchBuilder {
         self.speed = speed;
     }
 
+    pub(crate) fn speed(&self) -> SyncSpeed {
+        self.speed
+    }
+
+    pub(crate) fn limit_iops(&mut self, iops: NonZeroU32) {
+        self.volume_pace = Some(Pace::of_volume(iops));
+    }
+
     /// Whether several batches may be in flight.
     pub(crate) fn overlaps(&self) -> bool {
         self.speed == SyncSpeed::Slow
     }
 
-    /// Whether the disk is slow enough that a sync is worth saving, and still responds.
-    pub(crate) fn is_steadily_slow(&self, now_ms: u64) -> bool {
-        self.speed != SyncSpeed::Fast && !self.is_stalled(now_ms)
+    /// Whether a batch takes long enough, or may wait long enough for its turn, that saving one pays.
+    pub(crate) fn is_costly(&self) -> bool {
+        self.speed != SyncSpeed::Fast || self.volume_pace.is_some()
     }
 
-    fn is_stalled(&self, now_ms: u64) -> bool {
+    /// Whether the disk has not responded for long.
+    pub(crate) fn is_stalled(&self, now_ms: u64) -> bool {
         self.is_writing() && self.age_ms(now_ms) >= OVERLAP_WITHIN_MS
     }
 
-    /// When a batch may join those in flight. None: not before one of them is durable.
-    pub(crate) fn next_overlap_ms(&self, now_ms: u64) -> Option<u64> {
-        let has_room = self.overlaps()
+    /// Whether the volume was at its limit for most of the last seconds.
+    pub(crate) fn is_throttled(&self, now_us: u64) -> bool {
+        self.utilization.is_throttled(now_us)
+    }
+
+    /// From when the open batch may go to the disk. None: not before one in flight is durable.
+    pub(crate) fn due_us(&self, now_us: u64) -> Option<u64> {
+        if self.is_writing() && !self.has_room_to_overlap(now_us / 1_000) {
+            return None;
+        }
+        let paces = self.volume_pace.into_iter().chain(self.is_writing().then_some(self.overlap_pace));
+        let due_us = paces.map(|pace| pace.due_us(self.demand == Demand::Sync)).max();
+        Some(due_us.filter(|_| self.demand != Demand::Vote).unwrap_or(0))
+    }
+
+    fn has_room_to_overlap(&self, now_ms: u64) -> bool {
+        self.overlaps()
             && self.in_flight.len() < SYNCS_MAX
-            && self.in_flight.iter().map(|batch| batch.bytes).sum::<usize>() < OVERLAP_BYTES_MAX;
-        (has_room && !self.is_stalled(now_ms)).then_some(self.next_overlap_us / 1_000)
+            && self.in_flight.iter().map(|batch| batch.bytes).sum::<usize>() < OVERLAP_BYTES_MAX
+            && !self.is_stalled(now_ms)
     }
 
     /// Whether the open batch could not go to the disk now.
-    pub(crate) fn is_blocked(&self, now_ms: u64) -> bool {
-        self.is_writing() && self.next_overlap_ms(now_ms).is_none_or(|due_ms| now_ms < due_ms)
+    pub(crate) fn is_blocked(&self, now_us: u64) -> bool {
+        self.due_us(now_us).is_none_or(|due_us| now_us < due_us)
     }
 
     /// Milliseconds since the oldest batch in flight was submitted; without one, since the last batch was.
     pub(crate) fn age_ms(&self, now_ms: u64) -> u64 {
-        now_ms.saturating_sub(self.in_flight.front().map_or(self.submitted_ms, |oldest| oldest.since_ms))
+        now_ms.saturating_sub(
+            self.in_flight.front().map_or(self.submitted_ms, |oldest| oldest.since_us / 1_000),
+        )
     }
 
     /// When the writes that nobody waits for are due.
@@ -145,73 +209,34 @@ impl BatchBuilder {
     }
 
     /// Closes the open batch if it is due and the disk takes it. Returns it, and whether it must be synced.
-    pub(crate) fn submit(&mut self, is_urgent: bool, now_ms: u64) -> Option<(Batch, bool)> {
-        if self.is_blocked(now_ms) || self.is_empty() {
+    pub(crate) fn submit(&mut self, is_urgent: bool, now_us: u64) -> Option<(Batch, bool)> {
+        if self.is_blocked(now_us) || self.is_empty() {
             return None;
         }
+        let (must_sync, now_ms) = (self.demand != Demand::Nobody, now_us / 1_000);
         let since_ms = *self.lazy_since_ms.get_or_insert(now_ms);
-        if !self.must_sync && !is_urgent && now_ms < since_ms + FLUSH_MS {
+        if !must_sync && !is_urgent && now_ms < since_ms + FLUSH_MS {
             return None;
         }
         let batch = Batch { number: self.number(), writes: mem::take(&mut self.writes) };
-        if self.is_writing() {
-            self.next_overlap_us =
-                self.next_overlap_us.max(1_000 * now_ms) + 1_000_000_u64.div_ceil(OVERLAPS_PER_SECOND);
-        }
-        self.in_flight.push_back(InFlight { number: batch.number, since_ms: now_ms, bytes: batch.bytes() });
+        self.volume_pace.iter_mut().chain([&mut self.overlap_pace]).for_each(|pace| pace.charge(now_us));
+        self.in_flight.push_back(InFlight { number: batch.number, since_us: now_us, bytes: batch.bytes() });
         (self.submitted, self.submitted_ms) = (batch.number, now_ms);
-        (self.entry_bytes, self.lazy_since_ms) = (0, None);
-        Some((batch, mem::take(&mut self.must_sync)))
+        (self.entry_bytes, self.lazy_since_ms, self.demand) = (0, None, Demand::Nobody);
+        Some((batch, must_sync))
     }
 
     /// Records that all batches up to `number` are durable.
-    pub(crate) fn persisted(&mut self, number: u64) {
+    pub(crate) fn persisted(&mut self, number: u64, now_us: u64) {
         self.durable = number;
-        self.in_flight.retain(|batch| batch.number > number);
+        while let Some(batch) = self.in_flight.pop_front_if(|batch| batch.number <= number) {
+            // A saturated disk gets one batch for each commit, and so rests while that is replicated.
+            let queued_us =
+                if self.speed == SyncSpeed::Saturated { 2 * (now_us - batch.since_us) } else { 0 };
+            self.utilization.add(queued_us.max(self.volume_pace.map_or(0, Pace::interval_us)), now_us);
+        }
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_batch_waits_for_a_reason_and_for_the_one_before() {
-        let submit = |builder: &mut BatchBuilder, now_ms| {
-            builder.submit(false, now_ms).map(|(batch, must_sync)| (batch.number, must_sync))
-        };
-        let mut builder = BatchBuilder::after(7);
-        builder.delete(Tree::Log, "lazy".into());
-        assert_eq!((submit(&mut builder, 0), builder.flush_due_ms()), (None, Some(FLUSH_MS)));
-        assert_eq!(submit(&mut builder, FLUSH_MS), Some((8, false)));
-        assert_eq!(builder.fence(), 8);
-
-        builder.push_synced(Write::Delete(Tree::Log, "awaited".into()));
-        assert_eq!((submit(&mut builder, FLUSH_MS), builder.fence()), (None, 9));
-        builder.persisted(8);
-        assert_eq!(submit(&mut builder, FLUSH_MS), Some((9, true)));
-    }
-
-    #[test]
-    fn overlap_is_bounded_by_count_bytes_age_and_rate() {
-        let slow = || BatchBuilder { speed: SyncSpeed::Slow, ..BatchBuilder::default() };
-        let submit = |builder: &mut BatchBuilder, bytes: usize, now_ms| {
-            builder.push_synced(Write::Put(Tree::Log, "row".into(), vec![0; bytes].into()));
-            builder.submit(false, now_ms).is_some()
-        };
-        for (bytes, pause_ms, expected) in
-            [(1, 1, SYNCS_MAX), (OVERLAP_BYTES_MAX / 2, 1, 2), (1, OVERLAP_WITHIN_MS, 1)]
-        {
-            let mut builder = slow();
-            assert_eq!((0..10).filter(|at| submit(&mut builder, bytes, at * pause_ms)).count(), expected);
-            assert_eq!(builder.age_ms(1_000), 1_000, "of the oldest");
-        }
-        let mut builder = slow();
-        for now_ms in 0..1_000 {
-            while submit(&mut builder, 1, now_ms) {
-                builder.persisted(builder.submitted - 1);
-            }
-        }
-        assert_eq!(builder.submitted, 1 + OVERLAPS_PER_SECOND);
-    }
-}
+mod tests;

@@ -20,7 +20,6 @@ use crate::consensus::RaftNode;
 use crate::driver::OVERLAP_WITHIN_MS;
 use crate::leadership::clock::TermClock;
 use crate::leadership::pulse::Pulses;
-use crate::log::batch::BatchBuilder;
 use crate::log::entry::{self, Commands};
 use crate::log::id::LogId;
 use crate::membership::topology::Topology;
@@ -77,7 +76,7 @@ pub(crate) struct Proposal<T> {
     /// One for each command; [`ReplyTo::Gone`] for those that have timed out.
     pub(crate) callers: Vec<ReplyTo<T>>,
     id: LogId,
-    proposed_ms: u64,
+    proposed_us: u64,
     /// The uncommitted bytes at that time, including its own.
     uncommitted_bytes: usize,
     /// The encoded entry, in case another leader overwrites it. Empty if there is no other node.
@@ -182,40 +181,38 @@ impl<T: Token> Proposer<T> {
         if topology.is_alone() { usize::MAX } else { self.tenure.window.room(raft.uncommitted_bytes()) }
     }
 
-    /// Until when requests wait for the previous entry to commit, if they do. Every entry costs each replica a sync and some
-    /// messages, and a leader with a fast disk would make many small ones. While syncs overlap, so do as many entries.
-    pub(crate) fn gathers_until(
+    /// Until when requests wait for the previous entry to commit, if they do. Every entry costs each replica a sync and some messages,
+    /// so a leader would waste them on many small ones. With `spacing_us`, an entry may follow uncommitted ones after that time.
+    pub(crate) fn gathers_until_us(
         &self,
         raft: &RaftNode,
         topology: &Topology,
-        batch: &BatchBuilder,
-        now_ms: u64,
+        spacing_us: Option<u64>,
+        now_us: u64,
     ) -> Option<u64> {
-        if batch.overlaps() && self.proposals.len() < SYNCS_MAX && self.commits_promptly(now_ms) {
-            return None;
-        }
-        let until_ms = self.proposals.back()?.proposed_ms + GATHER_MS;
+        let has_room = self.proposals.len() < SYNCS_MAX && self.commits_promptly(now_us / 1_000);
+        let wait_us = spacing_us.filter(|_| has_room).unwrap_or(1_000 * GATHER_MS);
+        let until_us = self.proposals.back()?.proposed_us + wait_us;
         let is_worth_an_entry =
             self.pending.bytes() >= GATHER_BYTES && self.send_capacity(raft, topology) > 0;
-        (now_ms < until_ms && !self.pending.is_empty() && !is_worth_an_entry).then_some(until_ms)
+        (now_us < until_us && !self.pending.is_empty() && !is_worth_an_entry).then_some(until_us)
     }
 
-    /// Whether all that waits gets an entry now, and nothing suggests that its commit will be late.
-    pub(crate) fn proposes_promptly(
-        &self,
-        raft: &RaftNode,
-        topology: &Topology,
-        batch: &BatchBuilder,
-        now_ms: u64,
-    ) -> bool {
+    /// Whether an entry would now follow an uncommitted one that requests could also gather behind.
+    pub(crate) fn is_pipelining(&self, now_ms: u64) -> bool {
+        self.pending.bytes() < GATHER_BYTES
+            && self.proposals.back().is_some_and(|last| now_ms < last.proposed_ms() + GATHER_MS)
+    }
+
+    /// Whether all that waits fits the next entry, and nothing suggests that its commit will be late.
+    pub(crate) fn proposes_promptly(&self, raft: &RaftNode, topology: &Topology, now_ms: u64) -> bool {
         self.can_draft(&Allowance::default(), raft)
             && self.commits_promptly(now_ms)
             && self.pending.bytes() < self.send_capacity(raft, topology).min(GATHER_BYTES)
-            && self.gathers_until(raft, topology, batch, now_ms).is_none()
     }
 
     fn commits_promptly(&self, now_ms: u64) -> bool {
-        self.proposals.front().is_none_or(|oldest| now_ms < oldest.proposed_ms + OVERLAP_WITHIN_MS)
+        self.proposals.front().is_none_or(|oldest| now_ms < oldest.proposed_ms() + OVERLAP_WITHIN_MS)
     }
 
     /// Whether there is work for another entry in this turn, and Raft would take it.
@@ -275,7 +272,7 @@ impl<T: Token> Proposer<T> {
     }
 
     /// Tracks a draft that Raft has just appended.
-    pub(crate) fn appended(&mut self, draft: Draft<T>, raft: &RaftNode, topology: &Topology, now_ms: u64) {
+    pub(crate) fn appended(&mut self, draft: Draft<T>, raft: &RaftNode, topology: &Topology, now_us: u64) {
         let Draft { commands, callers, stamp_ms, .. } = draft;
         self.tenure.last_stamp_ms = stamp_ms;
         self.proposals.push_back(Proposal {
@@ -283,7 +280,7 @@ impl<T: Token> Proposer<T> {
             commands,
             callers,
             id: raft.last(),
-            proposed_ms: now_ms,
+            proposed_us: now_us,
             uncommitted_bytes: raft.uncommitted_bytes(),
             data: if topology.is_alone() { Bytes::new() } else { raft.proposed_data() },
         });

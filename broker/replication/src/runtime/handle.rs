@@ -1,5 +1,6 @@
 //! How everybody else talks to the driver.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -212,6 +213,12 @@ impl NodeHandle {
         query: impl FnOnce(&Driver<Token>) -> R + Send + 'static,
     ) -> Result<R, QueryError> {
         self.order(move |driver| query(driver)).await
+    }
+
+    /// See [`Driver::limit_iops`]. It holds from the next turn on.
+    pub fn limit_iops(&self, iops: NonZeroU32) {
+        self.inbox
+            .put(Urgency::Now, |mail| mail.queries.push(Box::new(move |driver| driver.limit_iops(iops))));
     }
 
     /// As [`NodeHandle::query`], for what changes the driver but not its state machines. A turn follows at once.

@@ -11,6 +11,7 @@ mod flow;
 mod full;
 mod lineage;
 mod operations;
+mod pipelining;
 mod placement;
 mod rolled_back;
 mod shards;

@@ -16,6 +16,8 @@ fn sends_overlap_only_on_a_slow_disk_and_each_waits_for_its_own_sync() {
             Bench { driver: Driver::open(config, disk.clone(), 0, world).unwrap().0, disk, world };
         bench.settle(Vec::new());
         let queue = bench.create("q");
+        // The batches so far have used up the pace.
+        bench.world.monotonic_ms += 10;
         assert_eq!(bench.driver.report_syncs(speed), in_flight > 1);
         let batches = Vec::from_iter((0..10).filter_map(|token| {
             bench.world.monotonic_ms += 1;

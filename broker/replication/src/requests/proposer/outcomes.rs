@@ -37,7 +37,7 @@ impl<T: Token> Proposer<T> {
         if proposal.id != committed {
             return Ok(Some(Decided::Overwritten(proposal.into_calls(group)?)));
         }
-        self.tenure.window.learn(proposal.uncommitted_bytes, now_ms - proposal.proposed_ms);
+        self.tenure.window.learn(proposal.uncommitted_bytes, now_ms - proposal.proposed_ms());
         Ok(Some(Decided::Committed(proposal)))
     }
 
@@ -97,8 +97,12 @@ impl<T: Token> Proposer<T> {
 }
 
 impl<T> Proposal<T> {
+    pub(super) fn proposed_ms(&self) -> u64 {
+        self.proposed_us / 1_000
+    }
+
     fn deadline_ms(&self) -> u64 {
-        self.proposed_ms + CALL_WITHIN_MS
+        self.proposed_ms() + CALL_WITHIN_MS
     }
 
     /// Splits the entry into the requests that it was made of.
