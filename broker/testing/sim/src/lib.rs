@@ -18,7 +18,7 @@ pub mod tally;
 mod trace;
 mod world;
 
-pub use world::{Report, run};
+pub use world::{Pacing, Report, run, run_paced};
 
 /// As the broker has it. A run allocates all the time, and the system's allocator costs a sixth of it.
 #[global_allocator]

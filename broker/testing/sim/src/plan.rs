@@ -1,5 +1,7 @@
 //! What a seed decides before anything happens: the size of things, how bad the network is, how long the clocks differ.
 
+use std::num::NonZeroU32;
+
 use cmq_engine::catalogue::Member;
 use cmq_engine::faults::{self, Fault};
 use cmq_replication::NodeId;
@@ -31,6 +33,14 @@ pub struct Link {
     pub duplicate: f64,
     /// Whether messages of a pair of nodes arrive in the order in which they were sent.
     pub keeps_order: bool,
+}
+
+/// The limit of operations that each volume has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct IopsLimit {
+    pub(crate) iops: NonZeroU32,
+    /// Whether the brokers are told of it.
+    pub(crate) is_declared: bool,
 }
 
 /// Everything that is fixed for a run.
@@ -182,6 +192,16 @@ impl Plan {
     /// Whether disks get slow in the end. The log must be as long as the product's: a snapshot hides which receives reached nobody.
     pub fn has_slow_disks(&self) -> bool {
         self.replicas > 1 && self.config.log_bytes == KEPT_LOG_BYTES_MAX
+    }
+
+    pub(crate) fn iops_limit(&self) -> Option<IopsLimit> {
+        let (iops, is_declared) = match self.seed % 13 {
+            1 => (120, true),
+            2 => (500, true),
+            4 => (120, false),
+            _ => return None,
+        };
+        Some(IopsLimit { iops: NonZeroU32::new(iops)?, is_declared })
     }
 
     /// Whether the run has what a planted bug needs to show. Other seeds would be spent in vain.

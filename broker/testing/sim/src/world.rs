@@ -15,6 +15,7 @@ mod members;
 mod node;
 mod operator;
 mod output;
+mod pacing;
 mod process;
 mod replicas;
 mod request;
@@ -43,6 +44,7 @@ use crate::tally::Tally;
 use crate::trace::Trace;
 use faults::Relief;
 use node::Node;
+pub use pacing::Pacing;
 
 /// Virtual time after which a phase must be over, microseconds.
 const PHASE_US_MAX: u64 = 1_800_000_000;
@@ -142,6 +144,7 @@ pub(crate) struct World {
     silent_until_us: u64,
     silence_at: Option<u64>,
     tally: Tally,
+    pacing: Pacing,
     trace: Trace,
     finding: Option<Finding>,
     /// Who led a group in a term.
@@ -168,6 +171,11 @@ pub(crate) struct World {
 
 /// Runs a seed, with a bug switched on if one is given; prints what happens if `prints`.
 pub fn run(seed: u64, fault: Option<Fault>, prints: bool) -> Report {
+    run_paced(seed, fault, prints).0
+}
+
+/// As [`run`], and tells which states of the pipeline it reached.
+pub fn run_paced(seed: u64, fault: Option<Fault>, prints: bool) -> (Report, Pacing) {
     crate::guard::watch_panics();
     cmq_engine::faults::activate(fault);
     let plan = Plan::new(seed);
@@ -178,7 +186,7 @@ pub fn run(seed: u64, fault: Option<Fault>, prints: bool) -> Report {
     cmq_engine::faults::scale_down(false);
     world.tally.virtual_ms = world.now_us / 1_000;
     world.tally.runs = 1;
-    Report { seed, finding: verdict.err(), tally: world.tally, trace: world.trace.hash() }
+    (Report { seed, finding: verdict.err(), tally: world.tally, trace: world.trace.hash() }, world.pacing)
 }
 
 impl World {
@@ -209,6 +217,7 @@ impl World {
             silent_until_us: 0,
             silence_at,
             tally: Tally::default(),
+            pacing: Pacing::default(),
             trace: Trace::new(prints),
             finding: None,
             led: BTreeMap::new(),

@@ -3,7 +3,7 @@
 use cmq_engine::faults::{DiskFault, LossFault};
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
-use cmq_sim::{Report, run};
+use cmq_sim::{Pacing, Report, run, run_paced};
 
 /// Runs that every change has to pass.
 const SEEDS: u64 = 500;
@@ -95,4 +95,22 @@ fn a_sync_that_counts_for_those_that_overlap_it_is_found() {
     let found_by = on_slow_disks.find(|seed| run(*seed, None, false).finding.is_some());
     cmq_engine::faults::confuse_syncs(false);
     assert_eq!(run(found_by.expect("no seed finds it"), None, false).finding, None);
+}
+
+#[test]
+fn a_few_seeds_reach_each_state_of_the_pipeline() {
+    let runs = Vec::from_iter((0..15).map(|seed| run_paced(seed, None, false)));
+    for (report, _) in &runs {
+        assert_eq!(report.finding, None, "seed {}", report.seed);
+    }
+    let sum = |count: fn(&Pacing) -> u64| runs.iter().map(|(_, pacing)| count(pacing)).sum::<u64>();
+    let counts = [
+        sum(|it| it.pipelined_entries),
+        sum(|it| it.speculative_receives),
+        sum(|it| it.overlapping_batches),
+        sum(|it| it.queued_batches),
+        sum(|it| it.paced_turns),
+    ];
+    println!("{counts:?}");
+    assert!(counts.iter().all(|count| *count >= 20), "{counts:?}");
 }

@@ -10,6 +10,7 @@ use cmq_replication::driver::Driver;
 use cmq_replication::{GroupId, Input, NodeId};
 use fastrand::Rng;
 
+use super::pacing::Meter;
 use super::upgrade::first_engine;
 use crate::disk::SimDisk;
 use crate::history::{EPOCH_MS, OperationId};
@@ -38,6 +39,7 @@ pub(super) struct Process {
     pub(super) completed: u64,
     /// Batches that are written and wait for an earlier one, and whether each is synced.
     pub(super) written: BTreeMap<u64, bool>,
+    pub(super) meter: Meter,
     /// Requests that it has not answered.
     pub(super) pending: BTreeSet<OperationId>,
     /// Receives that wait though they could be served, and since when.
@@ -189,12 +191,16 @@ impl Node {
 }
 
 impl Process {
-    pub(super) fn monotonic_ms(&self, now_us: u64) -> u64 {
-        self.monotonic_base_ms + (now_us - self.started_us) / 1_000
+    pub(super) fn monotonic_us(&self, now_us: u64) -> u64 {
+        1_000 * self.monotonic_base_ms + now_us - self.started_us
     }
 
-    /// The virtual time at which the monotonic clock shows `monotonic_ms`.
-    pub(super) fn time_of(&self, monotonic_ms: u64) -> u64 {
-        self.started_us + monotonic_ms.saturating_sub(self.monotonic_base_ms) * 1_000
+    pub(super) fn monotonic_ms(&self, now_us: u64) -> u64 {
+        self.monotonic_us(now_us) / 1_000
+    }
+
+    /// The virtual time at which the monotonic clock shows `monotonic_us`.
+    pub(super) fn time_of(&self, monotonic_us: u64) -> u64 {
+        self.started_us + monotonic_us.saturating_sub(1_000 * self.monotonic_base_ms)
     }
 }

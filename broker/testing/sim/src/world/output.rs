@@ -84,7 +84,8 @@ impl World {
         }
         let slow_us = node.write_delay_us + if is_synced { node.sync_delay_us } else { 0 };
         let most_us = if is_synced { self.plan.sync_us.1 } else { self.plan.sync_us.0 };
-        let time_us = self.rng.u64(self.plan.sync_us.0 / 2..=most_us) + slow_us;
+        let time_us =
+            self.rng.u64(self.plan.sync_us.0 / 2..=most_us) + slow_us + self.queue_for_volume(id, number);
         let shown_us = self.rng.u64(..=time_us);
         self.at(shown_us, Event::Shown { node: id, process });
         self.at(time_us, Event::Written { node: id, process, number, is_synced });

@@ -8,6 +8,7 @@ use cmq_replication::{Fatal, NodeId};
 use cmq_storage::StoreError;
 
 use super::node::{Process, Running};
+use super::pacing::Meter;
 use super::{Event, World};
 use crate::disk::Loss;
 use crate::guard::guarded;
@@ -50,6 +51,9 @@ impl World {
             Ok(Ok((mut driver, output))) => {
                 driver.start_trace(|_| true);
                 driver.read_apart();
+                if let Some(limit) = self.plan.iops_limit().filter(|limit| limit.is_declared) {
+                    driver.limit_iops(limit.iops);
+                }
                 if number > 1 {
                     self.tally.sight(Sight::Restart);
                 }
@@ -60,6 +64,7 @@ impl World {
                     reads: Vec::new(),
                     completed: last_batch,
                     written: BTreeMap::new(),
+                    meter: Meter::default(),
                     pending: BTreeSet::new(),
                     overdue: BTreeMap::new(),
                     started_us: now_us,

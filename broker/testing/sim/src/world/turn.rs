@@ -100,6 +100,7 @@ impl World {
         self.end_reads(id, surroundings);
         let speed = self.sync_speed(monotonic_ms);
         let Some(process) = self.node(id).process() else { return };
+        process.driver.report_clock(process.monotonic_us(now_us));
         process.driver.report_syncs(speed);
         let output = match guarded(|| process.driver.turn(inputs, surroundings)) {
             Ok(output) => output,
@@ -134,6 +135,7 @@ impl World {
         self.note_shards(id);
         self.compare_hashes(id);
         self.carry_out(id, output);
+        self.note_pacing(id, speed);
         self.begin_reads(id);
         if self.phase == Phase::Fair {
             self.check_waiters(id);
@@ -144,9 +146,9 @@ impl World {
     fn plan_next_turn(&mut self, id: NodeId) {
         let now_us = self.now_us;
         let Some(process) = self.node(id).process() else { return };
-        match guarded(|| process.driver.next_wake_ms()) {
-            Ok(Some(wake_ms)) => {
-                let at_us = process.time_of(wake_ms).max(now_us + 1_000);
+        match guarded(|| process.driver.next_wake_us()) {
+            Ok(Some(wake_us)) => {
+                let at_us = process.time_of(wake_us).max(now_us + TURN_DELAY_US);
                 self.wake(id, at_us);
             }
             Ok(None) => {}
