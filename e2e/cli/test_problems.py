@@ -2,7 +2,9 @@
 
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from threading import Event
 from urllib.request import urlopen
 
 import pytest
@@ -118,3 +120,20 @@ def test_each_kind_but_the_notes_has_an_alert():
     read = {kind for kinds in re.findall(r'cmq_problems\{kind=~?"([^"]+)"', rules) for kind in kinds.split("|")}
     assert read | OTHER_ALERTS.keys() == known - NOTES
     assert all(f"- alert: {alert}\n" in rules for alert in OTHER_ALERTS.values())
+
+
+def test_a_volume_at_its_limit_is_a_problem_while_the_load_lasts(start):
+    broker = start("--disk-iops=10").ready()
+    broker.declare("work")
+    is_throttled = Event()
+
+    def send_until_throttled():
+        until(lambda: broker.cmq("send", "work", "x") and is_throttled.is_set())
+
+    with ThreadPoolExecutor() as pool:
+        senders = [pool.submit(send_until_throttled) for _ in range(4)]
+        until(lambda: "is at its limit of IOPS" in broker.cmq("status").stdout)
+        assert metrics(broker)['cmq_problems{kind="volume_throttled"}'] == 1
+        is_throttled.set()
+    assert all(sender.result() for sender in senders)
+    until(lambda: kinds(broker, code=None) == [])

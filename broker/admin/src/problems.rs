@@ -14,7 +14,7 @@ pub use cluster::{of_cluster, staleness};
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ProblemList {
-    /// Sorted by kind. Each kind that occurs has at least one entry.
+    /// Sorted by kind, and notes come last. Each kind that occurs has at least one entry.
     pub problems: Vec<ListedProblem>,
     /// The kinds that have more problems than are listed.
     pub omitted: Vec<OmittedProblems>,
@@ -25,9 +25,11 @@ pub struct ProblemList {
 }
 
 impl ProblemList {
-    /// The first `limit` of each kind. `problems` must be sorted by kind.
+    /// The first `limit` of each kind.
     pub fn new(problems: &[&ListedProblem], limit: usize) -> Self {
         let mut list = Self::default();
+        let mut problems = problems.to_vec();
+        problems.sort_by_key(|problem| (problem.severity == Severity::Note, problem.kind));
         for same in problems.chunk_by(|a, b| a.kind == b.kind) {
             list.problems.extend(same.iter().take(limit).copied().cloned());
             if same.len() > limit {
@@ -161,7 +163,7 @@ pub enum Severity {
     Other,
 }
 
-/// Kinds of problems, in the order of a list.
+/// Kinds of problems, in the order of a list, where notes come last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -210,9 +212,12 @@ pub enum ProblemKind {
     FilterMatchesNothing,
     /// A queue, topic or subscription was deleted with messages in it, within the last week.
     DeletedWithMessages,
+    /// The volume of the responding broker is at its limit of IOPS or throughput.
+    // `Other` keeps the number that it was released with, and serde needs it last.
+    VolumeThrottled = 23,
     /// A kind that a newer broker knows.
     #[serde(other)]
-    Other,
+    Other = 22,
 }
 
 impl ProblemKind {
@@ -246,6 +251,7 @@ impl ProblemKind {
             | Self::ScheduleMissed
             | Self::OldBacklog
             | Self::LateConsumers
+            | Self::VolumeThrottled
             | Self::Other => Severity::Warning,
             Self::Paused | Self::FilterMatchesNothing | Self::DeletedWithMessages => Severity::Note,
         }

@@ -88,7 +88,8 @@ impl ProblemFigures {
             gauges(
                 "cmq_problems",
                 "The problems and notes that `cmq status` lists, by kind and subject. Those of a kind beyond --metrics-queues are \
-                 counted in one series without a subject. Every broker shows those of the whole cluster.",
+                 counted in one series without a subject. Every broker shows those of the whole cluster, except that each tells \
+                 of its own volume whether it is throttled.",
                 &self.problems,
             ),
             counters(

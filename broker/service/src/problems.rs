@@ -11,7 +11,8 @@ mod survey;
 #[cfg(test)]
 mod tests;
 
-use cmq_admin::problems::{ProblemList, of_cluster, staleness};
+use cmq_admin::Cluster;
+use cmq_admin::problems::{ListedProblem, ProblemList, of_cluster, staleness};
 use cmq_admin::removals::RemovalCount;
 use cmq_engine::attributes::QueueId;
 
@@ -44,9 +45,8 @@ impl Service {
         query: &ProblemQuery,
     ) -> Result<ProblemList, ServiceError> {
         let cluster = self.cluster(broker_name).await?;
-        let mut of_cluster = of_cluster(&cluster);
-        rules::name_trash(&mut of_cluster, &cluster, &self.core.room.latest());
-        let mut problems = Vec::from_iter(&of_cluster);
+        let of_brokers = self.problems_of_brokers(&cluster).await?;
+        let mut problems = Vec::from_iter(&of_brokers);
         // A replica that stands still would show backlogs that the others have long consumed.
         if staleness(&cluster).is_some() {
             return Ok(ProblemList::new(&problems, query.limit));
@@ -66,6 +66,15 @@ impl Service {
             survey.holders().iter().filter(|it| is_wanted(&it.subject.namespace, &it.subject.queue));
         list.blocked_messages = holders.map(|holder| holder.blocked_messages).sum();
         Ok(list)
+    }
+
+    async fn problems_of_brokers(&self, cluster: &Cluster) -> Result<Vec<ListedProblem>, ServiceError> {
+        let mut problems = of_cluster(cluster);
+        rules::name_trash(&mut problems, cluster, &self.core.room.latest());
+        if self.core.replica.is_throttled().await? {
+            problems.extend(rules::throttled_volume(cluster));
+        }
+        Ok(problems)
     }
 
     /// The removals of a queue on all shards, for each cause that has some.

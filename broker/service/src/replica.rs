@@ -74,6 +74,11 @@ impl Replica {
         self.node.query(|driver| driver.serves(GroupId::CATALOGUE)).await
     }
 
+    /// Whether this broker's volume is at its limit.
+    pub(crate) async fn is_throttled(&self) -> Queried<bool> {
+        self.node.query(Driver::is_throttled).await
+    }
+
     /// None: the catalogue is not here.
     pub(crate) async fn cluster_id(&self) -> Queried<Option<u128>> {
         self.node.query(|driver| driver.catalogue().map(Catalogue::cluster_id)).await

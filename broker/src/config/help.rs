@@ -8,7 +8,7 @@ use super::{Cli, Options};
 
 /// Each heading with the prefixes of its flags. The first match wins.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Storage", &["data-dir", "ephemeral", "volume", "memory", "state-memory", "scrub", "shards"]),
+    ("Storage", &["data-dir", "ephemeral", "volume", "disk", "memory", "state-memory", "scrub", "shards"]),
     ("Network", &["client-addr", "peer-addr", "admin-addr", "public-url", "idle", "workers"]),
     ("TLS", &["client-tls", "peer-tls", "admin-tls"]),
     (

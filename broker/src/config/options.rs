@@ -48,6 +48,10 @@ pub struct Options {
     /// Treat the volume as no larger than this, for a data directory on a shared disk. The minimum is 1GiB. Default: the whole file system.
     #[arg(long, env = "CMQ_VOLUME_CAP", value_name = "SIZE", value_parser = volume_cap)]
     pub volume_cap: Option<u64>,
+    /// Sync at most 90 % as often as the volume allows in a second, from 10 to 1000000, so that it never queues. Give what it sustains
+    /// without burst credits. Default: no limit.
+    #[arg(long, env = "CMQ_DISK_IOPS", value_name = "COUNT", value_parser = whole(10..=1_000_000_u32))]
+    pub disk_iops: Option<u32>,
     /// Keep purged messages, deleted queues and the copies of deleted subscriptions in the trash for this long, so that `cmq undo` can bring
     /// them back. 0 erases them at once. Use the same value on all brokers. Default: 86400.
     #[arg(long, env = "CMQ_UNDO_SECONDS", value_name = "SECONDS", value_parser = whole(0..=UNDO_SECONDS_MAX))]

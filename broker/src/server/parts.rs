@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::num::NonZeroU32;
 use std::os::fd::AsFd;
 use std::path::Path;
 use std::sync::Arc;
@@ -180,6 +181,9 @@ impl Parts {
             false => DiskStore::open_capped(store, volume_cap),
         };
         let (node, store) = node::start_on(&options, open, budget, peers, feed.clone(), recovered).await?;
+        if let Some(iops) = self.options.disk_iops.and_then(NonZeroU32::new) {
+            node.handle().limit_iops(iops);
+        }
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
         service.set_naming(self.options.naming);
         service.set_undo_time(Duration::from_secs(

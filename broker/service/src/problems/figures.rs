@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use cmq_admin::problems::{ProblemList, of_cluster, staleness};
+use cmq_admin::problems::{ProblemList, staleness};
 use cmq_metrics::node::NodeFigures;
 use cmq_metrics::problems::ProblemFigures;
 
@@ -18,9 +18,9 @@ impl Service {
     ) -> Result<ProblemFigures, ServiceError> {
         let (cluster, survey) =
             (self.cluster(String::new()).await?, self.overseers.problems.survey(&self.core).await?);
-        let of_cluster = of_cluster(&cluster);
+        let of_brokers = self.problems_of_brokers(&cluster).await?;
         let of_survey = if staleness(&cluster).is_some() { &[] } else { survey.problems() };
-        let list = ProblemList::new(&Vec::from_iter(of_cluster.iter().chain(of_survey)), shown_max);
+        let list = ProblemList::new(&Vec::from_iter(of_brokers.iter().chain(of_survey)), shown_max);
         let mut figures = ProblemFigures::new(&list, view::removals(survey.removals()));
 
         let queues: HashSet<&str> = shown.queues.shown.iter().map(|queue| &*queue.name).collect();

@@ -335,6 +335,18 @@ pub(super) fn name_trash(problems: &mut [ListedProblem], cluster: &Cluster, room
     }
 }
 
+/// That the volume of the responding broker is at its limit. The other voters of its shards write as often.
+pub(super) fn throttled_volume(cluster: &Cluster) -> Option<ListedProblem> {
+    let name = &cluster.members.iter().find(|member| member.answering)?.name;
+    let mut subject = Subject::default();
+    subject.member = Some(name.clone());
+    let summary =
+        format!("The volume of {name} is at its limit of IOPS or throughput, and calls wait for it.");
+    let remedy =
+        "Give the volumes more of both, or send and delete in batches. See docs/production.md#volumes.";
+    Some(ListedProblem::new(ProblemKind::VolumeThrottled, subject, summary, remedy))
+}
+
 fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

@@ -500,6 +500,17 @@ groups:
             One commit in a hundred of {{ $labels.instance }} ({{ $labels.job }}) takes {{ $value | humanizeDuration }} or more.
           runbook_url: docs/runbooks.md#cmqcommitslow
 
+      - alert: CmqVolumeThrottled
+        expr: max by (namespace, job, instance) (max_over_time(cmq_problems{kind="volume_throttled"}[2m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The volume of {{ $labels.instance }} is at its limit.
+          description: >-
+            Calls wait for the IOPS or the throughput of the volume of {{ $labels.instance }} ({{ $labels.job }}).
+          runbook_url: docs/runbooks.md#cmqvolumethrottled
+
       - alert: CmqWritesHeldBack
         expr: sum by (namespace, job, instance) (rate(cmq_storage_commits_held_back_total[5m])) > 0
         for: 5m

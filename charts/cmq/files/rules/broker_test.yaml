@@ -723,7 +723,19 @@ tests:
         values: 0+3x30
       - series: cmq_storage_commits_held_back_total{namespace="n", job="cmq", instance="fast"}
         values: 3x30
+      - series: cmq_problems{namespace="n", job="cmq", instance="slow", kind="volume_throttled"}
+        values: 1x8 stale 1x20
+      - series: cmq_problems{namespace="n", job="cmq", instance="fast", kind="volume_throttled"}
+        values: _x10 1x5 stale
     alert_rule_test:
+      - eval_time: 20m
+        alertname: CmqVolumeThrottled
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: n, job: cmq, instance: slow}
+            exp_annotations:
+              summary: The volume of slow is at its limit.
+              description: Calls wait for the IOPS or the throughput of the volume of slow (cmq).
+              runbook_url: docs/runbooks.md#cmqvolumethrottled
       - eval_time: 20m
         alertname: CmqCommitSlow
         exp_alerts:
