@@ -4,6 +4,9 @@
 //! Unlike dm-delay and netem, that needs neither privileges nor kernel modules.
 
 mod proxy;
+mod volume;
+
+pub(crate) use volume::Volume;
 
 use std::os::unix::fs::FileExt;
 use std::path::{self, Path, PathBuf};
@@ -30,19 +33,19 @@ pub(crate) struct Delays {
 }
 
 impl Delays {
-    /// Compiles the library into `dir`, unless both delays are zero.
-    pub(crate) fn new(dir: &Path, sync: Duration, round_trip: Duration) -> Result<Self> {
-        if sync.is_zero() && round_trip.is_zero() {
+    /// Compiles the library into `dir`, unless nothing is added.
+    pub(crate) fn new(dir: &Path, volume: Volume, round_trip: Duration) -> Result<Self> {
+        if volume == Volume::default() && round_trip.is_zero() {
             return Ok(Self::default());
         }
         let proxies = (!round_trip.is_zero()).then(|| Proxies::new(round_trip / 2)).transpose();
         let proxies = proxies.map_err(Error::io("cannot start the thread of the proxies"))?;
-        Ok(Self { sync, library: Some(compile(dir, sync, Duration::ZERO)?), proxies })
+        Ok(Self { sync: volume.delay, library: Some(compile(dir, volume, Duration::ZERO)?), proxies })
     }
 
     /// Delays only the reads of files.
     pub(crate) fn of_reads(dir: &Path, read: Duration) -> Result<Self> {
-        Ok(Self { library: Some(compile(dir, Duration::ZERO, read)?), ..Self::default() })
+        Ok(Self { library: Some(compile(dir, Volume::default(), read)?), ..Self::default() })
     }
 
     /// The variables for servers that reach each other at the peer ports of `cluster`.
@@ -65,7 +68,7 @@ impl Delays {
     }
 
     /// The median time of a delayed sync in `dir`, in milliseconds. The probe overwrites one block, which is the cheapest
-    /// durable write, so latencies in this unit flatter no server.
+    /// durable write, so latencies in this unit flatter no server. It adds the mean delay, and waits for no token.
     pub(crate) fn probe_sync_ms(&self, dir: &Path) -> io::Result<f64> {
         let file = tempfile::tempfile_in(dir)?;
         let (mut times, end) = (Latencies::default(), Instant::now() + PROBE_TIME);
@@ -80,15 +83,19 @@ impl Delays {
     }
 }
 
-fn compile(dir: &Path, sync: Duration, read: Duration) -> Result<PathBuf> {
+fn compile(dir: &Path, volume: Volume, read: Duration) -> Result<PathBuf> {
     let failed = || Error::io("cannot write the library that delays syncs");
     let source = path::absolute(dir.join("preload.c")).map_err(failed())?;
     fs::write(&source, include_str!("delays/preload.c")).map_err(failed())?;
     let library = source.with_extension("so");
-    let delays =
-        [("SYNC", sync), ("READ", read)].map(|(call, time)| format!("-D{call}_DELAY_NS={}", time.as_nanos()));
+    let times = volume.macros().into_iter().chain([("READ_DELAY", read)]);
+    let macros = times.map(|(name, time)| format!("-D{name}_NS={}", time.as_nanos()));
     tool::run(
-        Command::new("cc").args(delays).args(["-O2", "-shared", "-fPIC", "-o"]).args([&library, &source]),
+        Command::new("cc")
+            .args(macros)
+            .args(["-O2", "-shared", "-fPIC", "-o"])
+            .args([&library, &source])
+            .arg("-lm"),
     )?;
     Ok(library)
 }
@@ -105,7 +112,8 @@ mod tests {
     #[test]
     fn both_kinds_of_sync_are_delayed_and_keep_their_errors() {
         let dir = tempfile::tempdir().unwrap();
-        let variables = Delays::new(dir.path(), DELAY, Duration::ZERO).unwrap().environment(&[]).unwrap();
+        let volume = Volume { delay: DELAY, ..Volume::default() };
+        let variables = Delays::new(dir.path(), volume, Duration::ZERO).unwrap().environment(&[]).unwrap();
         let sync = |flag, path| tool::run(Command::new("sync").arg(flag).arg(path).envs(variables.clone()));
         for flag in ["--", "--data"] {
             let started = Instant::now();
@@ -116,9 +124,23 @@ mod tests {
     }
 
     #[test]
+    fn scattered_syncs_wait_for_tokens_and_keep_their_errors() {
+        let dir = tempfile::tempdir().unwrap();
+        let time = Duration::from_millis(1);
+        let volume = Volume { delay: time, scatter: time, iops: Some(20) };
+        let variables = Delays::new(dir.path(), volume, Duration::ZERO).unwrap().environment(&[]).unwrap();
+        let sync = |paths: &[&Path]| tool::run(Command::new("sync").args(paths).envs(variables.clone()));
+        let started = Instant::now();
+        // The full bucket serves two at once. A busy machine can only add to the time of the others.
+        sync(&[dir.path(); 8]).unwrap();
+        assert!(started.elapsed() >= 6 * volume.token_interval());
+        assert!(sync(&[Path::new("/dev/null")]).is_err());
+    }
+
+    #[test]
     fn an_echo_between_peers_takes_a_round_trip() {
         let dir = tempfile::tempdir().unwrap();
-        let delays = Delays::new(dir.path(), Duration::ZERO, DELAY).unwrap();
+        let delays = Delays::new(dir.path(), Volume::default(), DELAY).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let peer = listener.local_addr().unwrap();
         let mut echo = Command::new("bash")

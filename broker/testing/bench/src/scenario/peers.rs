@@ -69,17 +69,10 @@ async fn compare(
     servers: Servers,
     options: &PeersOptions,
 ) -> Result<Tables> {
-    let (mut title, round_trip) = match servers {
-        Servers::One => ("One server".to_owned(), Duration::ZERO),
-        Servers::Three => ("Three servers".to_owned(), options.round_trip),
-    };
-    for (delay, what) in [(options.sync_delay, "sync"), (round_trip, "round trip")] {
-        if !delay.is_zero() {
-            title += &format!(", {delay:?} more for each {what}");
-        }
-    }
+    let (title, volume, round_trip) =
+        (options.title(servers)?, options.volume()?, options.round_trip(servers));
     let dir = tempfile::tempdir_in(&bench.dir).map_err(Error::io("cannot make a data directory"))?;
-    let delays = Delays::new(dir.path(), options.sync_delay, round_trip)?;
+    let delays = Delays::new(dir.path(), volume, round_trip)?;
     let sync_ms = delays.probe_sync_ms(dir.path()).map_err(Error::io("cannot probe the disk"))?;
     let contenders = contenders::start(&bench.broker, release, servers, options, &delays, dir.path()).await?;
     let columns = take_turns(bench, &contenders, options).await?;
@@ -92,7 +85,9 @@ async fn compare(
         contender.stop().await?;
     }
     let (loads, connections) = (options.loads.clone(), bench.plan.connections);
-    check_delayed(&columns, &loads, connections, options.sync_delay + round_trip)?;
+    // A repetition needs a token of two volumes in three, and each bucket is full when a round begins.
+    let least = (volume.delay + round_trip).max(volume.token_interval() / 2);
+    check_delayed(&columns, &loads, connections, least)?;
     if let (Some(path), Servers::One) = (&options.chart, servers) {
         fs::write(path, chart::svg(&columns))
             .map_err(Error::io(format!("cannot write {}", path.display())))?;

@@ -49,7 +49,10 @@ pub(super) async fn start(
         contenders.push(Contender::RabbitMq(nodes.clone()));
         contenders.extend(has_tls.then(|| Contender::RabbitMqTls(nodes, tls.clone())));
     }
-    let brokers = async |name: &str, program: Program| {
+    // A variable, because older releases would refuse the flag.
+    let iops = options.volume()?.iops.map(|iops| ("CMQ_DISK_IOPS".to_owned(), iops.to_string()));
+    let brokers = async |name: &str, mut program: Program| {
+        program.environment.extend(iops.clone());
         let ports = Ports::reserve(servers as usize)?;
         Brokers::start(delays.applied_to(program, &ports)?, dir, name, &ports)
             .await

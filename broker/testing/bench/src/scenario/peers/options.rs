@@ -1,14 +1,19 @@
 //! The flags of `bench peers`.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use cmq_harness::error::Error;
 
 use crate::contender::Load;
+use crate::delays::Volume;
 
 /// With longer delays, servers miss their own timeouts.
 const DELAY_MS_MAX: f64 = 100.0;
+/// With fewer, servers miss their own timeouts. With more, a sleep is too coarse for a token.
+const IOPS: RangeInclusive<i64> = 10..=100_000;
 
 /// What `bench peers` compares, and under which delays.
 #[derive(Args)]
@@ -19,6 +24,12 @@ pub struct PeersOptions {
     /// Time added to each sync of every server, as by a network volume
     #[arg(long, value_name = "MS", default_value = "0", value_parser = delay)]
     pub(super) sync_delay: Duration,
+    /// Standard deviation of the added time, which is then log-normal with --sync-delay as its mean
+    #[arg(long, value_name = "MS", default_value = "0", value_parser = delay)]
+    pub(super) sync_scatter: Duration,
+    /// Syncs a second that the volume of each server allows; brokers are told by CMQ_DISK_IOPS [default: no limit]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(IOPS))]
+    pub(super) iops: Option<u32>,
     /// Round-trip time added between three servers, as between zones
     #[arg(long, value_name = "MS", default_value = "0", value_parser = delay)]
     pub(super) round_trip: Duration,
@@ -53,6 +64,8 @@ impl PeersOptions {
         Self {
             chart: None,
             sync_delay: Duration::ZERO,
+            sync_scatter: Duration::ZERO,
+            iops: None,
             round_trip: Duration::ZERO,
             servers: vec![servers],
             loads: Load::ALL.into(),
@@ -60,6 +73,33 @@ impl PeersOptions {
             only_brokers: false,
             only_plain: false,
         }
+    }
+
+    pub(super) fn volume(&self) -> Result<Volume, Error> {
+        // With more, a few very long syncs make up the mean, and a round is too short to meet them.
+        if self.sync_scatter > self.sync_delay {
+            return Err(Error::Usage(
+                "--sync-scatter must be at most --sync-delay, such as 0.24 with 0.7".into(),
+            ));
+        }
+        Ok(Volume { delay: self.sync_delay, scatter: self.sync_scatter, iops: self.iops })
+    }
+
+    pub(super) fn round_trip(&self, servers: Servers) -> Duration {
+        match servers {
+            Servers::One => Duration::ZERO,
+            Servers::Three => self.round_trip,
+        }
+    }
+
+    /// The title of a comparison, which states its model.
+    pub(super) fn title(&self, servers: Servers) -> Result<String, Error> {
+        let mut phrases =
+            vec![if servers == Servers::One { "One server" } else { "Three servers" }.to_owned()];
+        phrases.extend(self.volume()?.phrases());
+        let round_trip = self.round_trip(servers);
+        phrases.extend((!round_trip.is_zero()).then(|| format!("{round_trip:?} more for each round trip")));
+        Ok(phrases.join(", "))
     }
 }
 
@@ -72,7 +112,35 @@ fn delay(text: &str) -> Result<Duration, String> {
 
 #[cfg(test)]
 mod tests {
+    use clap::{Command, FromArgMatches};
+
     use super::*;
+
+    fn parse(flags: &str) -> Result<PeersOptions, clap::Error> {
+        let command = PeersOptions::augment_args(Command::new("peers").no_binary_name(true));
+        PeersOptions::from_arg_matches(&command.try_get_matches_from(flags.split_whitespace())?)
+    }
+
+    #[test]
+    fn the_title_states_the_model() {
+        let title = |flags, servers| parse(flags).unwrap().title(servers).unwrap();
+        assert_eq!(title("", Servers::Three), "Three servers");
+        assert_eq!(
+            title("--sync-delay 2 --round-trip 1", Servers::One),
+            "One server, 2ms more for each sync"
+        );
+        assert_eq!(
+            title("--sync-delay 0.7 --sync-scatter 0.24 --iops 3000 --round-trip 1", Servers::Three),
+            "Three servers, 700µs ± 240µs (log-normal) more for each sync, \
+             3000 IOPS for each server (one a sync, bursts of 50ms), 1ms more for each round trip"
+        );
+    }
+
+    #[test]
+    fn a_volume_without_sense_is_refused() {
+        assert!(parse("--iops 0").is_err());
+        assert!(parse("--sync-scatter 0.24").unwrap().volume().is_err());
+    }
 
     #[test]
     fn a_delay_is_a_bounded_number_of_milliseconds() {
