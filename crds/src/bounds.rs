@@ -41,6 +41,8 @@ pub const REPLICAS: Bounds<i32> = Bounds::new(1, 9);
 pub const REPLICATION_FACTORS: [i32; 2] = [3, 5];
 /// Shards of a Broker; they are few by design, never one for a queue.
 pub const SHARDS: Bounds<i32> = Bounds::new(1, 64);
+/// Write operations a second that a volume is said to sustain.
+pub const STORAGE_IOPS: Bounds<i32> = Bounds::new(10, 1_000_000);
 /// Seconds before a queue can be purged again, or the name of a deleted queue can be reused.
 pub const CLOSED_SECONDS: Bounds<i32> = Bounds::new(0, 60);
 /// Backups of a Broker that are kept.

@@ -36,7 +36,7 @@ macro_rules! extends {
                     let mut base = base;
                     $(let $replaced = base.$replaced.take().map(Into::into);)+
                 )?
-                Self { base, $($field: Default::default(),)* $($($replaced,)+)? }
+                Self { base: base.into(), $($field: Default::default(),)* $($($replaced,)+)? }
             }
         }
 
@@ -57,6 +57,9 @@ macro_rules! extends {
 }
 
 pub mod backup;
+mod nested;
+
+pub use nested::TrafficDistribution;
 
 /// The pods that serve queues, their volumes, and who may call them. A broker that runs alone ignores all of it.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -77,7 +80,7 @@ extends!(BrokerSpec, OwnBrokerSpec, [sharing]);
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 pub struct OwnBrokerSpec {
     #[serde(flatten)]
-    base: broker::BrokerSpec,
+    base: nested::Base,
     /// Makes backups, on a schedule or on demand. Without `encryptTo`, whoever can read them can read all messages. Default: none
     /// is made.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -29,6 +29,24 @@ kind: Broker
 metadata: {name: small}
 spec: {storage: {size: 512Mi}}
 ---
+# spec.storage.iops: from 10 to 1000000
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: few-iops}
+spec: {storage: {iops: 9}}
+---
+# spec.storage.iops: from 10 to 1000000
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: many-iops}
+spec: {storage: {iops: 1000001}}
+---
+# spec.service.trafficDistribution: PreferSameZone
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: far-away}
+spec: {service: {trafficDistribution: PreferFar}}
+---
 # spec.tls.client: at most one of secretRef and issuerRef
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

@@ -104,3 +104,8 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: for-teams}
 spec: {naming: PerNamespace, selfService: true, tls: {client: {}}, access: {serviceAccounts: {}}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: in-zones}
+spec: {storage: {iops: 10}, service: {trafficDistribution: PreferSameZone}}

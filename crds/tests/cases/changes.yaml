@@ -618,3 +618,14 @@ kind: Broker
 metadata: {name: naming-removed}
 spec: {}
 status: {clusterId: "7"}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: iops-changed}
+spec: {storage: {iops: 240}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: iops-changed}
+spec: {storage: {iops: 1000000}}

@@ -39,6 +39,7 @@ const HARMLESS: &[(&str, &str)] = &[
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
          http/maxConcurrency",
     ),
+    ("calls may take longer, and all are served", "storage/iops service/trafficDistribution"),
     ("future ticks end or move, as those of a CronJob do, and stored messages stay", "schedules/*"),
     (
         "no caller and no message is affected",

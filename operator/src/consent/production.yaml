@@ -3,7 +3,7 @@ Broker:
   - replicas: 5
     replicationFactor: 5
     shards: 5
-    storage: {size: 50Gi, storageClassName: fast, deletionPolicy: Retain}
+    storage: {size: 50Gi, storageClassName: fast, deletionPolicy: Retain, iops: 3000}
     backup:
       schedule: "0 3 * * *"
       s3: {bucket: backups, endpoint: "https://s3.example", region: eu, credentialsSecretRef: {name: s3}, caSecretRef: {name: ca, key: ca}}
@@ -44,7 +44,12 @@ Broker:
           nodeTaintsPolicy: Honor
       priorityClassName: high
     disruptionBudget: Block
-    service: {type: LoadBalancer, annotations: {internal: "true"}, loadBalancerClass: a, loadBalancerSourceRanges: [203.0.113.0/24]}
+    service:
+      type: LoadBalancer
+      annotations: {internal: "true"}
+      loadBalancerClass: a
+      loadBalancerSourceRanges: [203.0.113.0/24]
+      trafficDistribution: PreferSameZone
     tls: {client: {secretRef: {name: tls}}, internalIssuerRef: {name: inner, kind: Issuer, group: cert-manager.io}}
     access: {keysSecretRef: {name: keys, key: keys}, serviceAccounts: {allowPlainHttp: true}, deny: [old/*]}
     audit: All

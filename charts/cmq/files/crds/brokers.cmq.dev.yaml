@@ -2283,6 +2283,13 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  trafficDistribution:
+                    description: "Which pods get a new connection, while one of them serves. `PreferSameZone`, or its older name `PreferClose`: those in the client's zone. `PreferSameNode`: the one on its node, and then those in its zone. A Kubernetes that lacks the value gets `PreferClose`, and one that lacks the field gets nothing. Default: all pods alike."
+                    enum:
+                    - PreferSameZone
+                    - PreferSameNode
+                    - PreferClose
+                    type: string
                   type:
                     default: ClusterIP
                     description: "From where clients connect. `ClusterIP`: from inside the cluster. `NodePort`: also through a port of every node. `LoadBalancer`: also through an address of its own."
@@ -2328,6 +2335,12 @@ spec:
                     - Retain
                     - Delete
                     type: string
+                  iops:
+                    description: "Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It provisions nothing. A change restarts the pods. Default: the broker assumes no limit."
+                    format: int32
+                    maximum: 1000000
+                    minimum: 10
+                    type: integer
                   size:
                     default: 10Gi
                     description: >-
