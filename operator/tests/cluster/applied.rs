@@ -44,6 +44,11 @@ fn common_metadata() {
 }
 
 #[test]
+fn iops() {
+    check("iops", json!({ "storage": { "iops": 240 } }), Options::default());
+}
+
+#[test]
 fn keep_expired() {
     let restore = json!({ "volumeClaimName": "backups", "name": "missing", "keepExpired": true });
     check("keep-expired", json!({ "restore": restore }), Options::default());

@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{apply, broker, condition, decoded, delete, get, messages, orders, queue, ready, secret, set};
+use super::{
+    apply, broker, condition, decoded, delete, get, messages, orders, queue, ready, remember_pods, same_pod,
+    secret, set,
+};
 use crate::cluster::api::admission::KUBERNETES_1_31;
 use crate::cluster::api::kinds::named;
 use crate::cluster::scenario::Scenario;
@@ -18,6 +21,14 @@ fn has_warning(world: &World, kind: &str, reason: &str) -> bool {
     events.any(|event| {
         event["type"] == "Warning" && event["regarding"]["kind"] == kind && event["reason"] == reason
     })
+}
+
+/// A text that changes if the StatefulSet of `orders` is recreated, or a claim is written.
+fn set_and_claims(world: &World) -> String {
+    let uid = get(world, "StatefulSet", "orders-cmq")["metadata"]["uid"].clone();
+    let store = world.server.read();
+    let claims = store.list(named("PersistentVolumeClaim"), None);
+    json!([uid, Vec::from_iter(claims.map(|claim| &claim["metadata"]["resourceVersion"]))]).to_string()
 }
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -73,6 +84,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_RECREATE_WAIT"), "30");
             assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_ACCOUNT_ID"), Value::Null);
             assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_UNDO_SECONDS"), Value::Null);
+            assert_eq!(brokers.setting("shop/orders-cmq-0", "CMQ_DISK_IOPS"), Value::Null);
         },
     ),
     Scenario::new(
@@ -83,6 +95,29 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert_eq!(world.brokers().setting("shop/orders-cmq-0", "CMQ_UNDO_SECONDS"), "0");
         },
     ),
+    Scenario::new(
+        "spec: other IOPS roll the pods, and leave the StatefulSet and the claims",
+        &[|world| set(world, "Queue", "orders", "/spec/broker/storage/iops", json!(500))],
+        |world| {
+            ready(world, "Queue", &["orders"]);
+            for pod in ["orders-cmq-0", "orders-cmq-1", "orders-cmq-2"] {
+                assert!(!same_pod(world, pod), "{pod}");
+                assert_eq!(world.brokers().setting(&format!("shop/{pod}"), "CMQ_DISK_IOPS"), "500");
+            }
+            assert_eq!(get(world, "ConfigMap", "before")["data"]["storage"], set_and_claims(world));
+        },
+    )
+    .after(&[
+        |world| queue(world, "orders", json!({ "broker": { "replicas": 3, "storage": { "iops": 240 } } })),
+        remember_pods,
+        |world| {
+            let note = json!({
+                "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "before", "namespace": super::SHOP },
+                "data": { "storage": set_and_claims(world) },
+            });
+            world.server.write(|store| crate::cluster::api::created(store, note));
+        },
+    ]),
     Scenario::new(
         "spec: the account id and the external host reach the binding",
         &[|world| set(world, "Broker", "bus", "/spec/accountId", json!("123456789012"))],
