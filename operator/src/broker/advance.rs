@@ -30,6 +30,7 @@ use decide::Progress;
 mod decide;
 mod evict;
 mod resize;
+mod traffic;
 
 pub(super) use evict::{end_pod, restart_pods};
 
@@ -247,7 +248,8 @@ async fn children(
         }
     }
     apply::child(client, broker, all.pods_service.clone()).await?;
-    match apply::child(client, broker, all.client_service.clone()).await {
+    let service = traffic::supported(&context.api(model.namespace), broker, all.client_service.clone()).await;
+    match apply::child(client, broker, service).await {
         // The pods do not need it to change.
         Err(ApplyError::Api(error)) => outcome.notes.push(Refusal::of_api(&error).ok_or(error)?),
         result => _ = result?,

@@ -30,6 +30,7 @@ pub(crate) mod store;
 mod stream;
 #[cfg(test)]
 mod tests;
+pub(crate) mod traffic;
 mod view;
 
 pub(crate) use apply::Applier;

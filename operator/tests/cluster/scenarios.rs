@@ -35,6 +35,7 @@ mod specs;
 mod storage;
 mod teams;
 pub(crate) mod topics;
+mod traffic;
 mod trust;
 mod upgrade;
 
@@ -44,6 +45,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         queues::SCENARIOS,
         shape::SCENARIOS,
         specs::SCENARIOS,
+        traffic::SCENARIOS,
         rolls::SCENARIOS,
         rollback::SCENARIOS,
         upgrade::SCENARIOS,

@@ -192,7 +192,7 @@ fn only(kind: &Kind, old: &Value, new: &Value, mutable: &[&str]) -> Result<(), R
     Err(Refusal::invalid(kind, &place(new).1, text))
 }
 
-/// While a ConfigMap of this name exists, no storage request of its namespace can be lowered.
+/// While a ConfigMap of this name exists, no storage request of its namespace can be lowered, and Services know only `PreferClose`.
 pub(crate) const KUBERNETES_1_31: &str = "kubernetes-1-31";
 
 /// A bound claim can only ask for more, of a class that can give it; after a failure for as little as it has.

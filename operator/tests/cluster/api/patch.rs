@@ -44,7 +44,11 @@ pub(super) fn execute(store: &mut Store, call: Call) -> Result<Arc<Value>, Refus
                 return Err(Refusal::bad_request("fieldManager is required for apply patch"));
             }
             let force = call.parameter("force") == "true";
-            store.apply(kind, located(&call, read(&call)?)?, &Applier { manager, status, force })
+            let (object, by) = (located(&call, read(&call)?)?, Applier { manager, status, force });
+            match call.parameter("dryRun") {
+                "" => store.apply(kind, object, &by),
+                _ => store.snapshot().resumed().apply(kind, object, &by),
+            }
         }
         Verb::Patch(Patch::Merge) => {
             let patch: Value = read(&call)?;

@@ -86,7 +86,10 @@ impl Call {
         let parameters: HashMap<String, String> =
             form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
         if parameters.contains_key("dryRun")
-            && (parts.method != Method::POST || kind.name != "PersistentVolumeClaim")
+            && !matches!(
+                (&parts.method, kind.name),
+                (&Method::POST, "PersistentVolumeClaim") | (&Method::PATCH, "Service")
+            )
         {
             return Err(Refusal::bad_request("dryRun is not simulated"));
         }

@@ -10,6 +10,7 @@ use crate::cluster::api::defaults;
 use crate::cluster::api::fields::{self, Manager};
 use crate::cluster::api::kinds::{Kind, named};
 use crate::cluster::api::refusal::Refusal;
+use crate::cluster::api::traffic;
 
 impl Store {
     /// Takes an owner out of whatever it owns.
@@ -43,6 +44,7 @@ impl Store {
         new["kind"] = json!(kind.name);
         self.stamp(kind, old.as_ref().map(|old| &*old.value), &mut new);
         defaults::complete(kind, old.as_ref().map(|old| &*old.value), &mut new);
+        traffic::restrict(self, kind, &mut new)?;
         let same =
             |old: &Object| old.managers == managers && *old.value == with_managers(new.clone(), &managers);
         if let Some(old) = old.as_ref().filter(|old| same(old)) {
