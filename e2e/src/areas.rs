@@ -56,7 +56,13 @@ pub(crate) const AREAS: &[Area] = &[
     area("scale", "from one pod to three and back under load, with a restart between", true, pods::scaled)
         .sharing(),
     area("members", "from one pod to three, five, three and one under load", false, members::changed),
-    area("roll", "a restart on order, and other resources, under load", true, roll::run).sharing(),
+    area(
+        "roll",
+        "a restart on order, and other resources, under load; IOPS and traffic distribution",
+        true,
+        roll::run,
+    )
+    .sharing(),
     area(
         "bad-image",
         "an image that does not exist stops at the first pod and goes back",

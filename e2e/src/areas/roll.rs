@@ -27,7 +27,45 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     check::same("image", &image.as_str(), &kubectl::text(&pod, "/spec/containers/0/image"))?;
     load.wait_until_sending()?;
     load.finish("another image and other resources")?.expect_gap_within_bound()?;
-    scene.settle("queue", QUEUE, 60).map(drop)
+    scene.settle("queue", QUEUE, 60)?;
+
+    iops(scene)?;
+    traffic_distribution(scene)
+}
+
+/// `storage.iops` replaces the pod, and neither the StatefulSet nor the claim.
+fn iops(scene: &Scene<'_>) -> Result<()> {
+    let set_and_claim =
+        || scene.kubectl.run(&["get", "statefulset,pvc", "--output=jsonpath={.items[*].metadata.uid}"]);
+    let (before, uid) = (set_and_claim()?, scene.pod_uid()?);
+    scene.change_broker(json!({ "storage": { "iops": 500 } }))?;
+    let pod = scene.wait_for_another_pod(&uid, 90)?;
+    let variable = json!({ "name": "CMQ_DISK_IOPS", "value": "500" });
+    let variables = &pod["spec"]["containers"][0]["env"];
+    check::that(
+        variables.as_array().is_some_and(|all| all.contains(&variable)),
+        format!("no {variable} in {variables}"),
+    )?;
+    scene.settle("queue", QUEUE, 60)?;
+    check::same("the StatefulSet and the claim", &before, &set_and_claim()?)
+}
+
+/// `service.trafficDistribution` comes and goes on the client Service alone, and replaces no pod.
+fn traffic_distribution(scene: &Scene<'_>) -> Result<()> {
+    let uid = scene.pod_uid()?;
+    let after = |value: Option<&str>| -> Result<String> {
+        scene.change_broker(json!({ "service": { "trafficDistribution": value } }))?;
+        scene.settle("queue", QUEUE, 60)?;
+        scene.settle("broker", QUEUE, 60)?;
+        let output = "--output=jsonpath={range .items[?(@.spec.trafficDistribution)]}{.metadata.name}={.spec.trafficDistribution}{end}";
+        Ok(scene.kubectl.run(&["get", "service", output])?.trim().to_owned())
+    };
+    let found = after(Some("PreferSameZone"))?;
+    // Before 1.34, Kubernetes has only the older name.
+    let expected = ["PreferSameZone", "PreferClose"].map(|value| format!("{QUEUE}-cmq={value}"));
+    check::that(expected.contains(&found), format!("the Services have {found:?}, not one of {expected:?}"))?;
+    check::same("the Services with a traffic distribution", &String::new(), &after(None)?)?;
+    check::same("the pod", &uid, &scene.pod_uid()?)
 }
 
 /// With one replica the bad pod takes the place of the good one, so there is a gap until the operator takes the image back.
