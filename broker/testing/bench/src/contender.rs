@@ -1,6 +1,7 @@
 //! Four loads that any durable queue can take, so that different servers compare.
 
 pub mod broker;
+pub(crate) mod deletes;
 pub(crate) mod delivery;
 pub mod redis;
 

@@ -147,14 +147,30 @@ async fn send(channel: &Channel, confirms: &mut Confirms, exchange: &str, body: 
 /// Gets a message and acknowledges it. AMQP has no answer to that, so RabbitMQ has one wait less than a broker.
 async fn consume(channel: &Channel) -> Result<()> {
     for _ in 0..EMPTY_RECEIVES_MAX {
-        if let Some((got, _, _)) = channel.basic_get(BasicGetArguments::new(QUEUE)).await.map_err(failed)? {
-            return channel
-                .basic_ack(BasicAckArguments::new(got.delivery_tag(), false))
-                .await
-                .map_err(failed);
+        if let Some((got, _, body)) =
+            channel.basic_get(BasicGetArguments::new(QUEUE)).await.map_err(failed)?
+        {
+            channel.basic_ack(BasicAckArguments::new(got.delivery_tag(), false)).await.map_err(failed)?;
+            // A marker can be got in the millisecond in which it was enqueued.
+            if !body.is_empty() {
+                return Ok(());
+            }
         }
     }
     Err(Error::refused("basic.get", b"no message, though one was sent and confirmed"))
+}
+
+/// Waits until the channel's acks are durable, by the confirm of a marker: an empty message that expires at once.
+///
+/// The acks and the marker go into the queue's Raft log in the channel's order, so the marker cannot commit before them.
+/// `tx.commit` would not do, because it waits only for publishes, and nor would `queue.declare`, which bypasses the log.
+async fn await_acks(channel: &Channel, confirms: &mut Confirms) -> Result<()> {
+    let marker = BasicProperties::default().with_persistence(true).with_expiration("0").finish();
+    channel
+        .basic_publish(marker, Vec::new(), BasicPublishArguments::new(DIRECT, QUEUE))
+        .await
+        .map_err(failed)?;
+    confirms.wait_for(1).await
 }
 
 fn failed(error: amqprs::error::Error) -> Error {

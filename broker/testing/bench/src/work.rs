@@ -190,23 +190,28 @@ impl Consume {
     pub fn by(protocol: Protocol, queue: &str, messages: usize) -> Consume {
         Consume { protocol, queue: queue.into(), receive: protocol.receive_request(queue, messages) }
     }
+
+    /// Gives the number of messages, and the request that deletes them. There must be a message: the caller's own, or one
+    /// of a backlog. Yet an answer may come from before it was visible: then it asks again.
+    pub(crate) async fn receive(&self, connection: &mut Connection) -> Result<(u64, Vec<u8>)> {
+        for _ in 0..EMPTY_RECEIVES_MAX {
+            let handles = self.protocol.receive(connection, &self.receive).await?;
+            if !handles.is_empty() {
+                return Ok((handles.len() as u64, self.protocol.delete_request(&self.queue, &handles)));
+            }
+        }
+        Err(Error::refused("ReceiveMessage", b"no message, though one was sent and acknowledged"))
+    }
+
+    pub(crate) async fn delete(&self, connection: &mut Connection, request: &[u8]) -> Result<()> {
+        self.protocol.call(connection, "DeleteMessage", request).await
+    }
 }
 
 impl Work for Consume {
-    /// There must be a message: the caller's own, or one of a backlog. Yet an answer may come from before it was
-    /// visible: then it asks again.
     async fn run(&mut self, connection: &mut Connection) -> Result<u64> {
-        for _ in 0..EMPTY_RECEIVES_MAX {
-            let handles = self.protocol.receive(connection, &self.receive).await?;
-            if handles.is_empty() {
-                continue;
-            }
-            let messages = handles.len() as u64;
-            let delete = self.protocol.delete_request(&self.queue, &handles);
-            self.protocol.call(connection, "DeleteMessage", &delete).await?;
-            return Ok(messages);
-        }
-        Err(Error::refused("ReceiveMessage", b"no message, though one was sent and acknowledged"))
+        let (messages, delete) = self.receive(connection).await?;
+        self.delete(connection, &delete).await.map(|()| messages)
     }
 }
 

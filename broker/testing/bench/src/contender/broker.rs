@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
+use super::deletes::{self, Deleter, Deletes};
 use super::delivery::{self, Consumer, Deliveries, Producer};
-use super::{Client, Load, MESSAGE_BYTES, Sample, run};
+use super::{Client, Load, MESSAGE_BYTES, Sample};
 use crate::cmq;
 use crate::load::{OpenPlan, Plan};
 use crate::signer::{Credentials, Payload, Signer};
@@ -25,13 +26,22 @@ const SQS: Protocol = Protocol::Sqs(Form::Json);
 /// # Errors
 /// A request fails.
 pub async fn plain_round(brokers: &[Server], load: Load, plan: Plan) -> Result<Sample> {
+    plain_round_with(brokers, load, Deletes::ByProtocol, plan).await
+}
+
+pub(crate) async fn plain_round_with(
+    brokers: &[Server],
+    load: Load,
+    deletes: Deletes,
+    plan: Plan,
+) -> Result<Sample> {
     on_new_queue(&brokers[0], async |queue| {
-        let mut clients = Vec::new();
-        for (seed, broker) in (0..plan.connections as u64).zip(brokers.iter().cycle()) {
-            let Cycle { send, consume } = plain_work(queue, load, seed);
-            clients.push(PlainClient { connection: Connection::open(broker.client).await?, send, consume });
-        }
-        run(clients, load, plan, brokers).await
+        let connect = async |number: usize| {
+            let Cycle { send, consume } = plain_work(queue, load, number as u64);
+            let connection = Connection::open(brokers[number % brokers.len()].client).await?;
+            Ok(PlainClient { connection, send, consume })
+        };
+        deletes::run(connect, load, deletes, plan, brokers).await
     })
     .await
 }
@@ -79,15 +89,25 @@ pub async fn production_round(
     load: Load,
     plan: Plan,
 ) -> Result<Sample> {
+    production_round_with(brokers, tls, credentials, load, Deletes::ByProtocol, plan).await
+}
+
+pub(crate) async fn production_round_with(
+    brokers: &[Server],
+    tls: &Certificate,
+    credentials: &Credentials,
+    load: Load,
+    deletes: Deletes,
+    plan: Plan,
+) -> Result<Sample> {
     let queue = unused_name();
-    let connect = |broker: &Server| ProductionClient::connect(broker.client, tls, credentials, &queue, load);
-    let mut owner = connect(&brokers[0]).await?;
+    let connect = async |number: usize| {
+        ProductionClient::connect(brokers[number % brokers.len()].client, tls, credentials, &queue, load)
+            .await
+    };
+    let mut owner = connect(0).await?;
     owner.call("CreateQueue", json!({"QueueName": queue}).to_string()).await?;
-    let mut clients = Vec::new();
-    for broker in brokers.iter().cycle().take(plan.connections) {
-        clients.push(connect(broker).await?);
-    }
-    let sample = run(clients, load, plan, brokers).await?;
+    let sample = deletes::run(connect, load, deletes, plan, brokers).await?;
     owner.call("DeleteQueue", json!({"QueueUrl": url(&queue)}).to_string()).await?;
     Ok(sample)
 }
@@ -114,6 +134,18 @@ impl Client for PlainClient {
 
     async fn consume(&mut self) -> Result<u64> {
         self.consume.run(&mut self.connection).await
+    }
+}
+
+impl Deleter for PlainClient {
+    type Receipt = Vec<u8>;
+
+    async fn receive(&mut self) -> Result<Option<(u64, Vec<u8>)>> {
+        self.consume.receive(&mut self.connection).await.map(Some)
+    }
+
+    async fn delete(&mut self, request: Vec<u8>) -> Result<()> {
+        self.consume.delete(&mut self.connection, &request).await
     }
 }
 
@@ -209,15 +241,22 @@ impl Client for ProductionClient {
     }
 
     async fn consume(&mut self) -> Result<u64> {
+        deletes::consume(self).await
+    }
+}
+
+impl Deleter for ProductionClient {
+    type Receipt = (String, String);
+
+    async fn receive(&mut self) -> Result<Option<(u64, Self::Receipt)>> {
         let response = self.connection.call(&self.signer.request("ReceiveMessage", &self.receive)).await?;
         let handles = sqs::handles(Form::Json, response);
-        let messages = handles.len() as u64;
-        if messages > 0 {
-            let (action, parameters) =
-                sqs::json_call("DeleteMessage", &self.queue, "ReceiptHandle", &handles);
-            self.call(&action, parameters).await?;
-        }
-        Ok(messages)
+        let delete = || sqs::json_call("DeleteMessage", &self.queue, "ReceiptHandle", &handles);
+        Ok((!handles.is_empty()).then(|| (handles.len() as u64, delete())))
+    }
+
+    async fn delete(&mut self, (action, parameters): Self::Receipt) -> Result<()> {
+        self.call(&action, parameters).await
     }
 }
 

@@ -13,8 +13,9 @@ use cmq_harness::process::{Ports, Server};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
+use super::deletes::{self, Deleter, Deletes};
 use super::delivery::{self, Consumer, Deliveries, Producer};
-use super::{Client, Load, MESSAGE_BYTES, Sample, run};
+use super::{Client, Load, MESSAGE_BYTES, Sample};
 use crate::cmq;
 use crate::delays::Delays;
 use crate::load::{OpenPlan, Plan};
@@ -55,20 +56,24 @@ pub async fn version(server: &Server) -> Result<String> {
 /// # Errors
 /// A command fails.
 pub async fn round(server: &Server, load: Load, plan: Plan) -> Result<Sample> {
+    round_with(server, load, Deletes::ByProtocol, plan).await
+}
+
+pub(crate) async fn round_with(server: &Server, load: Load, deletes: Deletes, plan: Plan) -> Result<Sample> {
     let mut owner = create_stream(server).await?;
-    let mut clients = Vec::new();
-    for number in 0..plan.connections as u64 {
+    let connect = async |number: usize| {
         let (name, count) = (number.to_string(), load.batch().to_string());
-        let add =
-            |at: u64| command(&["XADD", STREAM, "*", "body", &cmq::body(MESSAGE_BYTES, number ^ (at << 32))]);
-        clients.push(StreamClient {
+        let add = |at: u64| {
+            command(&["XADD", STREAM, "*", "body", &cmq::body(MESSAGE_BYTES, number as u64 ^ (at << 32))])
+        };
+        Ok(StreamClient {
             connection: Connection::open(server.client).await?,
             batch: load.batch(),
             send: (0..load.batch() as u64).map(add).collect(),
             receive: command(&["XREADGROUP", "GROUP", GROUP, &name, "COUNT", &count, "STREAMS", STREAM, ">"]),
-        });
-    }
-    let sample = run(clients, load, plan, slice::from_ref(server)).await?;
+        })
+    };
+    let sample = deletes::run(connect, load, deletes, plan, slice::from_ref(server)).await?;
     owner.call(&command(&["FLUSHALL"]), 1).await?;
     Ok(sample)
 }
@@ -127,7 +132,7 @@ impl Consumer for BlockingConsumer {
     }
 
     async fn delete(&mut self, id: String) -> Result<()> {
-        self.connection.delete(&[&id]).await
+        self.connection.delete(&delete_commands(&[&id])).await
     }
 }
 
@@ -144,14 +149,27 @@ impl Client for StreamClient {
     }
 
     async fn consume(&mut self) -> Result<u64> {
+        deletes::consume(self).await
+    }
+}
+
+impl Deleter for StreamClient {
+    type Receipt = String;
+
+    async fn receive(&mut self) -> Result<Option<(u64, String)>> {
         let strings = self.connection.call(&self.receive, 1).await?;
         // After the name of the stream, each entry has its id, a field and a value.
         let ids: Vec<&str> = strings.iter().skip(1).step_by(3).map(String::as_str).collect();
-        if !ids.is_empty() {
-            self.connection.delete(&ids).await?;
-        }
-        Ok(ids.len() as u64)
+        Ok((!ids.is_empty()).then(|| (ids.len() as u64, delete_commands(&ids))))
     }
+
+    async fn delete(&mut self, commands: String) -> Result<()> {
+        self.connection.delete(&commands).await
+    }
+}
+
+fn delete_commands(ids: &[&str]) -> String {
+    command(&[&["XACK", STREAM, GROUP], ids].concat()) + &command(&[&["XDEL", STREAM], ids].concat())
 }
 
 fn command(words: &[&str]) -> String {
@@ -172,10 +190,9 @@ impl Connection {
         Ok(Self(BufReader::with_capacity(16 << 10, stream)))
     }
 
-    async fn delete(&mut self, ids: &[&str]) -> Result<()> {
-        let acknowledge = command(&[&["XACK", STREAM, GROUP], ids].concat());
-        let delete = command(&[&["XDEL", STREAM], ids].concat());
-        self.call(&(acknowledge + &delete), 2).await.map(drop)
+    /// Sends [`delete_commands`].
+    async fn delete(&mut self, commands: &str) -> Result<()> {
+        self.call(commands, 2).await.map(drop)
     }
 
     /// Sends `count` pipelined commands, and gives the bulk strings of their replies.

@@ -11,8 +11,11 @@ use cmq_harness::error::{Error, Result};
 use tokio::sync::mpsc;
 
 use super::confirms::Confirms;
-use super::{DIRECT, GUEST, Nodes, QUEUE, close, connect, consume, create_queue, failed, open, send};
+use super::{
+    DIRECT, GUEST, Nodes, QUEUE, await_acks, close, connect, consume, create_queue, failed, open, send,
+};
 use crate::cmq;
+use crate::contender::deletes::Deletes;
 use crate::contender::delivery::{self, Consumer, Deliveries, Producer};
 use crate::contender::{Client, Load, MESSAGE_BYTES, Sample, run};
 use crate::load::{OpenPlan, Plan};
@@ -23,7 +26,20 @@ use crate::tls::{Certificate, HOST};
 /// # Errors
 /// A call fails, or a message is not confirmed.
 pub async fn round(nodes: &Nodes, tls: Option<&Certificate>, load: Load, plan: Plan) -> Result<Sample> {
-    with_clients(nodes, tls, plan.connections, load.batch(), async |clients| {
+    round_with(nodes, tls, load, Deletes::ByProtocol, plan).await
+}
+
+pub(crate) async fn round_with(
+    nodes: &Nodes,
+    tls: Option<&Certificate>,
+    load: Load,
+    deletes: Deletes,
+    plan: Plan,
+) -> Result<Sample> {
+    with_clients(nodes, tls, plan.connections, load.batch(), async |mut clients| {
+        for client in &mut clients {
+            client.awaits_acks = deletes == Deletes::Awaited;
+        }
         run(clients, load, plan, nodes.servers()).await
     })
     .await
@@ -71,6 +87,7 @@ async fn with_clients<T>(
             channel,
             batch: batch as u16,
             body: cmq::body(MESSAGE_BYTES, number as u64).into_bytes(),
+            awaits_acks: false,
             deliveries: None,
         });
     }
@@ -94,6 +111,8 @@ struct QuorumClient {
     confirms: Confirms,
     batch: u16,
     body: Vec<u8>,
+    /// Whether a cycle waits until its ack is durable.
+    awaits_acks: bool,
     /// Set by the first batch that is consumed: a consumer would take from the backlog while it is sent.
     deliveries: Option<mpsc::UnboundedReceiver<ConsumerMessage>>,
 }
@@ -117,7 +136,11 @@ impl Client for QuorumClient {
 
     async fn consume(&mut self) -> Result<u64> {
         if self.batch == 1 {
-            return consume(&self.channel).await.map(|()| 1);
+            consume(&self.channel).await?;
+            if self.awaits_acks {
+                await_acks(&self.channel, &mut self.confirms).await?;
+            }
+            return Ok(1);
         }
         let mut deliveries = match self.deliveries.take() {
             Some(deliveries) => deliveries,

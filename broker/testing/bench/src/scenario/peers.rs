@@ -4,6 +4,7 @@ mod chart;
 mod compat;
 mod contenders;
 mod options;
+mod row;
 mod tables;
 
 pub use compat::{clusters, single_servers};
@@ -17,15 +18,16 @@ use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Server;
 
 use super::{Bench, settle};
-use crate::contender::Load;
 use crate::delays::Delays;
 use crate::load::{OpenPlan, Plan};
 use crate::report::{Section, grouped};
 use contenders::Contender;
 use options::Servers;
+use row::Row;
 use tables::{Column, Tables, mean_ms};
 
 const PLAIN: &str = "CMQ";
+const RABBITMQ: &str = "RabbitMQ";
 
 /// Compares what `options` select, and the program `release`. `show` gets each table as soon as it is complete.
 ///
@@ -140,7 +142,7 @@ async fn take_turns(bench: &Bench, contenders: &[Contender], options: &PeersOpti
 
 /// Fails if a contender responded faster than the delays allow. A static program ignores the preloaded library, and
 /// would seem to win.
-fn check_delayed(columns: &[Column], loads: &[Load], connections: usize, least: Duration) -> Result<()> {
+fn check_delayed(columns: &[Column], loads: &[Row], connections: usize, least: Duration) -> Result<()> {
     /// A window can count one repetition for each connection that began before it.
     const TOLERANCE: f64 = 0.8;
     let least_ms = least.as_secs_f64() * 1e3 * TOLERANCE;

@@ -1,6 +1,6 @@
 //! The README's bar chart: a panel for each load, each with its own scale.
 
-use super::{Column, PLAIN};
+use super::{Column, PLAIN, Row};
 use crate::contender::Load;
 use crate::report::grouped;
 
@@ -21,12 +21,12 @@ pub(super) fn svg(columns: &[Column]) -> String {
     );
     for (at, load) in Load::ALL.into_iter().enumerate() {
         let (x, y) = (MARGIN + at % 2 * PANEL_WIDTH, 2 * LINE + MARGIN + at / 2 * panel_height);
-        svg += &format!("<g transform=\"translate({x} {y})\">\n{}</g>\n", panel(columns, load));
+        svg += &format!("<g transform=\"translate({x} {y})\">\n{}</g>\n", panel(columns, load.into()));
     }
     svg + "</svg>\n"
 }
 
-fn panel(columns: &[Column], load: Load) -> String {
+fn panel(columns: &[Column], load: Row) -> String {
     let highest = columns.iter().map(|column| column.rate(load)).fold(1.0, f64::max);
     let mut panel = format!("<text font-weight=\"bold\">{}</text>\n", load.name());
     for (row, column) in (1..).zip(columns) {

@@ -7,9 +7,9 @@ use std::slice;
 use cmq_harness::error::Result;
 use cmq_harness::process::{Ports, Program, Server};
 
-use super::{PLAIN, PeersOptions, Servers};
+use super::{PLAIN, PeersOptions, RABBITMQ, Row, Servers};
 use crate::contender::delivery::Deliveries;
-use crate::contender::{Load, Sample, broker, redis};
+use crate::contender::{Sample, broker, redis};
 use crate::delays::Delays;
 use crate::load::{OpenPlan, Plan};
 use crate::rabbitmq::{self, Nodes};
@@ -75,9 +75,9 @@ impl Contender {
         Ok(match self {
             Self::Redis(server) => format!("Redis {}", redis::version(server).await?),
             Self::RabbitMq(nodes) => {
-                format!("RabbitMQ {}", rabbitmq::version(nodes.servers()[0].client).await?)
+                format!("{RABBITMQ} {}", rabbitmq::version(nodes.servers()[0].client).await?)
             }
-            Self::RabbitMqTls(..) => "RabbitMQ, TLS".into(),
+            Self::RabbitMqTls(..) => format!("{RABBITMQ}, TLS"),
             Self::Release(_) => "last release".into(),
             Self::Plain(_) => PLAIN.into(),
             Self::Production(..) => format!("{PLAIN}, production"),
@@ -101,14 +101,20 @@ impl Contender {
         }
     }
 
-    pub(super) async fn round(&self, load: Load, plan: Plan) -> Result<Sample> {
+    pub(super) async fn round(&self, row: Row, plan: Plan) -> Result<Sample> {
+        let (load, deletes) = (row.load(), row.deletes());
         match self {
-            Self::Redis(server) => redis::round(server, load, plan).await,
-            Self::RabbitMq(nodes) => rabbitmq::contender::round(nodes, None, load, plan).await,
-            Self::RabbitMqTls(nodes, tls) => rabbitmq::contender::round(nodes, Some(tls), load, plan).await,
-            Self::Release(brokers) | Self::Plain(brokers) => broker::plain_round(brokers, load, plan).await,
+            Self::Redis(server) => redis::round_with(server, load, deletes, plan).await,
+            Self::RabbitMq(nodes) => rabbitmq::contender::round_with(nodes, None, load, deletes, plan).await,
+            Self::RabbitMqTls(nodes, tls) => {
+                rabbitmq::contender::round_with(nodes, Some(tls), load, deletes, plan).await
+            }
+            Self::Release(brokers) | Self::Plain(brokers) => {
+                broker::plain_round_with(brokers, load, deletes, plan).await
+            }
             Self::Production(brokers, tls) => {
-                broker::production_round(brokers, tls, &Credentials::of_benchmark(), load, plan).await
+                let credentials = Credentials::of_benchmark();
+                broker::production_round_with(brokers, tls, &credentials, load, deletes, plan).await
             }
         }
     }

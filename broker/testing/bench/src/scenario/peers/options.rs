@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use cmq_harness::error::Error;
 
+use super::Row;
 use crate::contender::Load;
 use crate::delays::Volume;
 
@@ -37,8 +38,8 @@ pub struct PeersOptions {
     #[arg(long, value_enum, value_delimiter = ',', default_value = "1,3")]
     pub(super) servers: Vec<Servers>,
     /// Closed-loop loads, separated by commas
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Load::ALL)]
-    pub(super) loads: Vec<Load>,
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Row::ALL)]
+    pub(super) loads: Vec<Row>,
     /// Sends a second at random times, for the time until a waiting consumer has them; 0 leaves that out
     #[arg(long, value_name = "RATE", default_value_t = 100)]
     pub(super) arrivals: u32,
@@ -68,7 +69,7 @@ impl PeersOptions {
             iops: None,
             round_trip: Duration::ZERO,
             servers: vec![servers],
-            loads: Load::ALL.into(),
+            loads: Load::ALL.map(Row::from).into(),
             arrivals: 0,
             only_brokers: false,
             only_plain: false,
@@ -134,6 +135,13 @@ mod tests {
             "Three servers, 700µs ± 240µs (log-normal) more for each sync, \
              3000 IOPS for each server (one a sync, bursts of 50ms), 1ms more for each round trip"
         );
+    }
+
+    #[test]
+    fn released_loads_keep_their_names_beside_the_two_cycles() {
+        let loads = |flags| parse(flags).unwrap().loads;
+        assert_eq!(loads("--loads send,cycle,batches,drain"), Load::ALL.map(Row::from));
+        assert_eq!(loads("--loads cycle-unawaited,cycle-awaited"), [Row::CycleUnawaited, Row::CycleAwaited]);
     }
 
     #[test]

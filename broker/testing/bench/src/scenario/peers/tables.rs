@@ -1,7 +1,8 @@
 //! The figures of a comparison, and their tables.
 
+use super::{RABBITMQ, Row};
+use crate::contender::Sample;
 use crate::contender::delivery::Deliveries;
-use crate::contender::{Load, Sample};
 use crate::report::{Section, grouped, spread};
 use crate::stats::Series;
 
@@ -16,7 +17,7 @@ const ARRIVAL_ROWS: [&str; 4] = [
 #[derive(Default)]
 pub(super) struct Column {
     name: String,
-    samples: [Vec<Sample>; Load::ALL.len()],
+    samples: [Vec<Sample>; Row::ALL.len()],
     arrivals_ms: Vec<[f64; ARRIVAL_ROWS.len()]>,
 }
 
@@ -29,7 +30,7 @@ impl Column {
         &self.name
     }
 
-    pub(super) fn add(&mut self, load: Load, sample: Sample) {
+    pub(super) fn add(&mut self, load: Row, sample: Sample) {
         self.samples[load as usize].push(sample);
     }
 
@@ -42,11 +43,11 @@ impl Column {
         ]);
     }
 
-    pub(super) fn rate(&self, load: Load) -> f64 {
+    pub(super) fn rate(&self, load: Row) -> f64 {
         median(self.rates(load))
     }
 
-    fn rates(&self, load: Load) -> Vec<f64> {
+    fn rates(&self, load: Row) -> Vec<f64> {
         self.samples[load as usize].iter().map(|sample| sample.round.rate()).collect()
     }
 
@@ -61,7 +62,7 @@ pub(super) struct Tables {
     pub(super) columns: Vec<Column>,
     /// The columns above and below the line of each ratio.
     pub(super) pairs: Vec<(usize, usize)>,
-    pub(super) loads: Vec<Load>,
+    pub(super) loads: Vec<Row>,
     pub(super) arrivals: u32,
     pub(super) connections: usize,
     pub(super) rounds: usize,
@@ -70,10 +71,13 @@ pub(super) struct Tables {
 
 impl Tables {
     pub(super) fn rates(&self) -> Section {
-        let how = format!(
+        let mut how = format!(
             "Durable messages of 1 KiB a second on {} connections, and the p99 of one repetition; medians of {} rounds.",
             self.connections, self.rounds
         );
+        if self.columns.iter().any(|column| column.name.starts_with(RABBITMQ)) {
+            how.extend(self.loads.iter().filter_map(|load| load.caveat()).flat_map(|caveat| [" ", caveat]));
+        }
         let mut section = self.by_contender(&self.title, how);
         for &load in &self.loads {
             let cell = |column: &Column| {
@@ -137,8 +141,8 @@ impl Tables {
 }
 
 /// The mean time of one repetition by Little's law: in a closed loop, each connection always has one under way.
-pub(super) fn mean_ms(load: Load, connections: usize, rate: f64) -> f64 {
-    1e3 * (connections * load.batch()) as f64 / rate
+pub(super) fn mean_ms(load: Row, connections: usize, rate: f64) -> f64 {
+    1e3 * (connections * load.load().batch()) as f64 / rate
 }
 
 fn median(figures: impl IntoIterator<Item = f64>) -> f64 {
@@ -159,11 +163,15 @@ mod tests {
     use super::*;
     use crate::load::Round;
 
-    fn column(messages: u64, received_ms: Option<u64>) -> Column {
-        let mut column = Column::default();
+    fn sample(messages: u64) -> Sample {
         let round =
             Round { messages, seconds: 1.0, cpu_seconds: 0.0, generator_seconds: 0.0, written_bytes: 0 };
-        column.add(Load::Batches, Sample { round, p99_ms: 0.0 });
+        Sample { round, p99_ms: 0.0 }
+    }
+
+    fn column(messages: u64, received_ms: Option<u64>) -> Column {
+        let mut column = Column::default();
+        column.add(Row::Batches, sample(messages));
         if let Some(ms) = received_ms {
             let mut deliveries = Deliveries::default();
             deliveries.received.add(Duration::from_millis(ms));
@@ -173,12 +181,31 @@ mod tests {
     }
 
     #[test]
+    fn each_cycle_has_its_row_and_says_what_rabbitmq_awaits() {
+        let rates = |name: &str| {
+            let loads = vec![Row::CycleUnawaited, Row::CycleAwaited];
+            let mut column = Column::new(name.into());
+            column.add(loads[0], sample(300));
+            column.add(loads[1], sample(200));
+            let (title, columns, pairs) = (String::new(), vec![column], Vec::new());
+            Tables { title, columns, pairs, loads, arrivals: 0, connections: 8, rounds: 1, sync_ms: 1.0 }
+                .rates()
+        };
+        assert_eq!(
+            rates("CMQ").rows,
+            [["cycle, delete not awaited", "300 (0.0 ms)"], ["cycle, delete awaited", "200 (0.0 ms)"]]
+        );
+        assert!(!rates("CMQ").to_string().contains(RABBITMQ));
+        assert!(rates("RabbitMQ 4.2.5").to_string().contains("the confirm of an empty message"));
+    }
+
+    #[test]
     fn latencies_are_given_in_syncs_and_as_ratios() {
         let tables = Tables {
             title: String::new(),
             columns: vec![column(16_000, Some(10)), column(32_000, Some(4)), column(8000, None)],
             pairs: vec![(1, 0), (2, 1)],
-            loads: vec![Load::Batches],
+            loads: vec![Row::Batches],
             arrivals: 100,
             connections: 8,
             rounds: 1,
