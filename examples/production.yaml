@@ -13,8 +13,12 @@ spec:
   placement: {spread: Require}
   storage:
     size: 50Gi
+    # Buy volumes that sustain 3,000 IOPS without burst credits. If yours sustain fewer, say how many, and the broker spaces its syncs.
+    # iops: 240
     # The broker does not encrypt its volumes. Name a class that does, such as one of EBS with `encrypted: "true"`.
     # storageClassName: encrypted
+  # Clients connect to a pod in their own zone. Remove this if most of them run in one zone, whose pod would get all their calls.
+  service: {trafficDistribution: PreferSameZone}
   # backup:
   #   schedule: "*/15 * * * *"
   #   keep: 96
