@@ -15,12 +15,13 @@ pub(crate) struct CommitLatency {
 }
 
 impl CommitLatency {
-    pub(crate) fn observe(&mut self, last_index: u64, committed: u64, now_us: u64) {
+    /// `appended` is the last of the entries that are appended now. An older one in the pipeline would seem to commit too soon.
+    pub(crate) fn observe(&mut self, appended: Option<u64>, committed: u64, now_us: u64) {
         if let Some((_, since_us)) = self.timed.take_if(|(index, _)| *index <= committed) {
             self.recent = self.recent << 1 | u16::from(now_us >= since_us + SLOW_US);
         }
-        if last_index > committed {
-            self.timed.get_or_insert((last_index, now_us));
+        if let Some(index) = appended.filter(|index| *index > committed) {
+            self.timed.get_or_insert((index, now_us));
         }
     }
 

@@ -48,7 +48,8 @@ impl<T: Token> Group<T> {
             cache_bodies(self.id, ready.entries(), &mut shared.bodies)?;
         }
 
-        self.latency.observe(self.raft.last_index(), self.raft.committed(), shared.now_us());
+        let appended = ready.entries().last().map(|entry| entry.index);
+        self.latency.observe(appended, self.raft.committed(), shared.now_us());
         self.note_arrivals(ready.entries(), shared);
 
         let entry_bytes = ready.entries().iter().map(|entry| entry.data.len()).sum();

@@ -125,6 +125,11 @@ fn a_send_waits_for_one_commit_whether_the_disk_or_the_link_is_slow() {
 }
 
 #[test]
+fn a_pipeline_does_not_make_its_own_commits_look_fast() {
+    assert_eq!(Zones::new(300, 1_000, SyncSpeed::Fast, 0).longest_send(800), 300 + 1_000);
+}
+
+#[test]
 fn entries_are_pipelined_only_at_their_rate_and_only_where_commits_are_slow() {
     for (round_trip_us, speed, entries) in
         [(2_000, SyncSpeed::Fast, 6..=8), (400, SyncSpeed::Fast, 0..=0), (2_000, SyncSpeed::Saturated, 0..=0)]
