@@ -46,9 +46,10 @@ impl<T: Token> Driver<T> {
         self.shared.batch.is_blocked(self.shared.now_us())
     }
 
-    /// Whether a request may as well wait outside the driver. One that has to be forwarded needs no disk, and waits only for a fast one.
+    /// Whether a request may as well wait outside the driver. A read, or one that has to be forwarded, needs no disk, and must not wait for the pace.
     pub(crate) fn defers_requests(&self) -> bool {
-        self.is_outstanding()
+        self.is_writing()
+            && self.is_outstanding()
             && (!self.shared.batch.is_costly() || self.groups[1..].iter().all(Group::is_serving))
     }
 

@@ -230,10 +230,14 @@ impl BatchBuilder {
     pub(crate) fn persisted(&mut self, number: u64, now_us: u64) {
         self.durable = number;
         while let Some(batch) = self.in_flight.pop_front_if(|batch| batch.number <= number) {
-            // A saturated disk gets one batch for each commit, and so rests while that is replicated.
-            let queued_us =
-                if self.speed == SyncSpeed::Saturated { 2 * (now_us - batch.since_us) } else { 0 };
-            self.utilization.add(queued_us.max(self.volume_pace.map_or(0, Pace::interval_us)), now_us);
+            let busy_us = match (self.speed, now_us - batch.since_us) {
+                // No batch overlaps so large a one, so its time is all that the volume can do.
+                (_, took_us) if batch.bytes >= OVERLAP_BYTES_MAX => took_us,
+                // A saturated disk gets one batch for each commit, and so rests while that is replicated.
+                (SyncSpeed::Saturated, took_us) => 2 * took_us,
+                _ => 0,
+            };
+            self.utilization.add(busy_us.max(self.volume_pace.map_or(0, Pace::interval_us)), now_us);
         }
     }
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 const SLOW: Duration = Duration::from_micros(500);
 /// Larger commits are slow on any disk.
 const SMALL_BYTES: usize = 64 << 10;
+/// Nanoseconds for a byte at the 125 MB/s of a common cloud volume. A commit that takes longer only for its size has not queued.
+const BYTE_NANOS: u64 = 8;
 /// Overlapping commits in a row that must queue up before the disk counts as saturated.
 const IN_A_ROW: u32 = 16;
 /// Commits without overlap after the disk was found saturated.
@@ -39,7 +41,8 @@ impl Gauge {
         self.saturated_left = self.saturated_left.saturating_sub(1);
         if overlaps {
             // Without overlap, a request waits for two syncs at most.
-            self.queued_in_a_row = if took > 2 * self.alone { self.queued_in_a_row + 1 } else { 0 };
+            let is_queued = took > 2 * self.alone + Duration::from_nanos(BYTE_NANOS * bytes as u64);
+            self.queued_in_a_row = if is_queued { self.queued_in_a_row + 1 } else { 0 };
             if self.queued_in_a_row == IN_A_ROW {
                 (self.queued_in_a_row, self.saturated_left) = (0, SATURATED_COMMITS);
             }
@@ -73,6 +76,7 @@ mod tests {
             (8, 2_000, 1_000, false, SyncSpeed::Fast),
             (1, 2_000, 1_000, false, SyncSpeed::Slow),
             (100, 2_500, 1_000, true, SyncSpeed::Slow),
+            (100, 6_000, 500_000, true, SyncSpeed::Slow),
             (16, 8_000, 1_000, true, SyncSpeed::Saturated),
             (1_023, 2_000, 1_000, false, SyncSpeed::Saturated),
             (1, 2_000, 1_000, false, SyncSpeed::Slow),

@@ -196,6 +196,7 @@ impl Plan {
 
     pub(crate) fn iops_limit(&self) -> Option<IopsLimit> {
         let (iops, is_declared) = match self.seed % 13 {
+            1 if self.seed.is_multiple_of(4) => (20, true),
             1 => (120, true),
             2 => (500, true),
             4 => (120, false),

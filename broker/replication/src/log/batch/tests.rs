@@ -115,3 +115,15 @@ fn a_volume_is_throttled_only_while_the_load_keeps_it_at_its_limit() {
         assert!(!builder.is_throttled(40 * SECOND_US));
     }
 }
+
+#[test]
+fn a_volume_that_is_busy_with_large_batches_is_throttled() {
+    let (mut builder, body) = (builder(SyncSpeed::Slow, 3_000), Bytes::from(vec![0; OVERLAP_BYTES_MAX]));
+    for now_us in (0..25 * SECOND_US).step_by(10_000) {
+        builder.put(Tree::Meta, Bytes::new(), body.clone());
+        builder.require_sync();
+        let (batch, _) = builder.submit(false, now_us).unwrap();
+        builder.persisted(batch.number, now_us + 9_000);
+    }
+    assert!(builder.is_throttled(25 * SECOND_US));
+}

@@ -25,7 +25,11 @@ impl Volume {
         } else {
             format!("{delay:?} ± {scatter:?} (log-normal) more for each sync")
         };
-        let limit = iops.map(|iops| format!("{iops} IOPS for each server (one a sync, bursts of {BURST:?})"));
+        let limit = iops.map(|iops| {
+            format!(
+                "{iops} IOPS for each server (one a sync, bursts of {BURST:?}; only CMQ has a setting for it)"
+            )
+        });
         (!delay.is_zero()).then_some(added).into_iter().chain(limit)
     }
 

@@ -160,5 +160,10 @@ fn only_the_leader_waits_for_the_pace_of_the_volume() {
     let longest_us = zones.longest_send(1_000);
     assert!((11_000..=9_300 + 3_000).contains(&longest_us), "{longest_us}");
     let defers = zones.nodes.map(|node| zones.cluster.node(node).driver.defers_requests());
+    assert_eq!(defers, [false; 3], "no read waits for the pace");
+    zones.pass(20_000);
+    zones.send(0);
+    zones.pass(1_000);
+    let defers = zones.nodes.map(|node| zones.cluster.node(node).driver.defers_requests());
     assert_eq!(defers, [true, false, false], "a follower forwards at once");
 }

@@ -133,7 +133,7 @@ mod tests {
         assert_eq!(
             title("--sync-delay 0.7 --sync-scatter 0.24 --iops 3000 --round-trip 1", Servers::Three),
             "Three servers, 700µs ± 240µs (log-normal) more for each sync, \
-             3000 IOPS for each server (one a sync, bursts of 50ms), 1ms more for each round trip"
+             3000 IOPS for each server (one a sync, bursts of 50ms; only CMQ has a setting for it), 1ms more for each round trip"
         );
     }
 

@@ -59,9 +59,13 @@ impl Row {
             }
             Self::CycleAwaited => Some(
                 "RabbitMQ does not confirm an ack, so \"delete awaited\" waits for the confirm of an empty message behind it \
-                 in the queue's log. With few connections, that message costs syncs of its own.",
+                 in the queue's log. That is more work than the others do, so the figure is a lower bound for RabbitMQ.",
             ),
-            Self::Send | Self::CycleUnawaited | Self::Batches | Self::Drain => None,
+            Self::CycleUnawaited => Some(
+                "In \"delete not awaited\", each client of CMQ and Redis deletes on a second connection. Redis could save \
+                 syncs by pipelining on one.",
+            ),
+            Self::Send | Self::Batches | Self::Drain => None,
         }
     }
 }
