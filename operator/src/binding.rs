@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::AccessKey;
-use cmq_admin::access::StaticKey;
+use cmq_admin::access::KeyEntry;
 use cmq_crds::current::Broker;
 use cmq_crds::queue::BindingCredentials;
 use cmq_crds::queue::status::Binding;
@@ -220,7 +220,11 @@ async fn access_key(
         return Err(ChildError::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
     };
     match access_keys(&keys.0) {
-        Ok(keys) => Ok(keys.into_iter().find(|key| fits(key, object, broker)).map(|entry| entry.key)),
+        Ok(keys) => {
+            // A program that has a binding needs no right to create and delete.
+            let fitting = keys.into_iter().filter(|key| fits(key, object, broker));
+            Ok(fitting.min_by_key(|key| key.may_create).map(|entry| entry.key))
+        }
         Err(problem) => {
             let detail = format!("Secret {name}: {key}: {problem}");
             Err(ChildError::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
@@ -238,9 +242,13 @@ fn bound_key(binding: &Secret) -> Option<AccessKey> {
 }
 
 /// Whether a key reaches the queue, and is for its namespace to know: none leaves the Broker's namespace that reaches queues of others.
-fn fits(StaticKey { key, service_account }: &StaticKey, object: &impl Bindable, broker: &Broker) -> bool {
+fn fits(
+    KeyEntry { key, service_account, inbox, .. }: &KeyEntry,
+    object: &impl Bindable,
+    broker: &Broker,
+) -> bool {
     // Whoever may create a Queue or Topic must not get the grants of an identity by that.
-    if service_account.is_some() {
+    if service_account.is_some() || *inbox {
         return false;
     }
     let own = object.namespace().unwrap_or_default();

@@ -13,7 +13,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use cmq_admin::access::{FORMER_ISSUERS_MAX, ISSUER_KEYS_MAX, Identity, Issuer, TokenPolicy};
+use cmq_admin::access::{FORMER_ISSUERS_MAX, ISSUER_KEYS_MAX, Identity, Issuer, Subject, TokenPolicy};
 use parking_lot::RwLock;
 use subtle::ConstantTimeEq;
 
@@ -57,6 +57,7 @@ pub struct Exchange {
     public_keys: Vec<PublicKey>,
     unusable_key_ids: Vec<String>,
     policy: TokenPolicy,
+    creators: Vec<Subject>,
     signing_key: Vec<u8>,
     /// By key id. It goes with this revision, so it cannot outlast a public key or the signing key.
     cache: RwLock<HashMap<Box<str>, CachedKey>>,
@@ -90,6 +91,7 @@ impl Exchange {
             public_keys,
             unusable_key_ids,
             policy: TokenPolicy::default(),
+            creators: Vec::new(),
             signing_key: signing_key.into(),
             cache: RwLock::default(),
         })
@@ -100,6 +102,15 @@ impl Exchange {
             return Err(format!("has more than {FORMER_ISSUERS_MAX} former issuers"));
         }
         Ok(Self { policy, ..self })
+    }
+
+    pub(crate) fn with_creators(self, creators: Vec<Subject>) -> Self {
+        Self { creators, ..self }
+    }
+
+    /// The ServiceAccounts whose temporary keys may create queues and topics.
+    pub fn creators(&self) -> &[Subject] {
+        &self.creators
     }
 
     /// The issuer's former names, and whether tokens open the console.
@@ -147,7 +158,8 @@ impl Exchange {
         if now_s >= expires_s || !self.public_keys.iter().any(|key| key.fingerprint() == holder.verified_by) {
             return None;
         }
-        let key = Arc::new(Key::temporary(id, &secret, holder));
+        let may_create = self.creators.iter().any(|subject| holder.identity.matches(subject.as_str()));
+        let key = Arc::new(Key::temporary(id, &secret, holder, may_create));
         let mut cache = self.cache.write();
         if cache.len() >= CACHED_KEYS_MAX {
             cache.clear();

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use cmq_admin::access::{StaticKey, check_static_keys};
+use cmq_admin::access::KeyEntry;
 use cmq_base::text::{self, yaml};
 use cmq_service::Scope;
 use xxhash_rust::xxh3::xxh3_128;
@@ -75,14 +75,15 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     yaml::check_buffering(text)
         .map_err(|limit| Error::Form { path: path(), cause: format!("{limit} at line {}", limit.line) })?;
     let options = serde_saphyr::options! { with_snippet: false, budget: yaml::budget(text) };
-    let lists: Vec<Vec<StaticKey>> =
+    let lists: Vec<Vec<KeyEntry>> =
         serde_saphyr::from_multiple_with_options(&yaml::join_json_stream(text), options)
             .map_err(|cause| Error::Form { path: path(), cause: explain(&cause, text) })?;
     let keys = Vec::from_iter(lists.into_iter().flatten());
-    check_static_keys(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
-    let keys = keys.into_iter().map(|StaticKey { key, service_account }| {
+    KeyEntry::check_all(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
+    let keys = keys.into_iter().map(|KeyEntry { key, service_account, may_create, inbox, .. }| {
         let scope = service_account.map(Scope::of_identity).or(key.namespaces.map(Scope::new));
-        Key::new(&key.id, &key.secret, scope.map(|scope| scope.for_static_key(&key.id)))
+        let scope = scope.map(|scope| scope.for_static_key(&key.id).with_creation(may_create));
+        Key::new(&key.id, &key.secret, scope).for_inbox(inbox)
     });
     Ok(Keys::new(keys, fingerprint(text)))
 }
@@ -144,7 +145,7 @@ mod tests {
         check("- id: a", Err("missing field `secret`"));
         check(
             "- id: a\n  secret: b\n  region: c",
-            Err("expected one of id, secret, namespaces, serviceAccount at line 3"),
+            Err("expected one of id, secret, namespaces, serviceAccount, mayCreate, inbox at line 3"),
         );
         check("- id: a\n  id: b\n  secret: c", Err("not a list"));
         check("- id: a\n  secret: ''", Err("key 1: secret must have 1 to 256 characters"));
@@ -171,6 +172,15 @@ mod tests {
             check(&format!("- id: a\n  secret: b\n  serviceAccount: {account}\n"), Err("NAMESPACE/NAME"));
         }
         check("- {id: a, secret: b, serviceAccount: shop/web, namespaces: []}", Err("not both"));
+    }
+
+    #[test]
+    fn a_key_creates_for_exactly_one_namespace() {
+        check("- {id: a, secret: b, namespaces: [shop], mayCreate: true}", Ok(1));
+        for rest in ["", ", namespaces: []", ", namespaces: [shop, bank]"] {
+            check(&format!("- {{id: a, secret: b, mayCreate: true{rest}}}"), Err("exactly one name"));
+        }
+        check("- {id: a, secret: b, serviceAccount: shop/web, mayCreate: true, inbox: true}", Err("neither"));
     }
 
     #[test]

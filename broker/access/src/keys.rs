@@ -52,14 +52,20 @@ impl Keys {
         self.by_id.len()
     }
 
-    /// The static key of an id.
+    /// The static key of an id, if it may sign calls.
     pub fn find(&self, id: &str) -> Option<&Key> {
         self.shared(id).map(Arc::as_ref)
     }
 
     /// As [`Keys::find`], for a call that keeps its key.
     pub fn shared(&self, id: &str) -> Option<&Arc<Key>> {
-        self.by_id.get(id)
+        self.by_id.get(id).filter(|key| !key.is_for_inbox)
+    }
+
+    /// The key with `inbox` that has this id and this secret.
+    pub fn of_password(&self, id: &str, secret: &str) -> Option<&Arc<Key>> {
+        let given = Secret::new(secret);
+        self.by_id.get(id).filter(|key| key.is_for_inbox && key.secret.equals(&given))
     }
 
     /// A key that stays goes on with what was learned of its clients. Its scope lasts as long as nothing of the key changes.
@@ -92,6 +98,7 @@ pub struct Key {
     pub scope: Option<Arc<Scope>>,
     id: String,
     pod: Option<String>,
+    is_for_inbox: bool,
 }
 
 impl Key {
@@ -103,13 +110,19 @@ impl Key {
             scope: scope.map(Arc::new),
             id: id.into(),
             pod: None,
+            is_for_inbox: false,
         }
     }
 
+    pub(crate) fn for_inbox(self, is_for_inbox: bool) -> Self {
+        Self { is_for_inbox, ..self }
+    }
+
     /// Its tag is that of the identity: the replay guard keeps state for each tag, and a pod can get any number of keys.
-    pub(crate) fn temporary(id: &str, secret: &str, holder: Holder) -> Self {
+    pub(crate) fn temporary(id: &str, secret: &str, holder: Holder, may_create: bool) -> Self {
         let tag = xxh3_64(holder.identity.as_str().as_bytes());
-        Self { tag, pod: holder.pod, ..Self::new(id, secret, Some(Scope::of_identity(holder.identity))) }
+        let scope = Scope::of_identity(holder.identity).with_creation(may_create);
+        Self { tag, pod: holder.pod, ..Self::new(id, secret, Some(scope)) }
     }
 
     /// The access key id.
@@ -132,11 +145,13 @@ impl Key {
         self.identity().map_or(self.id(), Identity::as_str)
     }
 
-    /// Whether both have the same secret, namespaces and identity.
+    /// Whether both have the same secret and the same rights.
     fn is_like(&self, other: &Self) -> bool {
         self.scope.as_deref().map(Scope::namespaces) == other.scope.as_deref().map(Scope::namespaces)
             && self.identity() == other.identity()
-            && self.secret.hmac_sha256().finalize() == other.secret.hmac_sha256().finalize()
+            && self.scope.as_deref().map(Scope::may_create) == other.scope.as_deref().map(Scope::may_create)
+            && self.is_for_inbox == other.is_for_inbox
+            && self.secret.equals(&other.secret)
     }
 }
 
@@ -160,6 +175,11 @@ impl Secret {
             tc3: Hmac::new_from_slice(["TC3", key].concat().as_bytes()).expect(ANY),
             derived: ArcSwap::default(),
         }
+    }
+
+    /// Takes the same time wherever they differ.
+    fn equals(&self, other: &Self) -> bool {
+        self.hmac_sha256().finalize() == other.hmac_sha256().finalize()
     }
 
     /// A fresh HMAC-SHA1 under this key.

@@ -5,7 +5,9 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use cmq_admin::access::{ISSUER_FILE, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, Subject, TOKEN_POLICY_FILE};
+use cmq_admin::access::{
+    CREATORS_FILE, ISSUER_FILE, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, Subject, TOKEN_POLICY_FILE,
+};
 use cmq_base::file_watch::{self, FileWatcher};
 use cmq_base::text::{self, yaml};
 use cmq_metrics::FileMetrics;
@@ -16,6 +18,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 use crate::exchange::Exchange;
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
+const SUBJECTS_FORM: &str = "a list such as [shop/web, old-team/*], or [] for nobody";
 
 /// Why a file cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -65,14 +68,17 @@ pub fn read_identity(dir: &Path) -> Result<(Exchange, Source<Exchange>), Setting
                 "the tokens of some keys of the issuer cannot be verified: let it sign with RS256, ES256 or ES384"
             );
         }
-        let Some(policy) = files.get(2) else { return Ok(exchange) };
+        let optional = |name| files.iter().find(|file| file.path.ends_with(name));
+        let creators = optional(CREATORS_FILE).map(|file| file.yaml(SUBJECTS_FORM)).transpose()?;
+        let exchange = exchange.with_creators(creators.unwrap_or_default());
+        let Some(policy) = optional(TOKEN_POLICY_FILE) else { return Ok(exchange) };
         exchange
             .with_policy(
                 policy.yaml("{selfService, selfServiceNamespaces, formerIssuers: [{issuer, until}]}")?,
             )
             .map_err(|problem| SettingsError::new(&policy.path, problem))
     };
-    let paths = [ISSUER_FILE, SIGNING_KEY_FILE, TOKEN_POLICY_FILE].map(|name| dir.join(name));
+    let paths = [ISSUER_FILE, SIGNING_KEY_FILE, TOKEN_POLICY_FILE, CREATORS_FILE].map(|name| dir.join(name));
     Source::open(paths.into(), parse, |it| it.key_ids().count())
 }
 
@@ -81,8 +87,7 @@ pub fn read_identity(dir: &Path) -> Result<(Exchange, Source<Exchange>), Setting
 /// # Errors
 /// The file is missing, empty or malformed.
 pub fn read_deny_list(path: &Path) -> Result<(Vec<Subject>, Source<Vec<Subject>>), SettingsError> {
-    const FORM: &str = "a list such as [shop/web, old-team/*], or [] for nobody";
-    Source::open(vec![path.to_owned()], |files| files[0].yaml(FORM), Vec::len)
+    Source::open(vec![path.to_owned()], |files| files[0].yaml(SUBJECTS_FORM), Vec::len)
 }
 
 impl<T> Source<T> {
@@ -164,9 +169,10 @@ impl Content {
     }
 }
 
-/// Only the token policy may be absent, and it is never the first file.
+/// Only the token policy and the creators may be absent, and neither is the first file.
 fn read_all(paths: &[PathBuf]) -> Result<Vec<Content>, SettingsError> {
-    let is_absent = |path: &Path| path.ends_with(TOKEN_POLICY_FILE) && matches!(path.try_exists(), Ok(false));
+    let is_optional = |path: &Path| path.ends_with(TOKEN_POLICY_FILE) || path.ends_with(CREATORS_FILE);
+    let is_absent = |path: &Path| is_optional(path) && matches!(path.try_exists(), Ok(false));
     let others = paths[1..].iter().filter(|path| !is_absent(path));
     paths[..1].iter().chain(others).map(|path| Content::read(path)).collect()
 }

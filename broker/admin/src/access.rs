@@ -1,5 +1,6 @@
 //! Who may do what: identities and their grants, the files that configure them, and the calls that explain them.
 
+mod compat;
 mod grant;
 mod identity;
 mod issuer;
@@ -9,10 +10,14 @@ mod token_policy;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use grant::{GRANTS_MAX, Grant, Right};
+#[allow(deprecated)]
+pub use compat::{StaticKey, check_static_keys};
+pub use grant::{GRANTS_MAX, GRANTS_TAG, Grant, Right};
 pub use identity::{Identity, Subject};
-pub use issuer::{ISSUER_FILE, ISSUER_KEYS_MAX, Issuer, Jwk, SIGNING_KEY_BYTES, SIGNING_KEY_FILE};
-pub use static_key::{StaticKey, check_static_keys};
+pub use issuer::{
+    CREATORS_FILE, ISSUER_FILE, ISSUER_KEYS_MAX, Issuer, Jwk, SIGNING_KEY_BYTES, SIGNING_KEY_FILE,
+};
+pub use static_key::KeyEntry;
 pub use token_policy::{CONSOLE_ACCOUNT, FORMER_ISSUERS_MAX, FormerIssuer, TOKEN_POLICY_FILE, TokenPolicy};
 
 /// The response of `GET /api/v1/can-i`.

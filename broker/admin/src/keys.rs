@@ -25,7 +25,7 @@ pub struct AccessKey {
     pub id: String,
     /// `SecretKey` of CMQ, secret access key of SQS.
     pub secret: String,
-    /// The key reaches only the queues that objects of these namespaces declare. None: every queue.
+    /// The key reaches only the queues of these namespaces. None: every queue.
     #[serde(default, deserialize_with = "present")]
     pub namespaces: Option<Vec<String>>,
 }

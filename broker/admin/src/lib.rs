@@ -9,6 +9,7 @@ pub mod access;
 mod apply;
 mod broker;
 mod cluster;
+pub mod created;
 mod declare;
 mod declare_grants;
 mod force;

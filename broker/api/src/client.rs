@@ -3,6 +3,7 @@
 mod audit;
 mod early;
 mod health;
+mod inbox;
 mod refusal;
 mod scaler;
 mod unserved;
@@ -39,6 +40,7 @@ use super::route::{self, Protocol};
 use super::sqs::assume_role::{self, TokenService};
 use super::{sns, sqs};
 use audit::Audited;
+use inbox::Inbox;
 use refusal::Refusal;
 use scaler::Scaler;
 use unserved::OtherService;
@@ -46,8 +48,8 @@ use unserved::OtherService;
 pub use early::put_off;
 
 /// What a caller reads who asks for a path that no protocol has.
-const NOWHERE: &str = "nothing here: SQS and SNS clients call /, CMQ clients /v2/index.php. Probes, metrics and the admin API \
-    are on the admin port (--admin-addr)\n";
+const NOWHERE: &str = "nothing here: SQS and SNS clients call /, CMQ clients /v2/index.php, and webhooks /inbox/queues/NAME or \
+    /inbox/topics/NAME. Probes, metrics and the admin API are on the admin port (--admin-addr)\n";
 
 /// Serves clients until `stop` turns true or its sender is gone; then takes no more connections and lets calls in flight
 /// end. Long polls end when the service ends them. Call it once for one set of metrics.
@@ -67,6 +69,7 @@ pub async fn serve(
     let port = Port(Arc::new(PortState {
         tokens: TokenService::new(access.clone(), service.clone()),
         scaler: Scaler::new(access.clone(), service.clone()),
+        inbox: Inbox::new(access.clone(), service.clone(), tls.is_some(), metrics),
         service,
         access,
         is_tls: tls.is_some(),
@@ -94,6 +97,7 @@ struct PortState {
     sts_calls: CallMetrics,
     tokens: TokenService,
     scaler: Scaler,
+    inbox: Inbox,
     ids: RequestIds,
 }
 
@@ -114,12 +118,16 @@ impl Handler for Port {
                 return response;
             }
             if scaler::is_query(&head) {
-                return Box::pin(self.0.scaler.serve(&head, caller.peer())).await;
+                return self.finish(Box::pin(self.0.scaler.serve(&head, caller.peer())).await, head.version);
+            }
+            if let Some(target) = inbox::target(&head) {
+                let response = Box::pin(self.0.inbox.serve(target, &head, &mut body, &caller)).await;
+                return self.finish(response, head.version);
             }
             sqs::name_host(&mut head);
             let read = self.read(&head, &mut body, started + BODY_WITHIN, &caller).await;
             // One connection of HTTP/2 may leave many answers unread.
-            let is_http2 = head.version == Version::HTTP_2;
+            let (version, is_http2) = (head.version, head.version == Version::HTTP_2);
             let counted_from = if is_http2 { ANSWER_ALWAYS_BYTES_MAX + 1 } else { ANSWER_COUNTED_BYTES_MIN };
             let is_sqs_call = matches!(&read, Read::Sqs(request, _) if request.has_action());
             let other_service = if is_sqs_call { None } else { OtherService::of(&head) };
@@ -169,11 +177,7 @@ impl Handler for Port {
                 answer = self.refuse(answer.protocol(), Refusal::Busy(&unread));
             }
             self.record(action, &answer, started.elapsed());
-            let mut response = answer.response();
-            if self.0.service.sends_clients_away() && !is_http2 {
-                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-            }
-            response
+            self.finish(answer.response(), version)
         })
     }
 
@@ -305,6 +309,14 @@ fn json(status: StatusCode, body: Bytes) -> Response {
 impl Port {
     fn refuse(&self, protocol: Protocol, refusal: Refusal<'_>) -> Answer {
         refusal.answer(protocol, self.0.ids.next())
+    }
+
+    /// Closes a connection of HTTP/1 whose client should call another broker.
+    fn finish(&self, mut response: Response, version: Version) -> Response {
+        if self.0.service.sends_clients_away() && version != Version::HTTP_2 {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
     }
 
     fn record(&self, action: Option<usize>, answer: &Answer, took: Duration) {

@@ -11,7 +11,7 @@ pub(crate) use cmq_admin::access::Right;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ActionRules {
-    /// What an identity needs on the queue or topic that the call names. No right lets it create, change or delete one.
+    /// What an identity needs on the queue or topic that the call names. To create, change or delete one also takes `mayCreate`.
     pub(crate) right: Right,
     pub(crate) class: Class,
     pub(crate) replay: Replay,

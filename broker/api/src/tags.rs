@@ -1,5 +1,6 @@
 //! The tags that clients put on queues and topics. They are stored as labels.
 
+use cmq_admin::access::{GRANTS_TAG, Grant};
 use cmq_engine::catalogue::{LabelChange, Labels};
 
 /// Tags of a queue or topic at most.
@@ -14,6 +15,11 @@ const VALUE_CHARS_MAX: usize = 256;
 /// # Errors
 /// The key or the value breaks the rule of SQS, which the text states.
 pub(crate) fn label(key: &str, value: &str) -> Result<LabelChange, String> {
+    let label = || (format!("{PREFIX}{key}").into(), Some(value.into()));
+    // Grants may be longer than other values, and have a wildcard.
+    if key == GRANTS_TAG {
+        return Grant::parse_tag(value).map(|_| label());
+    }
     let is_allowed = |text: &str| {
         text.chars().all(|character| {
             character.is_alphanumeric() || character.is_whitespace() || "_.:/=+-@".contains(character)
@@ -21,7 +27,7 @@ pub(crate) fn label(key: &str, value: &str) -> Result<LabelChange, String> {
     };
     let is_key = (1..=KEY_CHARS_MAX).contains(&key.chars().count()) && !key.starts_with("aws:");
     if is_key && value.chars().count() <= VALUE_CHARS_MAX && is_allowed(key) && is_allowed(value) {
-        return Ok((format!("{PREFIX}{key}").into(), Some(value.into())));
+        return Ok(label());
     }
     Err(format!(
         "Tag {key:.128} is invalid. Allowed are letters, digits, spaces and _.:/=+-@, in keys 1 to {KEY_CHARS_MAX} that do \

@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, anyhow};
 use bytes::Bytes;
+use cmq_admin::created::CreatedBy;
 use cmq_admin::{BrokerStatus, Cluster, DeclaredBy, ErrorAnswer, ErrorDetail};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Uri};
@@ -13,7 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 
-use crate::kubernetes::Namespace;
+use crate::kubernetes::{Namespace, Owner};
 use crate::quorum;
 use crate::retry::{self, Failure, Retry};
 use crate::transport::{Tls, Transport, read_to_end};
@@ -70,8 +71,8 @@ impl Client {
     }
 
     /// Whether the user means what this owner has, when asking for a list.
-    pub(crate) fn lists(&self, owner: Option<&DeclaredBy>) -> bool {
-        self.namespace().is_none_or(|namespace| namespace.lists(owner))
+    pub(crate) fn lists(&self, declared_by: Option<&DeclaredBy>, created_by: Option<&CreatedBy>) -> bool {
+        self.namespace().is_none_or(|namespace| namespace.lists(Owner::of(declared_by, created_by).as_ref()))
     }
 
     /// Replaces the name that the user gave a queue with the broker's.

@@ -28,8 +28,8 @@ use discovery::BrokerId;
 pub(crate) use discovery::Subject;
 use kubeconfig::Source;
 use login::Login;
-pub(crate) use namespace::Namespace;
 use namespace::Role;
+pub(crate) use namespace::{Namespace, Owner};
 use objects::Objects;
 use tunnel::Rights;
 

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use cmq_admin::QueueDetails;
+use cmq_admin::created::WithCreator;
 use cmq_admin::names::qualify;
 use cmq_admin::topics::SubscriptionStatus;
 use cmq_admin::trash::{Erased, Trash, TrashEntry};
@@ -11,7 +12,7 @@ use serde::Deserialize;
 
 use crate::client::{ApiError, Client, Path, UnknownCall};
 use crate::kubernetes::Namespace;
-use crate::terminal::format::{age, count};
+use crate::terminal::format::{age, count, namespace_of};
 use crate::terminal::note;
 
 /// The trash, with the entries that belong to the user's namespace. A broker from before the trash has an empty one.
@@ -84,8 +85,8 @@ pub(crate) async fn erase(client: &Client, entries: &[&TrashEntry]) -> Result<u6
 }
 
 /// Erases all that the trash has of a queue, and of earlier queues of its name and namespace.
-pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Result<()> {
-    let namespace = details.declared_by.as_ref().map(|owner| &*owner.namespace);
+pub(crate) async fn erase_queue(client: &Client, details: &WithCreator<QueueDetails>) -> Result<()> {
+    let namespace = namespace_of(details);
     let is_named = |entry: &TrashEntry| entry.name == details.name || entry.queue_id == details.id;
     let is_own = |entry: &TrashEntry| entry.queue_id == details.id || entry.namespace.as_deref() == namespace;
     erase_named(client, &details.name, is_named, is_own).await

@@ -115,12 +115,12 @@ impl QueueEntry {
         }
     }
 
-    /// Namespace of the owner; None: nobody declares the queue.
+    /// Whose it is: the namespace of the object that declares it, or of the caller that created it. None: the broker's.
     pub fn namespace(&self) -> Option<&str> {
-        self.owner.as_ref().map(|owner| &*owner.object.namespace)
+        self.owner.as_ref().map(|owner| &*owner.object.namespace).or_else(|| self.labels.creator_namespace())
     }
 
-    /// The namespace that is charged for it: that of its owner, or the one that left it behind by `Retain`.
+    /// The namespace that is charged for it: its [own](Self::namespace), or the one that left it behind by `Retain`.
     pub fn tenant(&self) -> Option<&str> {
         self.namespace().or_else(|| self.labels.retained_by())
     }
@@ -385,7 +385,10 @@ impl Catalogue {
         }
         let mut entry = match existing.as_deref() {
             Some(old) => old.clone(),
-            None => self.new_queue(name, &attributes, owner.as_ref()),
+            None => {
+                let declarer = owner.as_ref().map(|owner| &*owner.object.namespace);
+                self.new_queue(name, &attributes, declarer.or(labels.creator_namespace()))
+            }
         };
         let id = entry.id;
         if let Some(policy) = &mut attributes.dead_letter {
@@ -402,8 +405,8 @@ impl Catalogue {
         let mut labels = match &existing {
             Some(existing) if *mode == PutMode::Declare => {
                 let grants = labels.grants().filter(|_| self.engine.number >= GRANTS_SINCE);
-                let kept =
-                    existing.labels.without_detached_dead_letter().with_retained_by(None).with_grants(grants);
+                let kept = existing.labels.without_detached_dead_letter();
+                let kept = kept.with_retained_by(None).with_creator(None).with_grants(grants);
                 if self.engine.has_declared_trace() { kept.with_trace(labels.is_traced()) } else { kept }
             }
             Some(existing) if existing.attributes.kind != attributes.kind => labels.pinned(),

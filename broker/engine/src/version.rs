@@ -47,6 +47,9 @@ pub const TRASH_SINCE: u32 = 4;
 /// The first version whose [retention floors](crate::retention) end by time, and when a retention is lowered.
 pub const BOUNDED_FLOORS_SINCE: u32 = 5;
 
+/// The first version whose queues and topics may have a [creator](crate::catalogue::Labels::creator).
+pub const CREATORS_SINCE: u32 = 5;
+
 const WHOLE_RETURNS_SINCE: u32 = 5;
 
 const DECLARED_TRACE_SINCE: u32 = 3;

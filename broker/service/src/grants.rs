@@ -107,9 +107,10 @@ fn includes(rights: &str, right: Right) -> bool {
     right == Right::View || rights.split(',').any(|name| name == right.name())
 }
 
-/// Whether any grant of the entry gives an identity a right.
+/// Whether any grant of the entry gives an identity a right. Its creator has all.
 pub(crate) fn allow(entry: &QueueEntry, identity: &Identity, right: Right) -> bool {
     lines(entry.labels.grants()).any(|(subject, rights)| identity.matches(subject) && includes(rights, right))
+        || entry.labels.creator() == Some(identity.as_str())
 }
 
 /// Whether a topic grants `manage` to any identity of a namespace.

@@ -15,6 +15,7 @@ mod cmq_rules;
 mod compat;
 pub mod completion;
 mod core;
+mod creation;
 pub mod declare;
 mod directory;
 pub mod dispatch;
@@ -149,6 +150,8 @@ pub struct Service {
 struct Overseers {
     problems: problems::Surveyor,
     trash: trash::TrashKeeper,
+    /// Held from the check of a quota until the new queue counts.
+    creating: tokio::sync::Mutex<()>,
 }
 
 impl Service {

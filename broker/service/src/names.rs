@@ -129,6 +129,21 @@ impl Service {
         }
     }
 
+    /// The stored name of what a caller of `namespace` creates as `name`. `sees` tells whether the caller has a right on a stored name.
+    pub(crate) fn name_to_create(
+        &self,
+        namespace: &str,
+        name: &str,
+        find: Find,
+        sees: impl Fn(&str) -> bool,
+    ) -> String {
+        let meant = self.resolve(name, find);
+        let is_taken = find(&self.core, &meant).is_some_and(|entry| {
+            self.naming() == Naming::Shared || entry.tenant() == Some(namespace) || sees(&meant)
+        });
+        if is_taken { meant.into() } else { self.naming().new_name(namespace, name) }
+    }
+
     /// The namespace whose short names the caller uses.
     pub(crate) fn home(&self) -> Option<&str> {
         let scope = self.directory.scope().filter(|_| self.naming() == Naming::PerNamespace)?;
@@ -199,7 +214,7 @@ impl Core {
         self.naming.get().copied().unwrap_or_default()
     }
 
-    /// Refuses a new declared queue or topic while the cluster can roll back to a release that would not resolve its short name.
+    /// Refuses a namespace's new queue or topic while the cluster can roll back to a release that would not resolve its short name.
     pub(crate) fn check_new_name(&self) -> Result<(), &'static str> {
         if self.naming() == Naming::PerNamespace && !self.node.has_tenants() {
             return Err(
@@ -214,7 +229,7 @@ impl Core {
         self.directory.find(name)
     }
 
-    fn any_topic(&self, name: &str) -> Option<Arc<QueueEntry>> {
+    pub(crate) fn any_topic(&self, name: &str) -> Option<Arc<QueueEntry>> {
         Some(self.directory.topics().topic(name)?.entry().clone())
     }
 }

@@ -12,7 +12,7 @@ use cmq_replication::{Reply, Request};
 
 use super::trail::Object;
 use super::types::{IfInUse, NAME_BYTES_MAX, QueueDescription, QueuePage, ServiceError};
-use super::{Service, Waits, failure, run_to_end};
+use super::{Scope, Service, Waits, failure, run_to_end};
 
 /// Bytes of the labels in one call: all that a queue has may go, and as many come.
 const CHANGED_LABELS_BYTES_MAX: usize = 2 * LABELS_BYTES_MAX;
@@ -53,7 +53,10 @@ impl Service {
             owner: None,
             recreate_wait_ms: self.core.rules.waits.recreate.as_millis() as u64,
         };
-        let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue created")).await?;
+        let id = match self.directory.scope().and_then(Scope::creator) {
+            Some(creator) => self.create_for_namespace(creator, command).await?,
+            None => self.change_and_log(command, |queue| tracing::info!(queue, "queue created")).await?,
+        };
         id.ok_or_else(|| ServiceError::internal("a queue without a number"))
     }
 
@@ -151,7 +154,12 @@ impl Service {
         }
         let (service, queue) = (self.clone(), command.queue().unwrap_or_default().to_owned());
         let change = async move {
-            let outcome = service.change_catalogue(command).await;
+            let before = service.core.any_queue(&queue);
+            let outcome = service.change_catalogue(service.with_tagged_grants(command)).await;
+            if outcome.is_ok() {
+                let after = service.core.any_queue(&queue);
+                service.core.report_grants(Object::Queue(&queue), before.as_deref(), after.as_deref());
+            }
             match outcome {
                 Ok(_) => log(&queue),
                 Err(ServiceError::Unknown) => {

@@ -73,7 +73,7 @@ impl Quotas {
 }
 
 impl Core {
-    /// Charges new messages to the namespace that declares a queue or topic.
+    /// Charges new messages to the namespace of a queue or topic.
     pub(crate) fn admit_messages(&self, target: &QueueEntry, count: usize) -> Result<(), QuotaExceeded> {
         let Some((namespace, mut ledger)) = target.namespace().zip(self.quotas.ledger()) else {
             return Ok(());

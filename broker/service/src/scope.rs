@@ -8,20 +8,22 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use cmq_admin::access::{Identity, Right};
-use cmq_engine::catalogue::{CatalogueCommand, ObjectRef, QueueEntry};
+use cmq_engine::attributes::{AttributesPatch, DeadLetterChange};
+use cmq_engine::catalogue::{CatalogueCommand, QueueEntry};
 use tokio::sync::watch;
 
 use super::grants::redrives::Starter;
 use super::types::ServiceError;
 use super::{Service, grants};
 
-/// The queues that objects of some namespaces declare, or those that grant an identity any right.
+/// The queues of some namespaces, or those that grant an identity any right.
 #[derive(Debug)]
 pub struct Scope {
     namespaces: Vec<String>,
     identity: Option<Identity>,
     static_key: Option<String>,
     is_console: bool,
+    may_create: bool,
     is_revoked: watch::Sender<bool>,
 }
 
@@ -33,6 +35,7 @@ impl Scope {
             identity: None,
             static_key: None,
             is_console: false,
+            may_create: false,
             is_revoked: watch::Sender::new(false),
         }
     }
@@ -53,11 +56,32 @@ impl Scope {
         Self { static_key: Some(id.into()), ..self }
     }
 
+    /// The same scope with or without the right to create queues and topics. That takes an identity, or exactly one namespace.
+    #[must_use]
+    pub fn with_creation(self, may_create: bool) -> Self {
+        Self { may_create, ..self }
+    }
+
+    /// Whether it may create queues and topics for its namespace.
+    pub fn may_create(&self) -> bool {
+        self.creator().is_some()
+    }
+
+    /// What it creates records this as [its creator](cmq_engine::catalogue::Labels::creator). None: it may create nothing.
+    pub(super) fn creator(&self) -> Option<&str> {
+        match (&self.identity, &self.namespaces[..]) {
+            _ if !self.may_create => None,
+            (Some(identity), _) => Some(identity.as_str()),
+            (None, [only]) => Some(only),
+            (None, _) => None,
+        }
+    }
+
     pub(super) fn uses_stored_names(&self) -> bool {
         self.is_console
     }
 
-    fn refusal(&self, what: &'static str) -> ServiceError {
+    pub(super) fn refusal(&self, what: &'static str) -> ServiceError {
         match &self.identity {
             Some(identity) => ServiceError::AccessDenied(format!("{identity} may not {what}")),
             None => ServiceError::OutOfScope(what),
@@ -132,33 +156,32 @@ impl Service {
                 (name, None)
             }
             C::Patch { name, .. } if command.only_annotates() => (name, None),
-            // Every queue of a scope is declared.
-            C::Patch { name, .. } | C::Delete { name, .. } => {
-                return Err(ServiceError::Declared(name.to_string(), self.owner(name).await?.to_string()));
-            }
-            C::Put { name, .. } => {
-                return Err(match self.find_stored(name).await {
-                    Ok(_) => ServiceError::QueueExists(name.to_string()),
-                    Err(ServiceError::QueueMissing(_)) => {
-                        scope.refusal("create queues; declare a Queue instead")
+            C::Patch { name, patch: AttributesPatch { dead_letter, .. }, .. } => {
+                let queue = self.queue_to_change(name).await?;
+                match dead_letter {
+                    DeadLetterChange::Bind { queue: target, .. } => {
+                        self.check_dead_letter_target(queue.namespace(), target).await?;
+                        (name, Some(target))
                     }
-                    Err(error) => error,
-                });
+                    DeadLetterChange::Keep | DeadLetterChange::Unbind => (name, None),
+                }
             }
+            C::Delete { name, .. } => self.queue_to_change(name).await.map(|_| (name, None))?,
+            C::Put { .. } => return self.confine_creation(scope, command).await,
             _ => return Err(scope.refusal("change the broker")),
         };
-        let mut owners = vec![(name.clone(), self.owner(name).await?.namespace)];
+        let mut owners = vec![(name.clone(), self.namespace_of(name).await?)];
         if let Some(target) = target {
-            owners.push((target.clone(), self.needing(Right::Send).owner(target).await?.namespace));
+            owners.push((target.clone(), self.needing(Right::Send).namespace_of(target).await?));
         }
         let is_redrive = matches!(command, C::Redrive { .. });
         let command = C::IfOwned { owners, command: Box::new(command) };
         if is_redrive { self.core.with_note(command, &scope.starter()).await } else { Ok(command) }
     }
 
-    async fn owner(&self, name: &str) -> Result<ObjectRef, ServiceError> {
-        let owner = self.find_stored(name).await?.owner.as_ref().map(|owner| owner.object.clone());
-        owner.ok_or_else(|| ServiceError::QueueMissing(name.into()))
+    async fn namespace_of(&self, name: &str) -> Result<Box<str>, ServiceError> {
+        let namespace = self.find_stored(name).await?.namespace().map(Into::into);
+        namespace.ok_or_else(|| ServiceError::QueueMissing(name.into()))
     }
 
     /// Waits for a receive as long as its queue is within the scope. Messages that it gets in the very moment in which that ends come

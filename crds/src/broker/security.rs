@@ -64,7 +64,7 @@ pub struct ClientCertificate {
 #[serde(rename_all = "camelCase", default)]
 pub struct Access {
     /// The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches
-    /// only the queues that Queues of these namespaces declare. One with `serviceAccount` has the grants of that identity.
+    /// only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity.
     /// CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key.
     // Not an `Option`, because programs written against 0.1.0 read the field. `Access::keys` tells whether it is set.
     #[serde(skip_serializing_if = "is_unset")]
@@ -115,7 +115,7 @@ pub enum Audit {
     All,
 }
 
-fn some_credentials() -> Rule {
+pub(crate) fn some_credentials() -> Rule {
     rule(
         "has(self.keysSecretRef) || has(self.serviceAccounts)",
         "access has keysSecretRef, serviceAccounts, or both",

@@ -1,18 +1,20 @@
-//! `storage` and `service` with all their fields.
+//! `storage`, `service` and `access` with all their fields.
 //!
-//! Released programs reach both blocks through [`OwnBrokerSpec`], and expect the released types there. A public field of the same name
+//! Released programs reach these blocks through [`OwnBrokerSpec`], and expect the released types there. A public field of the same name
 //! would hide those. So the further fields are private, have methods, and join their blocks only in JSON and in the schema.
 
 use std::ops::{Deref, DerefMut};
 
+use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::ser::Error;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::json;
 
 use super::OwnBrokerSpec;
-use crate::bounds::STORAGE_IOPS;
-use crate::broker::{self, network, storage};
+use crate::bounds::{DENIED_MAX, IDENTITY_LENGTH_MAX, IDENTITY_PATTERN, STORAGE_IOPS};
+use crate::broker::{self, network, security, storage};
+use crate::rule::rule;
 
 /// Which pods the client Service prefers for a new connection.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +62,16 @@ impl OwnBrokerSpec {
         }
         self.base.traffic_distribution = distribution;
     }
+
+    /// `access.mayCreate`. A spec without `access` has none.
+    pub fn may_create(&self) -> &[String] {
+        if self.access.is_some() { &self.base.may_create } else { &[] }
+    }
+
+    /// Sets `access.mayCreate`, which counts only beside `access`.
+    pub fn set_may_create(&mut self, service_accounts: Vec<String>) {
+        self.base.may_create = service_accounts;
+    }
 }
 
 // The released spec, and what its blocks lack. A doc comment would become a part of the schema.
@@ -69,11 +81,12 @@ pub(super) struct Base {
     released: broker::BrokerSpec,
     iops: Option<i32>,
     traffic_distribution: Option<TrafficDistribution>,
+    may_create: Vec<String>,
 }
 
 impl From<broker::BrokerSpec> for Base {
     fn from(released: broker::BrokerSpec) -> Self {
-        Self { released, iops: None, traffic_distribution: None }
+        Self { released, iops: None, traffic_distribution: None, may_create: Vec::new() }
     }
 }
 
@@ -92,13 +105,16 @@ impl DerefMut for Base {
 }
 
 impl From<Written> for Base {
-    fn from(Written { rest, storage, service }: Written) -> Self {
+    fn from(Written { rest, storage, service, access }: Written) -> Self {
+        let (access, may_create) = access.map(|access| (access.base, access.may_create)).unzip();
         Self {
+            may_create: may_create.unwrap_or_default(),
             iops: storage.iops,
             traffic_distribution: service.as_ref().and_then(|service| service.traffic_distribution),
             released: broker::BrokerSpec {
                 storage: storage.base,
                 service: service.map(|service| service.base),
+                access,
                 ..rest
             },
         }
@@ -115,6 +131,9 @@ impl Serialize for Base {
         if let (Some(service), Some(distribution)) = (spec.get_mut("service"), self.traffic_distribution) {
             service["trafficDistribution"] = json!(distribution);
         }
+        if let Some(access) = spec.get_mut("access").filter(|_| !self.may_create.is_empty()) {
+            access["mayCreate"] = json!(self.may_create);
+        }
         spec.serialize(serializer)
     }
 }
@@ -130,6 +149,34 @@ struct Written {
     /// How clients reach the pods. Default: from inside the cluster only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     service: Option<ClientService>,
+    /// Who may call. Default: everybody, and signatures are not checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    access: Option<Access>,
+}
+
+#[derive(JsonSchema, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[schemars(extend("x-kubernetes-validations" = [security::some_credentials(), creators_have_tokens()]))]
+struct Access {
+    #[serde(flatten)]
+    base: security::Access,
+    /// ServiceAccounts whose tokens may create queues, topics and subscriptions for their namespace, such as `shop/terraform` or
+    /// `billing/*`. A change takes effect in about a minute. `apiQueues: Deny` still refuses them. Images before 0.5.0 ignore it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = DENIED_MAX),
+        inner(length(min = 1, max = IDENTITY_LENGTH_MAX), regex(pattern = IDENTITY_PATTERN)),
+        extend("x-kubernetes-list-type" = "set")
+    )]
+    may_create: Vec<String>,
+}
+
+fn creators_have_tokens() -> Rule {
+    rule(
+        "!has(self.mayCreate) || has(self.serviceAccounts)",
+        "mayCreate needs serviceAccounts; an access key gets mayCreate: true in its entry",
+    )
+    .field_path(".mayCreate")
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Default)]
@@ -137,7 +184,7 @@ struct Storage {
     #[serde(flatten)]
     base: storage::Storage,
     /// Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It
-    /// provisions nothing. A change restarts the pods. Default: the broker assumes no limit.
+    /// provisions nothing. A change restarts the pods. Images before 0.5.0 ignore it. Default: the broker assumes no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = STORAGE_IOPS.min, max = STORAGE_IOPS.max))]
     iops: Option<i32>,
@@ -164,11 +211,14 @@ mod tests {
     #[test]
     fn the_further_fields_are_read_and_written_inside_their_blocks() {
         let service = json!({ "type": "NodePort", "trafficDistribution": "PreferSameNode" });
-        let written = json!({ "storage": { "size": "50Gi", "iops": 240 }, "service": service });
+        let access = json!({ "serviceAccounts": {}, "mayCreate": ["shop/*"] });
+        let written =
+            json!({ "storage": { "size": "50Gi", "iops": 240 }, "service": service, "access": access });
         let spec: OwnBrokerSpec = serde_json::from_value(written).unwrap();
         assert_eq!((spec.storage.size.as_str(), spec.storage_iops()), ("50Gi", Some(240)));
         assert_eq!(spec.traffic_distribution(), Some(TrafficDistribution::PreferSameNode));
-        assert_eq!(json!(spec)["service"], service);
+        assert_eq!((&json!(spec)["service"], &json!(spec)["access"]), (&service, &access));
+        assert_eq!(spec.may_create(), ["shop/*"]);
         // Text, because a `Value` would hide a key that is written twice.
         let text = serde_json::to_string(&spec).unwrap();
         assert_eq!(serde_json::from_str::<OwnBrokerSpec>(&text).unwrap(), spec);

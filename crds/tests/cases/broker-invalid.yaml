@@ -191,6 +191,12 @@ kind: Broker
 metadata: {name: plain-tokens}
 spec: {access: {serviceAccounts: {}}}
 ---
+# spec.access.mayCreate: needs serviceAccounts
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: creators-without-tokens}
+spec: {access: {keysSecretRef: {name: a, key: b}, mayCreate: [shop/web]}}
+---
 # spec.access.deny[0]: NAMESPACE/NAME
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

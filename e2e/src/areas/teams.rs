@@ -32,7 +32,8 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
     let open = |name| Scene::open(platform.flags, platform.release, name);
     let (staging, prod) = (open("staging")?, open("prod")?);
     let spec = json!({
-        "storage": { "size": "1Gi" }, "tls": { "client": {} }, "access": { "serviceAccounts": {} },
+        "storage": { "size": "1Gi" }, "tls": { "client": {} },
+        "access": { "serviceAccounts": {}, "mayCreate": [format!("{}/web", prod.kubectl.namespace())] },
         "allowedNamespaces": { "names": [staging.kubectl.namespace(), prod.kubectl.namespace()] },
         "naming": "PerNamespace", "selfService": true, "audit": "Changes",
     });
@@ -47,6 +48,7 @@ pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
     lookup.is("NonExistentQueue")?;
     a_member_looks_after_the_own_queues(platform, &mut prod, &theirs)?;
     check::same("staging's message after prod's purge", &"of-staging", &staging.receive(0)?.as_str())?;
+    a_program_creates_a_queue_for_its_team(platform, &mut prod, &mut staging)?;
     a_port_forward_opens_nothing_else(platform, &prod)?;
     a_grant_ends_on_a_draining_queue(&mut staging)?;
     a_removed_team_is_refused_on_an_open_forward(platform, &mut prod, &staging)?;
@@ -134,6 +136,33 @@ fn a_member_looks_after_the_own_queues(
     let log = || platform.kubectl.run(&["logs", "shared-cmq-0"]);
     let names_both = |log: &String| log.lines().any(|line| line.contains(&identity) && line.contains(&queue));
     wait::until("the audit log names the team", WAIT_SECONDS, log, names_both).map(drop)
+}
+
+fn a_program_creates_a_queue_for_its_team(
+    platform: &Scene<'_>,
+    team: &mut Team<'_>,
+    other: &mut Team<'_>,
+) -> Result<()> {
+    let create = json!({ "QueueName": "replies", "tags": { "cmq.dev/grants": "worker:receive" } });
+    other.web.call("sqs", "create_queue", create.clone())?.is("AccessDenied")?;
+    let url = team.web.call("sqs", "create_queue", create)?.is("Ok")?.response["QueueUrl"].clone();
+    team.web.call("sqs", "send_message", json!({ "QueueUrl": url, "MessageBody": "reply" }))?.is("Ok")?;
+    let peeked = Plugin::install(&team.scene)?.run(&["peek", "replies"])?;
+    check::that(peeked.contains("reply"), format!("the team's view of its queue: {peeked}"))?;
+
+    let broker = json!({ "name": BROKER, "namespace": platform.kubectl.namespace() });
+    let grants = json!([{ "serviceAccount": "worker", "rights": ["receive"] }]);
+    team.scene.kubectl.declare(
+        "Queue",
+        "replies",
+        json!({ "brokerRef": broker, "grants": grants, "deletionPolicy": "Delete" }),
+    )?;
+    team.scene.settle("queue", "replies", WAIT_SECONDS)?;
+    let received = team
+        .worker
+        .call("sqs", "receive_message", json!({ "QueueUrl": url, "WaitTimeSeconds": 5 }))?
+        .is("Ok")?;
+    check::same("the message of the adopted queue", &"reply", &text(&received.response, "/Messages/0/Body"))
 }
 
 fn the_console_shows_one_team(link: &str, own: &str, theirs: &str) -> Result<()> {

@@ -12,6 +12,8 @@ use crate::wakes::Key;
 const DEFAULT_REGION: &str = "us-east-1";
 /// The account in the URLs of queues, unless the Broker has `spec.accountId`.
 const DEFAULT_ACCOUNT: &str = "000000000000";
+/// The entry with an AWS config file. Its profile serves one client, whereas variables hold for all in the process.
+const CONFIG_FILE: &str = "aws.config";
 /// Where pods mount their token and the CA certificates.
 const MOUNT_PATH: &str = "/var/run/secrets/cmq.dev";
 
@@ -49,7 +51,7 @@ impl Target<'_> {
         let Self { broker, at, destination } = self;
         let address = address(broker, at);
         let external = broker.spec.tls.external_host().map(str::to_owned);
-        let region = broker.spec.sharing.region.clone().unwrap_or_else(|| DEFAULT_REGION.into());
+        let region = region(broker).to_owned();
         let mut entries = vec![
             ("AWS_REGION", region.clone()),
             ("AWS_DEFAULT_REGION", region),
@@ -79,6 +81,11 @@ impl Target<'_> {
         if let Some(AccessKey { id, secret, .. }) = key {
             entries.extend([("AWS_ACCESS_KEY_ID", id.clone()), ("AWS_SECRET_ACCESS_KEY", secret.clone())]);
             entries.extend([("username", id.clone()), ("password", secret.clone())]);
+            // SDKs disagree on spaces in a value, and a line break would begin another setting.
+            if !secret.contains(|it: char| it.is_whitespace() || it.is_control()) {
+                let credentials = [("aws_access_key_id", &**id), ("aws_secret_access_key", secret)];
+                entries.push((CONFIG_FILE, self.profile(credentials, authorities.is_some())));
+            }
         }
         entries.extend(authorities.map(|text| ("ca.crt", text)));
         entries.into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
@@ -87,13 +94,22 @@ impl Target<'_> {
     /// The entries for programs that authenticate with their ServiceAccount token. There is no placeholder key: SDKs would prefer it.
     pub(crate) fn token_entries(&self, authorities: Option<String>) -> BTreeMap<String, String> {
         let address = address(self.broker, &self.at);
+        // SDKs require a role, and the broker ignores it.
+        let (token, role) =
+            (format!("{MOUNT_PATH}/token"), format!("arn:aws:iam::{}:role/cmq", account(self.broker)));
         let mut variables = vec![
+            (
+                CONFIG_FILE,
+                self.profile(
+                    [("web_identity_token_file", &token), ("role_arn", &role)],
+                    authorities.is_some(),
+                ),
+            ),
             ("AWS_ENDPOINT_URL_SQS", address.clone()),
             ("AWS_ENDPOINT_URL_STS", address.clone()),
             ("AWS_ENDPOINT_URL_SNS", address),
-            ("AWS_WEB_IDENTITY_TOKEN_FILE", format!("{MOUNT_PATH}/token")),
-            // SDKs require a role, and the broker ignores it.
-            ("AWS_ROLE_ARN", format!("arn:aws:iam::{}:role/cmq", account(self.broker))),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", token),
+            ("AWS_ROLE_ARN", role),
         ];
         if authorities.is_some() {
             variables.extend(
@@ -103,6 +119,15 @@ impl Target<'_> {
         let mut entries = self.entries(None, authorities);
         entries.extend(variables.into_iter().map(|(name, value)| (name.to_owned(), value)));
         entries
+    }
+
+    /// The text of [`CONFIG_FILE`]. Its endpoint is for every service, so that no call with these credentials goes to Amazon.
+    fn profile(&self, credentials: [(&str, &str); 2], has_authorities: bool) -> String {
+        let (address, authorities) = (address(self.broker, &self.at), format!("{MOUNT_PATH}/ca.crt"));
+        let settings = [("region", region(self.broker)), ("endpoint_url", &address)].into_iter();
+        let settings =
+            settings.chain(has_authorities.then_some(("ca_bundle", &*authorities))).chain(credentials);
+        settings.fold("[profile cmq]\n".to_owned(), |text, (name, value)| format!("{text}{name} = {value}\n"))
     }
 }
 
@@ -114,4 +139,8 @@ pub(crate) fn address(broker: &Broker, at: &Key) -> String {
 
 fn account(broker: &Broker) -> &str {
     broker.spec.account_id.as_deref().unwrap_or(DEFAULT_ACCOUNT)
+}
+
+fn region(broker: &Broker) -> &str {
+    broker.spec.sharing.region.as_deref().unwrap_or(DEFAULT_REGION)
 }

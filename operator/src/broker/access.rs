@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::access::{
-    ISSUER_FILE, Issuer, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, StaticKey, TOKEN_POLICY_FILE, TokenPolicy,
-    check_static_keys,
+    CREATORS_FILE, ISSUER_FILE, Issuer, KeyEntry, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, TOKEN_POLICY_FILE,
+    TokenPolicy,
 };
 use cmq_crds::current::Broker;
 use cmq_crds::reference::SecretKeyRef;
@@ -63,6 +63,7 @@ pub(super) async fn ensure_secret(
     let deny = spec.access.as_ref().map(|access| access.deny.as_slice()).unwrap_or_default();
     let files = [
         (DENY_FILE, Some(json!(deny).to_string())),
+        (CREATORS_FILE, (!spec.may_create().is_empty()).then(|| json!(spec.may_create()).to_string())),
         (QUOTAS_FILE, Some(json!(spec.quotas).to_string())),
         (TOKEN_POLICY_FILE, issuer.is_some().then(|| json!(tokens).to_string())),
         (ISSUER_FILE, issuer.map(|issuer| json!(issuer).to_string())),
@@ -132,10 +133,10 @@ pub(super) async fn check_keys(context: &Context, model: &Model<'_>) -> Result<O
 ///
 /// # Errors
 /// With what is wrong, where the broker refuses the list too; never shows a secret.
-pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<StaticKey>, String> {
+pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<KeyEntry>, String> {
     let text = str::from_utf8(bytes).map_err(|_| "not text in UTF-8".to_owned())?;
-    let keys: Option<Vec<StaticKey>> =
-        serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}, each optionally with either namespaces or serviceAccount: NAMESPACE/NAME".to_owned())?;
+    let keys: Option<Vec<KeyEntry>> =
+        serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}, each optionally with either namespaces or serviceAccount: NAMESPACE/NAME, and with either inbox or mayCreate, which needs one namespace".to_owned())?;
     let keys = keys.unwrap_or_default();
-    check_static_keys(&keys).map(|()| keys)
+    KeyEntry::check_all(&keys).map(|()| keys)
 }

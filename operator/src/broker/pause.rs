@@ -1,6 +1,6 @@
 //! Whom the pods of a paused Broker admit against its spec. Nothing is written here.
 
-use cmq_admin::access::{TOKEN_POLICY_FILE, TokenPolicy};
+use cmq_admin::access::{CREATORS_FILE, TOKEN_POLICY_FILE, TokenPolicy};
 use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PodSpec, Secret};
 use serde::de::DeserializeOwned;
@@ -49,6 +49,10 @@ async fn pending_revocation(
         || (mounted.checks_tokens && spec.service_accounts().is_none())
     {
         return Ok(Some("spec.access"));
+    }
+    let creators: Vec<String> = file(secret.as_ref(), CREATORS_FILE);
+    if creators.iter().any(|identity| !spec.may_create().contains(identity)) {
+        return Ok(Some("spec.access.mayCreate"));
     }
     let tokens: TokenPolicy = file(secret.as_ref(), TOKEN_POLICY_FILE);
     if !broker.spec.sharing.self_service {

@@ -37,7 +37,7 @@ const HARMLESS: &[(&str, &str)] = &[
         "calls are refused, or served at another time or in another form",
         "stopped paused accountId region purgeWaitSeconds recreateWaitSeconds delaySeconds visibilityTimeoutSeconds retryBackoff/* \
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
-         http/maxConcurrency",
+         http/maxConcurrency access/mayCreate",
     ),
     ("calls may take longer, and all are served", "storage/iops service/trafficDistribution"),
     ("future ticks end or move, as those of a CronJob do, and stored messages stay", "schedules/*"),

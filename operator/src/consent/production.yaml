@@ -51,7 +51,7 @@ Broker:
       loadBalancerSourceRanges: [203.0.113.0/24]
       trafficDistribution: PreferSameZone
     tls: {client: {secretRef: {name: tls}}, internalIssuerRef: {name: inner, kind: Issuer, group: cert-manager.io}}
-    access: {keysSecretRef: {name: keys, key: keys}, serviceAccounts: {allowPlainHttp: true}, deny: [old/*]}
+    access: {keysSecretRef: {name: keys, key: keys}, serviceAccounts: {allowPlainHttp: true}, deny: [old/*], mayCreate: [shop/*]}
     audit: All
     quotas: [{namespace: "*", queues: 100, sendsPerSecond: 2000, backlog: 5Gi}]
     apiQueues: Deny

@@ -1,4 +1,4 @@
-//! Grants, as Queues and Topics state them.
+//! Grants, as Queues, Topics and tags state them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -10,6 +10,8 @@ use super::Subject;
 
 /// The most grants that one Queue or Topic may have.
 pub const GRANTS_MAX: usize = 64;
+/// The tag by which a program grants rights on a queue or topic that it has created for its namespace.
+pub const GRANTS_TAG: &str = "cmq.dev/grants";
 
 /// The rights of a ServiceAccount.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
@@ -29,6 +31,28 @@ pub struct Grant {
 }
 
 impl Grant {
+    /// Parses the value of [`GRANTS_TAG`], such as `web:send billing/worker:receive+manage`.
+    ///
+    /// # Errors
+    /// A grant is malformed, or there are too many.
+    pub fn parse_tag(text: &str) -> Result<Vec<Self>, String> {
+        let parse = |word: &str| {
+            let (subject, rights) =
+                word.split_once(':').ok_or("write NAME:RIGHT or NAMESPACE/NAME:RIGHT+RIGHT")?;
+            let (namespace, name) =
+                subject.split_once('/').map_or((None, subject), |(at, name)| (Some(at), name));
+            let rights = rights.split(['+', ',']).map(str::parse).collect::<Result<_, _>>()?;
+            let grant = Self { service_account: name.into(), namespace: namespace.map(Into::into), rights };
+            grant.subject("own").map(|_| grant)
+        };
+        if text.split_whitespace().count() > GRANTS_MAX {
+            return Err(format!("the tag {GRANTS_TAG} may have {GRANTS_MAX} grants"));
+        }
+        let invalid =
+            |word: &str, rule: &str| format!("the tag {GRANTS_TAG} has the invalid grant {word:.80}: {rule}");
+        text.split_whitespace().map(|word| parse(word).map_err(|rule| invalid(word, rule))).collect()
+    }
+
     /// Who gets the rights, if the grant stands in an object of `own_namespace`.
     ///
     /// # Errors
@@ -88,5 +112,28 @@ impl FromStr for Right {
             .into_iter()
             .find(|right| right.name() == name)
             .ok_or("a right is view, send, receive or manage")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tag_is_read_whole_or_refused() {
+        let grants = Grant::parse_tag(" web:send  billing/*:receive+manage").unwrap();
+        let read = grants.iter().map(|it| (it.subject("shop").unwrap(), &it.rights[..]));
+        let expected = [("shop/web", &[Right::Send][..]), ("billing/*", &[Right::Receive, Right::Manage])];
+        assert!(read.eq(expected.map(|(subject, rights)| (subject.parse().unwrap(), rights))), "{grants:?}");
+        assert_eq!(Grant::parse_tag(""), Ok(Vec::new()));
+        for text in
+            ["web", "web:", "web:all", ":send", "Web:send", "*/web:send", "a/b/c:send", "a:send,b:send"]
+        {
+            assert!(
+                Grant::parse_tag(&format!("web:send {text}")).is_err_and(|it| it.contains(text)),
+                "{text}"
+            );
+        }
+        assert!(Grant::parse_tag(&"web:send ".repeat(GRANTS_MAX + 1)).is_err());
     }
 }

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 pub const ISSUER_FILE: &str = "issuer.yaml";
 /// The file with the random bytes from which temporary keys are derived.
 pub const SIGNING_KEY_FILE: &str = "signing.key";
+/// The optional file that lists the ServiceAccounts whose temporary keys may create queues and topics. It is apart from the others, in
+/// which older brokers refuse new fields.
+pub const CREATORS_FILE: &str = "may-create.yaml";
 /// The least size of [`SIGNING_KEY_FILE`].
 pub const SIGNING_KEY_BYTES: usize = 32;
 /// The most public keys that an issuer may have.

@@ -38,7 +38,7 @@ pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
     // A team also sees the topics of others that admit it, but not whom else they admit.
     if let Object::Topic(name) = object
         && !call.acts_for(Some(identity.parts().0))
-        && !call.acts_for(call.service()?.topic(name).await?.owner.as_ref().map(|owner| &*owner.namespace))
+        && !call.acts_for(call.service()?.topic(name).await?.namespace())
     {
         return Err(team::not_for_teams());
     }
@@ -63,6 +63,8 @@ pub(super) struct Info {
     former_issuers: Vec<FormerIssuer>,
     /// Whether teams may use the console with a token.
     self_service: bool,
+    /// The ServiceAccounts that may create queues and topics with a token.
+    may_create: Vec<String>,
 }
 
 pub(super) async fn info(call: Call) -> Result<Info, ApiError> {
@@ -82,8 +84,10 @@ pub(super) async fn info(call: Call) -> Result<Info, ApiError> {
         deny,
     };
     let policy = exchange.map(|exchange| exchange.policy().clone()).unwrap_or_default();
+    let creators = exchange.iter().flat_map(|exchange| exchange.creators()).map(|it| it.as_str().to_owned());
     Ok(Info {
         base,
+        may_create: creators.filter(|subject| call.acts_for(subject.split('/').next())).collect(),
         unusable_issuer_keys: exchange
             .map(|exchange| exchange.unusable_key_ids().to_vec())
             .unwrap_or_default(),

@@ -197,8 +197,17 @@ impl Declaration {
             self.names.push(StoredName::new(&item.namespace, &item.name, &stored));
         }
         // A team must be able to free the quota that its retained queue takes.
-        let is_own = self.naming == Naming::PerNamespace
-            && by_name.get(&*stored).is_some_and(|old| old.tenant() == Some(&*item.namespace));
+        let own = by_name.get(&*stored).filter(|old| old.tenant() == Some(&*item.namespace));
+        let created = own.filter(|old| old.labels.creator().is_some());
+        let is_own = own.is_some() && self.naming == Naming::PerNamespace || created.is_some();
+        let kept_seconds = created.filter(|_| !item.adopt).map_or(0, |old| old.attributes.retention_seconds);
+        if queue.attributes().retention_seconds < kept_seconds {
+            let message = format!(
+                "a program has created queue {stored}, and a shorter retention could drop its messages"
+            );
+            let allowed = format!("retentionSeconds: {kept_seconds} or more, until the queue is adopted");
+            return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
+        }
         queue.set_wire_name(stored);
         let existing = has.map(|entry| Existing { name: entry.name.clone(), kind: entry.attributes.kind });
         let changes = existing.map(|existing| queue.changes(&existing)).unwrap_or_default();

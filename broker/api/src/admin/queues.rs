@@ -2,9 +2,10 @@
 
 pub(super) mod manage;
 
+use cmq_admin::created::{CreatedBy, Queues, WithCreator};
 use cmq_admin::removals::RemovalCount;
 use cmq_admin::triage::MarkedHistory;
-use cmq_admin::{QueueDetails, QueueList, ShardCounts, Totals};
+use cmq_admin::{QueueDetails, QueueSummary, ShardCounts, Totals};
 use cmq_base::wall_clock;
 use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
@@ -34,7 +35,7 @@ pub(super) const HISTORY: &[Parameter] = &[
     ),
 ];
 
-pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
+pub(super) async fn list(call: Call) -> Result<Queues, ApiError> {
     let query = QueueQuery {
         search: call.query.search().into(),
         only_dead_letters: call.query.flag("dead_letters"),
@@ -48,7 +49,14 @@ pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
         with_history: call.query.flag("history"),
     };
     let list = call.monitor()?.list(&query).await?;
-    Ok(QueueList { cursor: list.cursor.map(cursor_after), ..list })
+    let (service, mut page) = (call.service()?, Queues::default());
+    let with_creator = |queue: QueueSummary| {
+        let created_by = service.creator_of(&queue.row.name);
+        WithCreator::new(queue, created_by)
+    };
+    page.queues = list.queues.into_iter().map(with_creator).collect();
+    (page.cursor, page.at_ms) = (list.cursor.map(cursor_after), list.at_ms);
+    Ok(page)
 }
 
 pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
@@ -71,6 +79,9 @@ pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
 pub(super) struct Details {
     #[serde(flatten)]
     base: QueueDetails,
+    /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    created_by: Option<CreatedBy>,
     /// What SQS clients call it, at the broker's `clientUrl`. They may use any address of the broker instead.
     url: String,
     /// What redrive policies and SNS subscriptions call it.
@@ -123,5 +134,6 @@ async fn describe(call: &Call) -> Result<Details, ApiError> {
     };
     let retention_in_force_seconds = service.retentions_of(std::slice::from_ref(&entry)).await?[0];
     let removals = service.removal_counts(entry.id).await?;
-    Ok(Details { base, url, arn, asks_for_encryption, retention_in_force_seconds, removals })
+    let created_by = view::created_by(&entry.labels);
+    Ok(Details { base, created_by, url, arn, asks_for_encryption, retention_in_force_seconds, removals })
 }

@@ -5,9 +5,11 @@ pub(super) mod sample;
 
 use std::sync::Arc;
 
-use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicPage, TopicRow};
+use cmq_admin::created::{Topics, WithCreator};
+use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicRow};
 use cmq_admin::triage::{FilterResults, FilterTest};
 use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
+use cmq_service::view;
 use hyper::StatusCode;
 
 use super::call::Call;
@@ -26,25 +28,28 @@ pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
     Parameter::new("suspended", Values::Flag, "Only those that are suspended."),
 ];
 
-pub(super) async fn list(call: Call) -> Result<TopicPage, ApiError> {
+pub(super) async fn list(call: Call) -> Result<Topics, ApiError> {
     let service = call.service()?;
     let (topics, cursor) = page(service.topics().await?, &call.query, |topic| topic.name.clone())?;
-    Ok(TopicPage { topics: rows(&call, &topics).await?, cursor })
+    let mut page = Topics::default();
+    (page.topics, page.cursor) = (rows(&call, &topics).await?, cursor);
+    Ok(page)
 }
 
-pub(super) async fn get(call: Call) -> Result<TopicRow, ApiError> {
+pub(super) async fn get(call: Call) -> Result<WithCreator<TopicRow>, ApiError> {
     let service = call.service()?;
     Ok(rows(&call, &[service.topic(call.path("topic")).await?]).await?.remove(0))
 }
 
 /// Of another team's topic, a team sees only the grants that it has itself.
-async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<TopicRow>, ApiError> {
-    let mut rows = call.service()?.topic_rows(topics).await?;
-    for row in &mut rows {
-        let is_own = call.acts_for(row.declared_by.as_ref().map(|owner| &*owner.namespace));
+async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<WithCreator<TopicRow>>, ApiError> {
+    let rows = call.service()?.topic_rows(topics).await?;
+    let shown = |(mut row, topic): (TopicRow, &Arc<Topic>)| {
+        let is_own = call.acts_for(topic.namespace());
         row.grants.retain(|grant| is_own || call.acts_for(grant.namespace.as_deref()));
-    }
-    Ok(rows)
+        WithCreator::new(row, view::created_by(&topic.labels))
+    };
+    Ok(rows.into_iter().zip(topics).map(shown).collect())
 }
 
 pub(super) async fn all_subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {

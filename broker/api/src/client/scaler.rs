@@ -16,9 +16,9 @@ use cmq_service::autoscaling::ScalingPolicy;
 use cmq_service::trail::Trail;
 use cmq_service::types::{NAME_BYTES_MAX, ServiceError};
 use cmq_service::{Scope, Service};
-use hyper::header::{CONNECTION, HeaderValue, WWW_AUTHENTICATE};
+use hyper::header::{HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::request::Parts;
-use hyper::{Method, StatusCode, Version};
+use hyper::{Method, StatusCode};
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -52,11 +52,7 @@ impl Scaler {
         let outcome = self.workers(head, address, &trail, record.event()).await;
         record.set_result(outcome.as_ref().err().map(|error| error.status.as_str()));
         record.add_trail(&trail);
-        let mut response = outcome.map_or_else(Error::response, instant_vector);
-        if self.service.sends_clients_away() && head.version != Version::HTTP_2 {
-            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-        }
-        response
+        outcome.map_or_else(Error::response, instant_vector)
     }
 
     async fn workers(

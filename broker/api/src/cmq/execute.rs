@@ -108,7 +108,7 @@ pub(super) async fn execute(
     })
 }
 
-/// The queue, if it is declared and the changes only repeat that, as programs do at their start.
+/// The queue, if the caller may not change it and only repeats what it has, as programs do at their start.
 async fn declared_like(
     service: &Service,
     queue: &str,
@@ -116,7 +116,7 @@ async fn declared_like(
     labels: &[LabelChange],
 ) -> Result<Option<QueueId>, ServiceError> {
     let service = service.needing(Right::View);
-    if service.find_latest(queue).await?.owner.is_none() {
+    if service.may_change(&*service.find_latest(queue).await?) {
         return Ok(None);
     }
     let queue = service.describe_queue(queue).await?;

@@ -3,6 +3,8 @@
 mod api3;
 mod consent;
 mod console;
+mod creation;
+mod inbox;
 mod isolation;
 mod names;
 mod scaler;
@@ -33,6 +35,12 @@ const TENANT_KEYS: &str = "
 - {id: AKIDprodkey, secret: s, namespaces: [prod]}
 - {id: AKIDstagingkey, secret: s, namespaces: [staging]}
 - {id: AKIDboth, secret: s, namespaces: [prod, staging]}
+- {id: AKIDtofu, secret: s, serviceAccount: prod/tofu, mayCreate: true}
+- {id: AKIDbus, secret: s, serviceAccount: prod/bus, mayCreate: true}
+- {id: AKIDprodmaker, secret: s, namespaces: [prod], mayCreate: true}
+- {id: AKIDstagingmaker, secret: s, namespaces: [staging], mayCreate: true}
+- {id: AKIDhook, secret: 's:s', serviceAccount: prod/app, inbox: true}
+- {id: AKIDstaginghook, secret: s, namespaces: [staging], inbox: true}
 ";
 const STATE_BYTES: usize = 64 << 10;
 const ALL: &str = "send receive manage";

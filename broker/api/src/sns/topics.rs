@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::labels::TAGS;
 use super::parameters::{Attributes, boolean};
-use super::{Context, Error, Parameters, page, tags};
+use super::{Code, Context, Error, Parameters, page, tags};
 use crate::sqs::value::is_word;
 
 const NAME_CHARS_MAX: usize = 256;
@@ -34,7 +34,8 @@ pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Res
         Err(TopicError::TopicExists(_)) => {
             let (topic, mut rest) = (context.service.topic(&name).await?, given.clone());
             // No declaration can state this attribute. Version 1 is the default, and asks for nothing.
-            let version = topic.owner.as_ref().and_then(|_| rest.remove_entry("SignatureVersion"));
+            let is_fixed = !context.service.may_change_topic(&topic);
+            let version = is_fixed.then(|| rest.remove_entry("SignatureVersion")).flatten();
             check_same(context, &topic, &rest, &tags)?;
             if let Some((key, value)) = version.filter(|(_, value)| value == "2") {
                 context
@@ -55,7 +56,7 @@ fn check_same(context: &Context, topic: &Topic, given: &Attributes, tags: &Label
         return Err(Error::invalid("Attributes Reason: Topic already exists with different attributes"));
     }
     if TAGS.iter(tags).any(|(key, value)| TAGS.get(&topic.labels, key) != Some(value)) {
-        if topic.owner.is_none() {
+        if context.service.may_change_topic(topic) {
             return Err(Error::invalid("Tags Reason: Topic already exists with different tags"));
         }
         crate::rules::warn_once("CreateTopic stores no tags on a declared Topic: use TagResource");
@@ -87,10 +88,12 @@ pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters
 pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic, name) = (parameters.topic("TopicArn")?, parameters.required("AttributeName")?);
     let value = parameters.take("AttributeValue").unwrap_or_default();
-    context
-        .service
-        .update_topic(&topic, |settings, labels| attributes::set(&name, &value, settings, labels))
-        .await?;
+    let set = |settings: &mut _, labels: &mut _| attributes::set(&name, &value, settings, labels);
+    match context.service.update_topic(&topic, set).await {
+        // Frameworks set these at every start, and must not need `manage` for that.
+        Err(error) if error.code == Code::AuthorizationError && attributes::has_no_effect(&name) => {}
+        outcome => outcome?,
+    }
     attributes::warn_if_ignored(context, &name, &value);
     Ok(Value::Null)
 }

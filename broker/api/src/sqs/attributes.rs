@@ -144,10 +144,15 @@ impl SetQueueAttributes {
             ) => {
                 let present = context.service.needing(Right::View).describe_queue(&queue.name).await?;
                 let labels = changes.remaining_labels(context.service, &present).ok_or(refusal)?;
-                if !labels.is_empty() {
-                    context.service.change_queue(&queue.name, AttributesPatch::default(), labels).await?;
+                if labels.is_empty() {
+                    return Ok(());
                 }
-                Ok(())
+                let has_effect = labels.iter().any(|(name, _)| **name == *ALLOW_POLICY);
+                match context.service.change_queue(&queue.name, AttributesPatch::default(), labels).await {
+                    // They must not need `manage` for what has no effect: that right allows a purge.
+                    Err(ServiceError::AccessDenied(_)) if !has_effect => Ok(()),
+                    outcome => Ok(outcome.map(drop)?),
+                }
             }
             Err(ServiceError::KindIsFixed(_)) => {
                 let text = "DeduplicationScope cannot change before the upgrade from 0.1 is finished, or if the message groups of the \

@@ -119,7 +119,7 @@ impl CreateQueue {
                     queue => queue?,
                 };
                 // Programs create their queues whenever they start.
-                if context.service.find(&name).await.is_ok_and(|entry| entry.owner.is_some()) {
+                if context.service.find(&name).await.is_ok_and(|entry| !context.service.may_change(&entry)) {
                     given.retain(|name, _| !ANNOTATIONS.contains(&name.as_str()));
                     if queue.labels.with(&tags) != queue.labels {
                         crate::rules::warn_once(

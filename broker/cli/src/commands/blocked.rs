@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::{Args, value_parser};
+use cmq_admin::created::WithCreator;
 use cmq_admin::triage::{BlockedGroup, BlockedGroups};
 use cmq_admin::{QueueKind, QueueSummary};
 
@@ -75,7 +76,7 @@ impl Blocked {
 /// The queues that have blocked groups, by name, each with the worst of them. A broker of 0.2 reports none.
 pub(super) async fn survey(
     client: &Client,
-    queues: &[QueueSummary],
+    queues: &[WithCreator<QueueSummary>],
 ) -> Result<BTreeMap<String, BlockedGroups>> {
     let rows = queues.iter().map(|queue| &queue.row);
     let mut candidates = Vec::from_iter(

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
+use cmq_admin::created::{self, WithCreator};
 use cmq_admin::removals::RemovalCount;
 use cmq_admin::triage::BlockedGroups;
-use cmq_admin::{QueueDetails, QueueList, QueueSummary};
+use cmq_admin::{QueueDetails, QueueSummary};
 use serde::{Deserialize, Serialize};
 
 use super::{Outcome, blocked};
@@ -40,7 +41,7 @@ enum Sort {
 #[derive(Serialize)]
 struct QueueEntry {
     #[serde(flatten)]
-    queue: QueueSummary,
+    queue: WithCreator<QueueSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     blocked: Option<BlockedGroups>,
 }
@@ -49,7 +50,7 @@ struct QueueEntry {
 #[serde(rename_all = "camelCase")]
 pub(super) struct Details {
     #[serde(flatten)]
-    pub(super) queue: QueueDetails,
+    pub(super) queue: WithCreator<QueueDetails>,
     /// None: the broker is older than 0.4.
     #[serde(flatten)]
     pub(super) address: Option<Address>,
@@ -79,8 +80,8 @@ impl Queues {
         let client = target.connect().await?;
         // Pages are fetched by name and sorted here: in any other order, a queue could move between pages and be missed.
         let path = Path::new(["queues"]).with_optional("search", self.search);
-        let mut queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
-        queues.retain(|queue| client.lists(queue.row.declared_by.as_ref()));
+        let mut queues = client.list(path, |page: created::Queues| (page.queues, page.cursor)).await?;
+        queues.retain(|queue| client.lists(queue.row.declared_by.as_ref(), queue.created_by.as_ref()));
         queues.sort_by_key(|queue| {
             let counts = &queue.row.counts;
             Reverse(match self.sort {
@@ -96,7 +97,8 @@ impl Queues {
             note(format_args!("warning: FIFO groups are not checked: {error:#}"));
             BTreeMap::new()
         });
-        let entry = |queue: QueueSummary| QueueEntry { blocked: blocked.remove(&queue.row.name), queue };
+        let entry =
+            |queue: WithCreator<QueueSummary>| QueueEntry { blocked: blocked.remove(&queue.row.name), queue };
         let entries = Vec::from_iter(queues.into_iter().map(entry));
         let rows = entries.iter().map(|entry| queue_row(entry, freshness));
         terminal.show_all(&freshness.mark(&entries), table(header, rows))?;

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use clap::Args;
+use cmq_admin::created::WithCreator;
 use cmq_admin::{MessageCounts, MessageDone, QueueDetails, QueueDone};
 use http::Method;
 use serde_json::json;
@@ -13,7 +14,7 @@ use crate::selection::Selection;
 use crate::subscription::{self, Subscription};
 use crate::target::Target;
 use crate::terminal::Terminal;
-use crate::terminal::format::{count, place, place_in};
+use crate::terminal::format::{count, namespace_of, place_in};
 use crate::trash;
 
 #[derive(Args)]
@@ -28,8 +29,8 @@ impl Delete {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let client = target.connect_to_queue(&mut self.queue).await?;
         let Self { queue, id } = &self;
-        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
-        let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
+        let details: WithCreator<QueueDetails> = client.get(&Path::new(["queues", queue])).await?;
+        let broker = place_in(&client.broker().await?.name, namespace_of(&details));
         terminal.confirm(format!("This deletes 1 message from {queue} on {broker}."))?;
         // A `ref` changes when the message is received, so it is looked up after the question.
         let path = Path::new(["queues", queue, "messages", &find_reference(&client, queue, id).await?]);
@@ -92,12 +93,12 @@ impl Purge {
             "options that select messages need TOPIC/SUBSCRIPTION; use `cmq delete` for a queue"
         );
         let queue = &self.queue;
-        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
+        let details: WithCreator<QueueDetails> = client.get(&Path::new(["queues", queue])).await?;
         let MessageCounts { ready, in_flight, delayed, rewindable, .. } = details.counts;
         let messages = count(ready + in_flight + delayed, "message");
         let history =
             if rewindable > 0 { format!(", and {rewindable} kept for a rewind") } else { String::new() };
-        let broker = place(&client.broker().await?.name, details.declared_by.as_ref());
+        let broker = place_in(&client.broker().await?.name, namespace_of(&details));
         let undo_notice = trash::undo_notice(client, ready + in_flight + delayed, self.erase).await?;
         terminal.confirm(format!(
             "This deletes {messages} ({in_flight} in flight) from {queue} on {broker}{history}. {undo_notice}"

@@ -42,7 +42,7 @@ impl Schedules {
 pub(super) async fn list(client: &Client) -> Result<Vec<QueueSchedules>> {
     let mut queues =
         client.list(Path::new(["schedules"]), |page: SchedulePage| (page.queues, page.cursor)).await?;
-    queues.retain(|queue| client.lists(queue.declared_by.as_ref()));
+    queues.retain(|queue| client.lists(queue.declared_by.as_ref(), None));
     Ok(queues)
 }
 

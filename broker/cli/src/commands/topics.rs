@@ -4,7 +4,8 @@ use std::collections::HashMap;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::topics::{SubscriptionStatus, TopicPage, TopicRow};
+use cmq_admin::created::{self, WithCreator};
+use cmq_admin::topics::{SubscriptionStatus, TopicRow};
 use serde::Serialize;
 
 use super::Outcome;
@@ -27,7 +28,7 @@ pub(crate) struct Topics {
 
 #[derive(Serialize)]
 struct TopicEntry {
-    topic: TopicRow,
+    topic: WithCreator<TopicRow>,
     subscriptions: Vec<SubscriptionStatus>,
 }
 
@@ -57,19 +58,20 @@ async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Res
 async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) -> Result<()> {
     let client = target.connect().await?;
     let path = Path::new(["topics"]).with_optional("search", search);
-    let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
+    let topics = client.list(path, |page: created::Topics| (page.topics, page.cursor)).await?;
     let mut by_topic = HashMap::<_, Vec<_>>::new();
     for status in subscription::list(&client, Path::new(["subscriptions"])).await? {
         by_topic.entry(status.row.topic.clone()).or_default().push(status);
     }
-    let entry = |topic: TopicRow| TopicEntry {
+    let entry = |topic: WithCreator<TopicRow>| TopicEntry {
         subscriptions: by_topic.remove(&topic.name).unwrap_or_default(),
         topic,
     };
     let mut entries = Vec::from_iter(topics.into_iter().map(entry));
     entries.retain(|entry| {
         let is_own = |status| client.namespace().is_some_and(|namespace| namespace.has_subscription(status));
-        client.lists(entry.topic.declared_by.as_ref()) || entry.subscriptions.iter().any(is_own)
+        client.lists(entry.topic.declared_by.as_ref(), entry.topic.created_by.as_ref())
+            || entry.subscriptions.iter().any(is_own)
     });
     let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
     let freshness = Freshness::check(&client).await?;

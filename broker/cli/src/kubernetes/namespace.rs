@@ -1,8 +1,9 @@
 //! What a name means in a namespace. The broker says who owns what, because an object may claim a name that another team has.
 
 use anyhow::{Result, bail};
-use cmq_admin::topics::{SubscriptionStatus, TopicPage};
-use cmq_admin::{DeclaredBy, QueueList, Realm, names};
+use cmq_admin::created::{CreatedBy, Queues, Topics};
+use cmq_admin::topics::SubscriptionStatus;
+use cmq_admin::{DeclaredBy, Realm, names};
 
 use super::BrokerId;
 use super::objects::{Declared, Kind, Objects};
@@ -28,7 +29,25 @@ pub(super) enum Role {
 }
 
 /// A queue or topic as the broker lists it.
-type Row = (String, Option<DeclaredBy>);
+type Row = (String, Option<Owner>);
+
+/// The team that has a queue or topic.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Owner {
+    namespace: String,
+    /// The object that declares it. None: a program has created it.
+    object: Option<String>,
+}
+
+impl Owner {
+    /// None: it is no team's. Whoever applies manifests to the broker can write any namespace into them.
+    pub(crate) fn of(declared_by: Option<&DeclaredBy>, created_by: Option<&CreatedBy>) -> Option<Self> {
+        let declarer = declared_by.filter(|object| object.realm == Realm::Cluster);
+        let declarer =
+            declarer.map(|it| Self { namespace: it.namespace.clone(), object: Some(it.name.clone()) });
+        declarer.or_else(|| created_by.map(|it| Self { namespace: it.namespace.clone(), object: None }))
+    }
+}
 
 impl Namespace {
     pub(super) fn new(name: String, broker: BrokerId, objects: Objects, role: Role) -> Self {
@@ -45,11 +64,11 @@ impl Namespace {
     }
 
     /// Whether lists have something of this owner.
-    pub(crate) fn lists(&self, owner: Option<&DeclaredBy>) -> bool {
+    pub(crate) fn lists(&self, owner: Option<&Owner>) -> bool {
         self.role == Role::Platform || team(owner) == Some(&self.name)
     }
 
-    /// Whether the namespace declares a subscription, or one of its ServiceAccounts has made it.
+    /// Whether the namespace declares a subscription, or one of its programs has made it.
     pub(crate) fn has_subscription(&self, status: &SubscriptionStatus) -> bool {
         subscriber(status) == Some(&self.name)
     }
@@ -73,8 +92,10 @@ impl Namespace {
         let mut rows = Vec::new();
         for search in self.searches(name) {
             let path = Path::new(["queues"]).with("search", search);
-            let queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
-            rows.extend(queues.into_iter().map(|queue| (queue.row.name, queue.row.declared_by)));
+            let queues = client.list(path, |page: Queues| (page.queues, page.cursor)).await?;
+            rows.extend(queues.iter().map(|it| {
+                (it.row.name.clone(), Owner::of(it.row.declared_by.as_ref(), it.created_by.as_ref()))
+            }));
         }
         self.choose(Kind::Queue, name, &rows)
     }
@@ -84,8 +105,12 @@ impl Namespace {
         let mut rows = Vec::new();
         for search in self.searches(name) {
             let path = Path::new(["topics"]).with("search", search);
-            let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
-            rows.extend(topics.into_iter().map(|topic| (topic.name, topic.declared_by)));
+            let topics = client.list(path, |page: Topics| (page.topics, page.cursor)).await?;
+            rows.extend(
+                topics
+                    .iter()
+                    .map(|it| (it.name.clone(), Owner::of(it.declared_by.as_ref(), it.created_by.as_ref()))),
+            );
         }
         self.choose(Kind::Topic, name, &rows)
     }
@@ -104,8 +129,9 @@ impl Namespace {
     fn rank(&self, kind: Kind, name: &str, (stored, declared_by): &Row, rows: &[Row]) -> Option<usize> {
         let (own, owner) = (self.name.as_str(), team(declared_by.as_ref()));
         let is_claimed = self.objects.claim(kind, name);
-        let is_object = |by: &Option<DeclaredBy>, namespace: &str, object: &str| {
-            team(by.as_ref()) == Some(namespace) && by.as_ref().is_some_and(|by| by.name == object)
+        let is_object = |by: &Option<Owner>, namespace: &str, object: &str| {
+            team(by.as_ref()) == Some(namespace)
+                && by.as_ref().is_some_and(|by| by.object.as_deref() == Some(object))
         };
         let subscribes = |it: &Declared| {
             it.answers_to(Kind::Subscription, name) && is_object(declared_by, &it.namespace, &it.object)
@@ -167,13 +193,15 @@ impl Namespace {
     }
 }
 
-/// The namespace in the cluster. Whoever applies manifests to the broker can write any namespace into them.
-fn team(owner: Option<&DeclaredBy>) -> Option<&str> {
-    owner.filter(|owner| owner.realm == Realm::Cluster).map(|owner| owner.namespace.as_str())
+fn team(owner: Option<&Owner>) -> Option<&str> {
+    owner.map(|owner| owner.namespace.as_str())
 }
 
 fn subscriber(status: &SubscriptionStatus) -> Option<&str> {
-    status.row.declared_by.as_ref().map_or(status.tenant.as_deref(), |owner| team(Some(owner)))
+    match &status.row.declared_by {
+        Some(object) => (object.realm == Realm::Cluster).then_some(object.namespace.as_str()),
+        None => status.tenant.as_deref(),
+    }
 }
 
 fn qualified((stored, owner): &Row) -> String {

@@ -1,6 +1,7 @@
 //! Numbers, times and enumerations as people read them.
 
-use cmq_admin::DeclaredBy;
+use cmq_admin::created::WithCreator;
+use cmq_admin::{DeclaredBy, QueueDetails};
 use indicatif::HumanCount;
 use jiff::Timestamp;
 use serde::Serialize;
@@ -49,6 +50,12 @@ pub(crate) fn labels<const N: usize>(labels: [(bool, &str); N]) -> Option<String
 /// Where a queue or subscription is, and whose it is, for a question.
 pub(crate) fn place(broker: &str, owner: Option<&DeclaredBy>) -> String {
     place_in(broker, owner.map(|owner| owner.namespace.as_str()))
+}
+
+/// The namespace that declares a queue, or whose program has created it.
+pub(crate) fn namespace_of(queue: &WithCreator<QueueDetails>) -> Option<&str> {
+    let declarer = queue.declared_by.as_ref().map(|object| object.namespace.as_str());
+    declarer.or(queue.created_by.as_ref().map(|creator| creator.namespace.as_str()))
 }
 
 /// As [`place`], by the owner's namespace.

@@ -233,9 +233,11 @@ function warnings({ queue, problems: { problems } }) {
 function settings({ queue, deadLetterQueue, tracing, scheduled }, actions) {
   const schedules = scheduled?.schedules ?? [];
   const hidden = schedules.some(({ body }) => !body) ? "This broker hides the bodies of schedules." : "";
+  const { namespace, serviceAccount } = queue.createdBy ?? {};
+  const creator = namespace ? `${serviceAccount ? `ServiceAccount ${serviceAccount}` : "A key"} of namespace ${namespace}` : "A client";
   const advice = queue.declaredBy
     ? "To change a setting, edit the manifest that declares this queue."
-    : "A client created this queue. You can declare it with this manifest.";
+    : `${creator} created this queue. You can declare it with this manifest.`;
   return card(
     "Settings",
     html`<div class="stack padded">

@@ -36,7 +36,7 @@ export function queueManifest(queue, isTraced, schedules, deadLetterQueue) {
     grants: queue.grants?.length ? queue.grants : null,
     schedules: schedules.length ? schedules.map(scheduleSpec) : null,
   };
-  return manifest("Queue", { name, namespace: queue.declaredBy?.namespace }, spec);
+  return manifest("Queue", { name, namespace: (queue.declaredBy ?? queue.createdBy)?.namespace }, spec);
 }
 
 /** @param {Schedule} schedule */

@@ -150,7 +150,7 @@ pub enum CatalogueCommand {
     /// Another command, if its queues still belong to whom the caller saw; else they are missing. Commands name queues, and a name
     /// may pass to another team while one is on its way. A redrive without a target leaves out former sources, which may be anybody's.
     IfOwned {
-        /// One or two queues: the name on the wire, and the namespace of the object that declares it. A [note](Self::with_note) may follow.
+        /// One or two queues: the name on the wire, and its [namespace](super::QueueEntry::namespace). A [note](Self::with_note) may follow.
         owners: Vec<(Box<str>, Box<str>)>,
         /// Of any other kind.
         command: Box<Self>,

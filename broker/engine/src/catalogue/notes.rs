@@ -3,7 +3,7 @@
 //! They are stored as labels whose names begin with `engine:`, which no protocol lets a client set. So rows, snapshots and backups carry
 //! them, and a queue without any pays nothing.
 
-use super::keys::{self, DETACHED, GRANTS, PINNED, REDRIVE_STARTER, RETAINED_BY, TRACE};
+use super::keys::{self, CREATOR, DETACHED, GRANTS, PINNED, REDRIVE_STARTER, RETAINED_BY, TRACE};
 use super::{LabelChange, Labels};
 use crate::attributes::DeadLetterRule;
 use crate::limits::REDRIVES_MAX;
@@ -19,7 +19,23 @@ impl Labels {
         own.map(|(name, text)| (name.into(), text.into())).collect()
     }
 
-    /// The grants that came with the owner's declaration, in the service's encoding.
+    /// Who created the queue or topic for a namespace: `NAMESPACE/NAME` of an identity, or `NAMESPACE` of a key.
+    pub fn creator(&self) -> Option<&str> {
+        self.get(CREATOR)
+    }
+
+    /// The namespace of the [creator](Self::creator).
+    pub fn creator_namespace(&self) -> Option<&str> {
+        self.creator()?.split('/').next()
+    }
+
+    /// These labels with a creator, or without one. A command may name one from [`CREATORS_SINCE`](crate::version::CREATORS_SINCE) on.
+    #[must_use]
+    pub fn with_creator(&self, creator: Option<&str>) -> Self {
+        self.with(&[(CREATOR.into(), creator.map(Into::into))])
+    }
+
+    /// The grants of the declaration or the creator, in the service's encoding.
     pub fn grants(&self) -> Option<&str> {
         self.get(GRANTS)
     }
@@ -27,7 +43,12 @@ impl Labels {
     /// These labels with other grants, or without any.
     #[must_use]
     pub fn with_grants(&self, grants: Option<&str>) -> Self {
-        self.with(&[(GRANTS.into(), grants.map(Into::into))])
+        self.with(&[Self::grants_change(grants)])
+    }
+
+    /// The change that replaces the grants.
+    pub fn grants_change(grants: Option<&str>) -> LabelChange {
+        (GRANTS.into(), grants.map(Into::into))
     }
 
     /// Whether the queue or topic asks for a [trace](crate::trace).

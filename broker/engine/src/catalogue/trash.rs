@@ -174,8 +174,10 @@ impl Catalogue {
         };
         // Parked copies belong to whoever has their subscription.
         let owning = queue.parks_for().and_then(|id| self.entry(id)).map_or(queue, Arc::as_ref);
+        // A declaration brings its grants again, but those of a creator stand only in a tag.
+        let grants = owning.labels.creator().and(owning.labels.grants());
         let mut labels =
-            owning.labels.with_grants(None).with_schedules(None).with_retained_by(owning.tenant());
+            owning.labels.with_grants(grants).with_schedules(None).with_retained_by(owning.tenant());
         if let Some(policy) = queue.attributes.dead_letter
             && let Some(target) = self.name_of(policy.queue)
         {
@@ -183,7 +185,7 @@ impl Catalogue {
         }
         let may_be_restored = cause == TrashCause::Deleted && role == Role::Queue;
         if !may_be_restored || self.trash.label_bytes + labels.bytes() > LABELS_ALL_BYTES_MAX {
-            labels = labels.without_those_of_clients();
+            labels = labels.without_those_of_clients().with_grants(None);
         }
         let dead_letter_queue = queue.attributes.dead_letter.map(|policy| policy.queue);
         let paused = queue.attributes.paused && queue.owner.is_none();

@@ -85,8 +85,14 @@ impl<'a> Present<'a> {
             }
             Some(owner) if owner.object.realm == realm && queue.takeover == Takeover::Realm => None,
             Some(owner) => declared(entry, owner),
-            None if queue.takeover == Takeover::Nothing => exists(entry),
-            None => None,
+            None => match entry.namespace().filter(|own| *own != &*queue.owner.object.namespace) {
+                Some(other) => Some(ServiceError::Declared(
+                    entry.name.to_string(),
+                    format!("a program of namespace {other}"),
+                )),
+                None if queue.takeover == Takeover::Nothing => exists(entry),
+                None => None,
+            },
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use cmq_admin::access::{Decision, Identity, Right};
+use cmq_admin::access::{Decision, GRANTS_TAG, Identity, Right};
 use cmq_engine::catalogue::{QueueEntry, Role};
 
 use crate::directory::Directory;
@@ -62,7 +62,13 @@ impl Service {
     pub(crate) fn authorize(&self, entry: &QueueEntry) -> Result<(), ServiceError> {
         match (self.directory.identity(), self.right) {
             (None, _) => Ok(()),
-            (Some(identity), Some(right)) if super::allow(entry, identity, right) => Ok(()),
+            (Some(identity), Some(right)) if super::allow(entry, identity, right) => {
+                self.core.denied_creator(entry).map_or(Ok(()), |creator| {
+                    Err(ServiceError::AccessDenied(format!(
+                        "the grant comes from {creator}, which is denied on this broker; declare the queue or topic with its grants"
+                    )))
+                })
+            }
             (Some(identity), Some(right)) => Err(lacks_right(entry, identity, right)),
             (Some(_), None) => Err(ServiceError::internal("the call of an identity names no right")),
         }
@@ -116,6 +122,7 @@ fn lacks_right(entry: &QueueEntry, identity: &Identity, right: Right) -> Service
     let grant = format!("{{serviceAccount: {name}, namespace: {namespace}, rights: [{right}]}}");
     let remedy = match entry.owner.as_ref().map(|owner| &owner.object) {
         Some(object) => format!("add {grant} to spec.grants of {kind} {}/{}", object.namespace, object.name),
+        None if entry.namespace().is_some() => format!("add {identity}:{right} to its tag {GRANTS_TAG}"),
         None => format!("declare a {kind} of this name with {grant} in spec.grants"),
     };
     ServiceError::AccessDenied(format!("{identity} lacks the right {right}; {remedy}"))

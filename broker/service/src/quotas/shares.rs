@@ -21,7 +21,7 @@ impl Core {
         self.node.want_shares(has_quotas || self.naming() == Naming::PerNamespace);
     }
 
-    /// Reserves what a command adds to a declared queue. None: it can add nothing.
+    /// Reserves what a command adds to a queue of a namespace. None: it can add nothing.
     pub(crate) fn reserve_for_queue(
         &self,
         command: &CatalogueCommand,
@@ -35,6 +35,10 @@ impl Core {
                 let kept = kept.with_grants(labels.grants()).with_trace(labels.is_traced());
                 (&*owner.object.namespace, kept.with_schedules_of(labels, self.clock().0))
             }
+            (CatalogueCommand::Put { labels, .. }, _) if old.is_none() => match labels.creator_namespace() {
+                Some(namespace) => (namespace, labels.clone()),
+                None => return Ok(None),
+            },
             (CatalogueCommand::Patch { labels, .. }, Some(namespace)) => (namespace, kept.with(labels)),
             _ => return Ok(None),
         };
@@ -55,7 +59,8 @@ impl Core {
         old: Option<&QueueEntry>,
     ) -> Result<Option<Reservation<'_>>, TopicError> {
         let declarer = put.owner.as_ref().map(|owner| &*owner.object.namespace);
-        let Some(tenant) = declarer.or_else(|| subscriber_namespace(&put.labels)) else { return Ok(None) };
+        let caller = || put.labels.creator_namespace().or(subscriber_namespace(&put.labels));
+        let Some(tenant) = declarer.or_else(caller) else { return Ok(None) };
         let kind = if put.topic.is_some() { Resource::Subscriptions } else { Resource::Topics };
         if old.is_none() && kind == Resource::Topics {
             self.check_new_name().map_err(TopicError::Forbidden)?;

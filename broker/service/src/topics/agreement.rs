@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cmq_admin::access::Identity;
 use cmq_admin::names::{Naming, qualify};
 use cmq_engine::catalogue::{Labels, ObjectRef, QueueEntry, Realm};
 use futures_util::future::join_all;
@@ -30,8 +29,8 @@ fn record_owners(
     let recorded = QUEUE_OWNERS.read(labels).unwrap_or_default();
     let owners = settings.queues().filter_map(|name| {
         let old = recorded.of(name);
-        let queue =
-            find(name, old).filter(|it| it.owner.is_some() || !old.is_some_and(QueueOwner::keeps_claim));
+        let queue = find(name, old)
+            .filter(|it| it.namespace().is_some() || !old.is_some_and(QueueOwner::keeps_claim));
         Some((name, queue.as_deref().map(QueueOwner::of).or_else(|| old.cloned())?))
     });
     QUEUE_OWNERS.with(labels, PerQueue::non_empty(owners))
@@ -70,7 +69,7 @@ impl Subscription {
         self.state.authorized_queues.as_ref()?.of(queue).map(|namespace| &**namespace)
     }
 
-    /// The namespace that declared it, or whose identity made it.
+    /// The namespace that declared it, or whose caller made it.
     pub(super) fn tenant(&self) -> Option<&str> {
         self.namespace().or_else(|| self.state.subscriber_namespace())
     }
@@ -88,9 +87,9 @@ impl Topic {
     }
 }
 
-/// The labels of a subscription that a caller with this identity makes, or makes its own.
-pub(super) fn subscribed_by(identity: Option<&Identity>, labels: &Labels) -> Labels {
-    let mut labels = SUBSCRIBER.with(labels, identity.map(|identity| identity.as_str().into()));
+/// The labels of a subscription that `subscriber` makes, or makes its own.
+pub(super) fn subscribed_by(subscriber: Option<&str>, labels: &Labels) -> Labels {
+    let mut labels = SUBSCRIBER.with(labels, subscriber.map(Into::into));
     AUTHORIZED_QUEUES.write(&mut labels, None);
     QUEUE_OWNERS.with(&labels, None)
 }
@@ -166,7 +165,10 @@ impl Core {
 
     /// Whether a subscription may get no new copies.
     pub(super) fn is_revoked(&self, topic: &Topic, subscription: &Subscription) -> bool {
-        !topic.admits_subscriber(subscription) || self.is_denied(subscription)
+        let is_by_grant = || subscription.tenant().is_some_and(|tenant| topic.namespace() != Some(tenant));
+        !topic.admits_subscriber(subscription)
+            || self.is_denied(subscription)
+            || self.denied_creator(&topic.entry).is_some() && is_by_grant()
     }
 
     /// Whether the deny list has whoever made a subscription, or the namespace of its queue. Its backlog waits then.

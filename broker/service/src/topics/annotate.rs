@@ -1,4 +1,4 @@
-//! What calls may store on a declared topic: tags, and the SNS attributes for which a declaration has no field. Frameworks write them at
+//! What calls may store on a topic that they may not change: tags, and the SNS attributes for which a declaration has no field. Frameworks write them at
 //! every start.
 
 use cmq_engine::catalogue::Labels;
@@ -6,7 +6,6 @@ use cmq_engine::limits::LABELS_BYTES_MAX;
 
 use super::entry::Draft;
 use super::labels::{SIGNATURE_VERSION, SPELLINGS};
-use super::manage::check_undeclared;
 use super::removal::FLUSHING;
 use super::{Topic, TopicError, TopicSettings, validate};
 use crate::Service;
@@ -30,7 +29,7 @@ impl Topic {
 }
 
 impl Service {
-    /// What to store for a call's edit of a declared topic. None: it changes nothing, and so needs no right.
+    /// What to store for a call's edit of a topic that it may not change. None: it changes nothing, and so needs no right.
     pub(super) fn annotated(
         &self,
         topic: &Topic,
@@ -46,7 +45,7 @@ impl Service {
         let [old, new] = [&topic.labels, &draft.labels];
         let [old_rest, new_rest] = [old, new].map(|labels| labels.iter().filter(|it| !is_annotation(it)));
         if !old_rest.eq(new_rest) || draft.settings != topic.settings {
-            check_undeclared("Topic", topic.owner.as_ref())?;
+            self.check_may_change_topic(topic)?;
         }
         let is_allowed = match self.directory.identity() {
             // Signatures change what every subscriber gets.

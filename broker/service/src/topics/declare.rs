@@ -8,6 +8,7 @@ mod withdraw;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use cmq_admin::names::{self, Naming};
 use cmq_admin::topics::{
     Declarations, DeclareRequest, DeclareResponse, DeclaredTopic, ObjectName, Outcome, Outcomes, Problem,
     ProblemCode, SubscriptionDeclaration, TopicDeclaration,
@@ -29,6 +30,8 @@ pub(crate) use spec::topic_settings;
 pub use spec::{check_declared_subscription, check_declared_topic};
 pub(crate) use withdraw::Withdrawn;
 
+/// The first engine version under which a declared subscription names the topic of its own namespace by the short name.
+const SHORT_NAMES_SINCE: u32 = 5;
 /// Items that are worked on at once, so that their commands share log entries.
 pub(crate) const ITEMS_AT_ONCE: usize = 256;
 
@@ -91,11 +94,15 @@ pub(crate) struct Declaration<'a> {
     service: &'a Service,
     realm: Realm,
     has_topics: bool,
+    /// Whether envelopes can have short names. A member of an older release would drop them when it declares a subscription again.
+    keeps_short_names: bool,
 }
 
 impl<'a> Declaration<'a> {
     pub(crate) async fn begin(service: &'a Service, realm: Realm) -> Result<Self, ServiceError> {
-        Ok(Self { service, realm, has_topics: service.core.has_topics().await? })
+        let keeps_short_names = service.naming() == Naming::PerNamespace
+            && service.core.replica.catalogue_supports(SHORT_NAMES_SINCE).await?;
+        Ok(Self { service, realm, has_topics: service.core.has_topics().await?, keeps_short_names })
     }
 
     async fn declare_topic(&self, item: &TopicDeclaration) -> Result<Arc<Topic>, Problem> {
@@ -103,7 +110,7 @@ impl<'a> Declaration<'a> {
         check_topic(wanted, index.topic_declared_by(&owner).as_deref(), self.has_topics)?;
         let old = index.topic(&wanted.topic_name);
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
-            check_takeover(foreign.owner.as_ref().filter(|other| self.is_alive(other)), wanted)?;
+            check_takeover(foreign, foreign.owner.as_ref().filter(|other| self.is_alive(other)), wanted)?;
         }
         self.put_topic(item, old).await
     }
@@ -118,6 +125,7 @@ impl<'a> Declaration<'a> {
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
         let mut labels =
             old.as_ref().map(|old| old.labels.clone()).unwrap_or_default().with_trace(item.trace);
+        labels = labels.with_creator(None);
         labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
         DRAINING.write(&mut labels, false);
         WHEN_BACKLOG_FULL.write(&mut labels, item.when_backlog_full);
@@ -192,9 +200,12 @@ impl<'a> Declaration<'a> {
         let mut labels = DELETION.with(&Labels::default(), item.deletion_policy);
         if let Some(old) = old.as_ref().filter(|old| old.was_made_by_client()) {
             ADOPTED.write(&mut labels, true);
-            // It keeps the ARNs that its subscriber knows.
-            SHORT_TOPIC_NAME.copy(&old.labels, &mut labels);
             BY_ADMIN_API.copy(&old.labels, &mut labels);
+        }
+        match &old {
+            // It keeps the ARNs that its subscriber knows.
+            Some(old) => SHORT_TOPIC_NAME.copy(&old.labels, &mut labels),
+            None => SHORT_TOPIC_NAME.write(&mut labels, self.short_name(&topic, &owner.namespace)),
         }
         if item.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
@@ -207,6 +218,13 @@ impl<'a> Declaration<'a> {
         let draft = Draft { settings, labels, owner: Some(owner) };
         committed(self.service.put_subscription(&topic, &name, old.as_deref(), draft).await?)?;
         Ok(index.subscription_named(&topic, &name).ok_or(CONTENDED)?)
+    }
+
+    /// The name by which the programs of `namespace` call a topic, if that is not its stored one.
+    fn short_name(&self, topic: &Topic, namespace: &str) -> Option<Box<str>> {
+        let (prefix, short) = names::split(&topic.name)?;
+        let is_at_home = prefix == namespace && topic.namespace() == Some(namespace);
+        (is_at_home && self.keeps_short_names).then(|| short.into())
     }
 
     /// `NAMESPACE.NAME`, unless a renamed object has kept that. The suffix has an underscore, which no name of an object has.
@@ -247,9 +265,18 @@ pub(crate) fn check_topic(
     })
 }
 
-/// Checks that an object may take the topic of its name from another `owner`, or from the clients.
-pub(crate) fn check_takeover(owner: Option<&ObjectRef>, wanted: &DeclaredTopic) -> Result<(), Problem> {
+/// Checks that an object may take the `old` topic of its name from another `owner`, or from the clients.
+pub(crate) fn check_takeover(
+    old: &Topic,
+    owner: Option<&ObjectRef>,
+    wanted: &DeclaredTopic,
+) -> Result<(), Problem> {
     let topic = &wanted.topic_name;
+    if let Some(namespace) = old.labels.creator_namespace() {
+        let message = format!("topic {topic} belongs to namespace {namespace}; choose another name");
+        let is_own = namespace == wanted.object.namespace;
+        return if is_own { Ok(()) } else { Err(Problem { code: ProblemCode::NameTaken, message }) };
+    }
     match owner {
         None if wanted.adopt => Ok(()),
         None => Err(Problem {

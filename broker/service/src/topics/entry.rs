@@ -131,7 +131,8 @@ impl Topic {
         Draft { settings: self.settings.clone(), labels: self.labels.clone(), owner: self.owner.clone() }
     }
 
-    pub(super) fn namespace(&self) -> Option<&str> {
+    /// The namespace that declares it, or whose caller has created it.
+    pub fn namespace(&self) -> Option<&str> {
         self.entry.namespace()
     }
 

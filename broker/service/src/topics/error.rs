@@ -78,6 +78,11 @@ impl TopicError {
     pub const ONLY_DECLARED: Self =
         Self::Forbidden("this broker takes only declared topics and subscriptions (--api-queues deny)");
 
+    pub(super) const NO_CREATION: Self = Self::Forbidden(
+        "this access key may not create topics or subscriptions; declare them, or allow it by mayCreate: true in the key's entry, or \
+         for a token by spec.access.mayCreate of the Broker",
+    );
+
     pub(crate) const SETTINGS_SHARE_USED: Self = Self::Forbidden(
         "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some",
     );

@@ -49,9 +49,9 @@ pub(super) const CONFINED: Key<bool> = Key::new("engine:confined");
 pub(super) const MASKED_USER: Key<Text> = Key::new(ENDPOINT_USER);
 /// Of a client's subscription: a line `QUEUE OWNER` for each of its queues that has existed. See [`QueueOwner`]. Since 3.
 pub(super) const QUEUE_OWNERS: Key<Option<PerQueue<QueueOwner>>> = Key::new("engine:queue-owners");
-/// Of a subscription: the name of its topic without the namespace, if its call left that out. Since 3.
+/// Of a subscription: the name of its topic without the namespace, if its subscriber leaves that out. Since 3.
 pub(super) const SHORT_TOPIC_NAME: Key<Text> = Key::new("engine:short-topic-name");
-/// Of a subscription: `NAMESPACE/NAME` of the identity that made it. Since 3.
+/// Of a subscription: `NAMESPACE/NAME` of the identity that made it. Since 3; since 5 also `NAMESPACE` of a key.
 pub(super) const SUBSCRIBER: Key<Text> = Key::new("engine:subscriber");
 /// Of a subscription: its `UnsubscribeURL` carries a token. Since 3: an older one may have asked for `AuthenticateOnUnsubscribe`, which
 /// was not stored.
@@ -92,7 +92,7 @@ impl<T: Value> Key<T> {
     }
 }
 
-/// The namespace of the identity that made a subscription with these labels.
+/// The namespace of the caller that made a subscription with these labels.
 pub(crate) fn subscriber_namespace(labels: &Labels) -> Option<&str> {
     labels.get(SUBSCRIBER.0)?.split('/').next()
 }

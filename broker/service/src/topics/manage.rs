@@ -19,7 +19,7 @@ use super::removal::FLUSHING;
 use super::{Topic, TopicError, TopicSettings, validate};
 use crate::trail::Object;
 use crate::types::ServiceError;
-use crate::{Core, Service, failure, run_to_end};
+use crate::{Core, Service, creation, failure, run_to_end};
 
 /// How often a call tries a compare-and-set.
 pub(super) const TRIES_MAX: usize = 32;
@@ -96,14 +96,36 @@ impl Service {
                 TopicError::TopicExists(name.into())
             });
         }
-        self.check_may_create()?;
+        let creator = self.check_may_create()?;
         if !self.core.has_topics().await? {
             return Err(TopicError::EngineWaits);
         }
-        match self.core.put_topic(name, None, Draft { settings, labels, owner: None }).await? {
-            Commit::Done => self.known_topic(name),
+        let labels = creator.map_or_else(|| labels.clone(), |creator| creation::created_by(creator, &labels));
+        let mut stored = name.to_owned();
+        if let Some(namespace) = labels.creator_namespace() {
+            self.core.check_engine_has_creators().await?;
+            stored = self.name_to_create(namespace, name, Core::any_topic, |_| false);
+        }
+        match self.core.put_topic(&stored, None, Draft { settings, labels, owner: None }).await? {
+            Commit::Done => self.known_topic(name).inspect(|new| {
+                self.core.report_grants(Object::Topic(&stored), None, Some(&new.entry));
+            }),
+            Commit::Conflict if creator.is_some() && self.known_topic(name).is_err() => {
+                Err(creation::name_taken(&stored).into())
+            }
             Commit::Conflict => Err(TopicError::TopicExists(name.into())),
         }
+    }
+
+    /// Whether the caller may change the settings of a topic, and delete it.
+    pub fn may_change_topic(&self, topic: &Topic) -> bool {
+        self.may_change(&topic.entry)
+    }
+
+    /// Refuses a caller that may not change the settings of a topic, or delete it.
+    pub(super) fn check_may_change_topic(&self, topic: &Topic) -> Result<(), TopicError> {
+        check_undeclared("Topic", topic.owner.as_ref())?;
+        Ok(self.check_may_change(&topic.entry)?)
     }
 
     /// Changes a topic. `edit` is called again if somebody else changed it meanwhile.
@@ -119,13 +141,16 @@ impl Service {
             let topic = self.topic_to_repeat(name).await?;
             let mut draft = topic.draft();
             edit(&mut draft.settings, &mut draft.labels)?;
-            if topic.owner.is_some() {
+            draft.labels = creation::with_grants_of_tag(&draft.labels);
+            if self.may_change_topic(&topic) {
+                self.authorize(&topic.entry).map_err(TopicError::from)?;
+            } else {
                 let Some(annotated) = self.annotated(&topic, draft)? else { return Ok(()) };
                 draft = annotated;
-            } else {
-                self.authorize(&topic.entry).map_err(TopicError::from)?;
             }
             if self.core.put_topic(&topic.name, Some(&topic), draft).await? == Commit::Done {
+                let now = self.core.any_topic(&topic.name);
+                self.core.report_grants(Object::Topic(&topic.name), Some(&topic.entry), now.as_deref());
                 return Ok(());
             }
         }
@@ -139,7 +164,7 @@ impl Service {
     pub async fn delete_topic(&self, name: &str, if_subscribed: IfSubscribed) -> Result<(), TopicError> {
         for _ in 0..TRIES_MAX {
             let topic = self.topic(name).await?;
-            check_undeclared("Topic", topic.owner.as_ref())?;
+            self.check_may_change_topic(&topic)?;
             if self.core.remove_topic(&topic, if_subscribed).await? == Commit::Done {
                 return Ok(());
             }
@@ -147,13 +172,11 @@ impl Service {
         Err(CONTENDED)
     }
 
-    pub(super) fn check_may_create(&self) -> Result<(), TopicError> {
-        if self.directory.scope().is_some() {
-            return Err(TopicError::Forbidden(
-                "this access key may not create topics or subscriptions; declare them in one of its namespaces",
-            ));
-        }
-        self.core.check_calls_may_create()
+    /// Returns the creator that a new topic records, if the caller has a scope.
+    pub(super) fn check_may_create(&self) -> Result<Option<&str>, TopicError> {
+        let creator = self.directory.scope().map(|scope| scope.creator().ok_or(TopicError::NO_CREATION));
+        let creator = creator.transpose()?;
+        self.core.check_calls_may_create().map(|()| creator)
     }
 }
 

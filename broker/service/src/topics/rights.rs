@@ -1,27 +1,27 @@
 //! What a caller may do with topics and subscriptions: an identity by its grants, any other key by its namespaces.
 
-use cmq_admin::access::Right;
+use cmq_admin::access::{Identity, Right};
 
 use super::entry::Draft;
 use super::labels::{AUTHORIZED_QUEUES, PerQueue};
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError};
 use crate::directory::Directory;
-use crate::{Service, grants};
+use crate::{Scope, Service, grants};
 
 impl Service {
-    /// Checks that an identity may send to the queues of a subscription, and notes their namespaces in it.
+    /// Checks that the caller may send to the queues of a subscription, and notes their namespaces in it.
     pub(super) fn authorize_targets(
         &self,
         draft: &mut Draft<SubscriptionSettings>,
         old: Option<&Subscription>,
     ) -> Result<(), TopicError> {
-        if self.directory.identity().is_none() {
+        if self.directory.scope().is_none() {
             return Ok(());
         }
         // A team can grant itself `manage`, and subscriptions by calls may push to the Services of other namespaces.
         let Target::Queue(target) = &draft.settings.target else {
             return Err(TopicError::Forbidden(
-                "a ServiceAccount may subscribe only queues; declare a Subscription for an HTTP endpoint",
+                "a team may subscribe only queues; declare a Subscription for an HTTP endpoint",
             ));
         };
         let (sender, mut authorized) = (self.needing(Right::Send), Vec::new());
@@ -43,8 +43,10 @@ impl Service {
     ) -> Result<(), TopicError> {
         let Some(identity) = self.directory.identity() else {
             // A team sees what its ServiceAccounts subscribed, but has none of their grants.
-            return self.directory.has_namespace(None).then_some(()).ok_or(TopicError::Forbidden(
-"a key with namespaces changes no subscription; call as a ServiceAccount with the right manage"));
+            let may_change = self.directory.scope().is_none_or(Scope::may_create)
+                && self.directory.has_namespace(subscription.tenant());
+            return may_change.then_some(()).ok_or(TopicError::Forbidden(
+"a key with namespaces needs mayCreate to change a subscription; or call as a ServiceAccount with the right manage"));
         };
         let may_change = subscription.settings.queues().all(|name| {
             let parties = [topic.namespace(), subscription.tenant(), subscription.authorized_namespace(name)];
@@ -60,6 +62,11 @@ impl Service {
 }
 
 impl Directory {
+    /// What a subscription records of the caller that makes it. None: it has no namespace.
+    pub(super) fn subscriber(&self) -> Option<&str> {
+        self.identity().map(Identity::as_str).or_else(|| self.scope()?.creator())
+    }
+
     /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.
     pub(super) fn has_namespace(&self, namespace: Option<&str>) -> bool {
         let scope = self.scope();

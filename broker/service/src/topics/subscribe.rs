@@ -126,11 +126,16 @@ impl Service {
             }
             match self.directory.identity() {
                 Some(_) => self.core.check_calls_may_create()?,
-                None => self.check_may_create()?,
+                None if topic.admits(self.check_may_create()?) => {}
+                None => {
+                    return Err(TopicError::Forbidden(
+                        "the topic does not admit this key's namespace; ask its owner to grant receive to all of that",
+                    ));
+                }
             }
             let short_name = (topic_name.len() < topic.name.len()).then(|| topic_name.into());
             let labels =
-                SHORT_TOPIC_NAME.with(&subscribed_by(self.directory.identity(), &labels), short_name);
+                SHORT_TOPIC_NAME.with(&subscribed_by(self.directory.subscriber(), &labels), short_name);
             let draft = Draft { settings: settings.clone(), labels, owner: None };
             is_new = self.put_subscription(&topic, &name, None, draft).await? == Commit::Done;
         }
@@ -145,7 +150,7 @@ impl Service {
         if old.owner.is_some() || !(lacks_agreement || names_subscriber) {
             return Ok(Commit::Done);
         }
-        let draft = Draft { labels: subscribed_by(self.directory.identity(), &old.labels), ..old.draft() };
+        let draft = Draft { labels: subscribed_by(self.directory.subscriber(), &old.labels), ..old.draft() };
         let outcome = self.put_subscription(topic, &old.name, Some(old), draft).await;
         // Repeating a subscription that delivers needs neither `send` on its queues nor room.
         if lacks_agreement { outcome } else { outcome.or(Ok(Commit::Done)) }

@@ -124,6 +124,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 assert_eq!(condition(world, "Broker", "bus", "Ready"), "True IssuerUnavailable");
                 edit(world, "Broker", "bus", &mut |broker| {
                     broker["spec"]["access"]["deny"] = json!(["shop/web"]);
+                    broker["spec"]["access"]["mayCreate"] = json!(["bank/*"]);
                     broker["spec"]["memory"] = json!("1Mi");
                 });
             },
@@ -131,6 +132,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| {
             assert_eq!(condition(world, "Broker", "bus", "Stalled"), "True Invalid");
             assert_eq!(file(world, "deny.yaml"), r#"["shop/web"]"#);
+            assert_eq!(file(world, "may-create.yaml"), r#"["bank/*"]"#);
             let issuer = file(world, "issuer.yaml");
             assert!(issuer.contains("second") && !issuer.contains("first"), "{issuer}");
             assert_eq!(file(world, "signing.key"), decoded(&get(world, "Secret", "seen-key")["data"]["key"]));

@@ -104,7 +104,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         &[
             |world| {
                 assert_eq!(access_key(world), ("first".into(), "one".into()));
-                keys(world, "[{id: second, secret: two, namespaces: [bank, shop]}]");
+                let others = "{id: hook, secret: s, inbox: true}, {id: tofu, secret: s, namespaces: [shop], mayCreate: true}";
+                keys(world, &format!("[{others}, {{id: second, secret: two, namespaces: [bank, shop]}}]"));
             },
             |world| {
                 assert_eq!(access_key(world), ("second".into(), "two".into()));

@@ -1,5 +1,6 @@
 //! Creating, pausing and deleting the topics and subscriptions that no object declares.
 
+use cmq_admin::created::WithCreator;
 use cmq_admin::topics::{MessageFilter, SubscriptionDeletion, SubscriptionStatus, TopicRow};
 use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
@@ -19,7 +20,7 @@ pub(in crate::admin) const FORCE: &[Parameter] =
 const SUBSCRIPTION_FORM: &str =
     r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue"}"#;
 
-pub(in crate::admin) async fn create(call: Call) -> Result<TopicRow, ApiError> {
+pub(in crate::admin) async fn create(call: Call) -> Result<WithCreator<TopicRow>, ApiError> {
     let NewTopic { content_based_deduplication, filter_type, .. } =
         call.json_or_default(r#"nothing, or {"contentBasedDeduplication", "filterType"}"#)?;
     let fifo = call.path("topic").ends_with(".fifo").then_some(DeduplicationScope::Queue);

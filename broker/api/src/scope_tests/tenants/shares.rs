@@ -8,7 +8,7 @@ use super::*;
 
 impl Site {
     /// Usage is measured only when a test asks for it.
-    fn limit(&self, quotas: &str) {
+    pub(super) fn limit(&self, quotas: &str) {
         let path = self.dir.path().join("quotas.yaml");
         std::fs::write(&path, quotas).unwrap();
         drop(QuotaFile::read(&path).unwrap().enforce(

@@ -128,7 +128,7 @@ pub(in crate::sns) fn refuse_archive(name: &str, value: &str) -> Result<(), Erro
 }
 
 /// Whether an attribute configures something that exists only in AWS.
-fn has_no_effect(name: &str) -> bool {
+pub(super) fn has_no_effect(name: &str) -> bool {
     let targets = ["HTTP", "SQS", "Lambda", "Firehose", "Application"];
     let feedback = targets.iter().find_map(|target| name.strip_prefix(target));
     matches!(name, "DisplayName" | "KmsMasterKeyId" | "Policy" | "TracingConfig")
@@ -144,7 +144,7 @@ pub(super) fn are_in_force(context: &Context, topic: &Topic, given: &Attributes)
         let stored = ATTRIBUTES.get(&topic.labels, name);
         match name.as_str() {
             // A declaration cannot state these.
-            _ if has_no_effect(name) && topic.owner.is_some() => true,
+            _ if has_no_effect(name) && !context.service.may_change_topic(topic) => true,
             "Policy" => is_equivalent(&permissions::policy(context, &topic.name, &topic.labels), value),
             "SignatureVersion" => stored.unwrap_or("1") == value,
             WHEN_BACKLOG_FULL => backlog_policy(value) == Ok(topic.when_backlog_full()),

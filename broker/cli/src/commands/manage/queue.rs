@@ -2,6 +2,7 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
+use cmq_admin::created::WithCreator;
 use cmq_admin::triage::Deleted;
 use cmq_admin::{MessageCounts, QueueDetails};
 use http::Method;
@@ -162,7 +163,7 @@ async fn change(
 async fn delete(
     client: &Client,
     queue: &str,
-    present: &QueueDetails,
+    present: &WithCreator<QueueDetails>,
     erases: bool,
     terminal: &Terminal,
 ) -> Result<()> {

@@ -1,7 +1,7 @@
 //! What `cmq status` checks by itself at a broker that has no list of problems, so that `--strict` stays strict during an upgrade.
 
 use anyhow::Result;
-use cmq_admin::QueueList;
+use cmq_admin::created::Queues;
 use cmq_admin::problems::{ListedProblem, ProblemKind, Subject};
 
 use crate::client::{Client, Path, UnknownCall};
@@ -48,7 +48,7 @@ pub(super) async fn problems(client: &Client, now_ms: u64) -> Result<(Vec<Listed
         found.push(ListedProblem::new(kind, Subject::queue(None, queue), summary, "See `cmq schedules`."));
     }
 
-    let queues = client.list(Path::new(["queues"]), |page: QueueList| (page.queues, page.cursor)).await?;
+    let queues = client.list(Path::new(["queues"]), |page: Queues| (page.queues, page.cursor)).await?;
     let surveyed = blocked::survey(client, &queues).await?;
     for (queue, groups) in surveyed.iter().filter(|(_, groups)| groups.stuck_groups > 0) {
         let (summary, remedy) =

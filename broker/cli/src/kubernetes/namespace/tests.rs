@@ -1,11 +1,8 @@
 use super::*;
 
 fn row(stored: &str, owner: &str) -> Row {
-    let object = |(namespace, name): (&str, &str)| DeclaredBy {
-        realm: Realm::Cluster,
-        namespace: namespace.into(),
-        name: name.into(),
-    };
+    let object =
+        |(namespace, name): (&str, &str)| Owner { namespace: namespace.into(), object: Some(name.into()) };
     (stored.into(), owner.split_once('/').map(object))
 }
 
@@ -87,7 +84,12 @@ fn a_subscription_is_that_of_its_subscriber_whatever_its_name() {
         ("", None, "sns-1", [false, true]),
     ] {
         let mut status = SubscriptionStatus::default();
-        (status.row.declared_by, status.tenant) = (row("", owner).1, tenant.map(Into::into));
+        let object = |(namespace, name): (&str, &str)| DeclaredBy {
+            realm: Realm::Cluster,
+            namespace: namespace.into(),
+            name: name.into(),
+        };
+        (status.row.declared_by, status.tenant) = (owner.split_once('/').map(object), tenant.map(Into::into));
         let prod = |role| namespace("prod", vec![declared(Kind::Subscription, "a/news", "news")], role);
         assert_eq!(
             [Role::OnCall, Role::Platform].map(|role| prod(role).may_mean(&status, name)),
@@ -95,4 +97,12 @@ fn a_subscription_is_that_of_its_subscriber_whatever_its_name() {
             "{name}"
         );
     }
+}
+
+#[test]
+fn a_team_names_what_its_program_has_created_as_what_it_declares() {
+    let created = |team: &str| (format!("{team}__jobs"), Owner::of(None, Some(&CreatedBy::new(team, None))));
+    let (rows, prod) = (["prod", "staging"].map(created), namespace("prod", Vec::new(), Role::OnCall));
+    assert_eq!(prod.choose(Kind::Queue, "jobs", &rows).unwrap(), "prod__jobs");
+    assert_eq!(rows.map(|(_, owner)| prod.lists(owner.as_ref())), [true, false]);
 }

@@ -4,7 +4,7 @@ use super::{TrashCause, TrashEntry};
 use crate::attributes::{
     AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, QueueAttributes, QueueId, QueueKind,
 };
-use crate::catalogue::{Applied, Catalogue, CatalogueRefusal, Owner, QueueEntry, Role};
+use crate::catalogue::{Applied, Catalogue, CatalogueRefusal, QueueEntry, Role};
 use crate::limits::{HOME_SLOTS, QUEUES_MAX};
 
 impl Catalogue {
@@ -68,14 +68,13 @@ impl Catalogue {
         &self,
         name: &str,
         attributes: &QueueAttributes,
-        owner: Option<&Owner>,
+        tenant: Option<&str>,
     ) -> QueueEntry {
         let new =
             QueueEntry::new(QueueId(self.next_id), name, attributes.clone(), self.shards(), self.stamp_ms);
         if attributes.kind == QueueKind::Standard || !self.engine.has_whole_returns() {
             return new;
         }
-        let tenant = owner.map(|owner| &*owner.object.namespace);
         let mut earlier = self.trash().map(|entry| &entry.queue);
         let Some(old) = earlier.find(|old| *old.name == *name && old.tenant() == tenant) else { return new };
         let shards = u32::from(old.shards);

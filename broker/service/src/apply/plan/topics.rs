@@ -62,7 +62,7 @@ impl<'a> Planner<'a> {
             Some(former) if *former.namespace == wanted.object.namespace && former_goes => {}
             Some(_) if self.wanted.prune == Prune::All && has_only_ours() => return Ok(None),
             _ if topic.owner == Some(owner_of(&wanted.object)) => {}
-            _ => check_takeover(topic.owner.as_ref(), wanted)?,
+            _ => check_takeover(topic, topic.owner.as_ref(), wanted)?,
         }
         Ok(Some(topic))
     }

@@ -45,9 +45,9 @@ impl<T: Display + for<'a> From<&'a str>> Value for Option<PerQueue<T>> {
 pub(crate) enum QueueOwner {
     /// `cluster/NAMESPACE`.
     Cluster(Box<str>),
-    /// `manifests/NAMESPACE`, or a realm that this release does not know.
+    /// `manifests/NAMESPACE`, `created/NAMESPACE` for a queue with a creator, or a realm that this release does not know.
     Manifests { realm: Box<str>, namespace: Box<str> },
-    /// `#ID`: an undeclared queue stands for itself.
+    /// `#ID`: a queue of no namespace stands for itself.
     Undeclared(QueueId),
     /// Any other text. It counts as an undeclared queue, and is written back as it was.
     Unreadable(Box<str>),
@@ -60,7 +60,10 @@ impl QueueOwner {
             Some(object) => {
                 Self::Manifests { realm: "manifests".into(), namespace: object.namespace.clone() }
             }
-            None => Self::Undeclared(queue.id),
+            None => queue.namespace().map_or(Self::Undeclared(queue.id), |namespace| Self::Manifests {
+                realm: "created".into(),
+                namespace: namespace.into(),
+            }),
         }
     }
 
@@ -73,12 +76,14 @@ impl QueueOwner {
 
     /// Whether a queue may get the copies that were agreed with this owner.
     pub(crate) fn is_succeeded_by(&self, queue: &QueueEntry) -> bool {
-        // Only keys for all queues reach an undeclared one, and whoever writes manifests may adopt it.
-        let Some(object) = queue.owner.as_ref().map(|owner| &owner.object) else { return true };
+        // Only keys for all queues reach one of no namespace, and whoever writes manifests may adopt it.
+        let Some(heir) = queue.namespace() else { return true };
+        let is_of_manifests =
+            queue.owner.as_ref().is_some_and(|owner| owner.object.realm == Realm::Manifests);
         match self {
-            Self::Cluster(namespace) => object.namespace == *namespace && object.realm == Realm::Cluster,
-            Self::Manifests { namespace, .. } => object.namespace == *namespace,
-            _ if object.realm == Realm::Manifests => true,
+            Self::Cluster(namespace) => *heir == **namespace && !is_of_manifests,
+            Self::Manifests { namespace, .. } => *heir == **namespace,
+            _ if is_of_manifests => true,
             Self::Undeclared(id) => *id == queue.id,
             Self::Unreadable(text) => text.trim_start_matches('#').parse() == Ok(queue.id.0),
         }

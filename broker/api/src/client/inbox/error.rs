@@ -1,0 +1,123 @@
+//! Why a POST was refused. Senders of webhooks drop a message after most statuses below 500, so all that may pass later gets 503.
+
+use std::fmt::Display;
+
+use cmq_net::http::{Response, body, text};
+use cmq_service::quotas::QuotaExceeded;
+use cmq_service::topics::TopicError;
+use cmq_service::types::ServiceError;
+use hyper::StatusCode;
+use hyper::header::{ALLOW, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Invalid,
+    Unauthenticated,
+    Denied,
+    Missing,
+    Method,
+    TooLarge,
+    Throttled,
+    OverLimit,
+    Unavailable,
+    Internal,
+}
+
+/// In the order of [`Kind`]. The names are those of SQS where it has one, so that alerts need no further rule.
+const ROWS: [(&str, StatusCode); 10] = [
+    ("InvalidParameterValue", StatusCode::BAD_REQUEST),
+    ("InvalidClientTokenId", StatusCode::UNAUTHORIZED),
+    ("AccessDenied", StatusCode::FORBIDDEN),
+    ("NotFound", StatusCode::NOT_FOUND),
+    ("MethodNotAllowed", StatusCode::METHOD_NOT_ALLOWED),
+    ("MessageTooLarge", StatusCode::PAYLOAD_TOO_LARGE),
+    ("RequestThrottled", StatusCode::SERVICE_UNAVAILABLE),
+    ("OverLimit", StatusCode::SERVICE_UNAVAILABLE),
+    ("ServiceUnavailable", StatusCode::SERVICE_UNAVAILABLE),
+    ("InternalFailure", StatusCode::INTERNAL_SERVER_ERROR),
+];
+
+impl Kind {
+    /// Numbers and labels of all outcomes, for metrics; 0 is success.
+    pub(super) fn outcome_codes() -> impl Iterator<Item = (u32, &'static str)> {
+        (0..).zip(["0"].into_iter().chain(ROWS.map(|(name, _)| name)))
+    }
+
+    pub(super) fn code(self) -> u32 {
+        self as u32 + 1
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        ROWS[self as usize].0
+    }
+}
+
+pub(super) struct Error {
+    kind: Kind,
+    message: String,
+}
+
+impl Error {
+    pub(super) fn new(kind: Kind, message: impl Display) -> Self {
+        Self { kind, message: message.to_string() }
+    }
+
+    pub(super) fn kind(&self) -> Kind {
+        self.kind
+    }
+
+    pub(super) fn response(self) -> Response {
+        let mut response = text(ROWS[self.kind as usize].1, self.message + "\n");
+        let (name, value) = match response.status() {
+            StatusCode::UNAUTHORIZED => (WWW_AUTHENTICATE, "Basic realm=\"inbox\""),
+            StatusCode::METHOD_NOT_ALLOWED => (ALLOW, "POST"),
+            StatusCode::SERVICE_UNAVAILABLE => (RETRY_AFTER, "1"),
+            _ => return response,
+        };
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+        response
+    }
+}
+
+impl From<body::Error> for Error {
+    fn from(error: body::Error) -> Self {
+        Self::new(
+            if matches!(error, body::Error::TooLarge(_)) { Kind::TooLarge } else { Kind::Unavailable },
+            error,
+        )
+    }
+}
+
+impl From<ServiceError> for Error {
+    fn from(error: ServiceError) -> Self {
+        use ServiceError as E;
+        let kind = match error {
+            E::QueueMissing(_) => return missing(error),
+            E::AccessDenied(_) | E::OutOfScope(_) => Kind::Denied,
+            E::MessageTooLarge { .. } => Kind::TooLarge,
+            E::QueueRate | E::Quota(QuotaExceeded::Rate(..)) => Kind::Throttled,
+            E::Quota(_) | E::HeapFull | E::TooManyInFlightOrDelayed | E::QueueClosed(_) => Kind::OverLimit,
+            E::Internal(_) => {
+                return Self::new(Kind::Internal, "the broker met an error of its own; its log says more");
+            }
+            _ => Kind::Unavailable,
+        };
+        Self::new(kind, error)
+    }
+}
+
+impl From<TopicError> for Error {
+    fn from(error: TopicError) -> Self {
+        match error {
+            TopicError::Service(error) => error.into(),
+            TopicError::TopicMissing(_) => missing(error),
+            TopicError::Forbidden(_) => Self::new(Kind::Denied, error),
+            TopicError::MessageTooLarge { .. } => Self::new(Kind::TooLarge, error),
+            _ => Self::new(Kind::Invalid, error),
+        }
+    }
+}
+
+fn missing(error: impl Display) -> Error {
+    Error::new(Kind::Missing, format_args!("{error}, or the key has no right there"))
+}

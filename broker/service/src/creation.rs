@@ -1,0 +1,196 @@
+//! What a caller with `mayCreate` creates belongs to its namespace.
+//!
+//! The entry records its creator, and [`QueueEntry::namespace`] then answers as for a declared one. So names, quotas, alerts and the trash
+//! need no rules of their own. Its grants are those of the tag [`GRANTS_TAG`], and change in the same command.
+
+use std::sync::Arc;
+
+use cmq_admin::access::{GRANTS_TAG, Grant, Right};
+use cmq_admin::created::CreatedBy;
+use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::{CatalogueCommand, Labels, QueueEntry};
+use cmq_engine::version::CREATORS_SINCE;
+
+use crate::types::ServiceError;
+use crate::{Core, Scope, Service, grants, run_to_end, view};
+
+/// The end of a sentence that begins with "may not".
+const NO_CREATION: &str = "create queues; declare a Queue, or allow it by mayCreate: true in the key's entry, or for a \
+    token by spec.access.mayCreate of the Broker";
+
+impl Service {
+    /// Whether the caller may change the settings of a queue, and delete it. Nobody may do that to a declared one.
+    pub fn may_change(&self, entry: &QueueEntry) -> bool {
+        let is_own = |scope: &Scope| {
+            // A key stands for its whole namespace.
+            let owners = [entry.labels.creator(), entry.labels.creator_namespace()];
+            scope.creator().is_some_and(|caller| owners.contains(&Some(caller)))
+        };
+        entry.owner.is_none() && self.directory.scope().is_none_or(is_own)
+    }
+
+    /// Who created the queue of a stored name for a namespace.
+    pub fn creator_of(&self, stored: &str) -> Option<CreatedBy> {
+        view::created_by(&self.directory.find(stored)?.labels)
+    }
+
+    /// Refuses a caller that may not change an undeclared queue or topic.
+    pub(crate) fn check_may_change(&self, entry: &QueueEntry) -> Result<(), ServiceError> {
+        if self.may_change(entry) {
+            return Ok(());
+        }
+        let namespace = entry.namespace().unwrap_or_default();
+        let creator = entry.labels.creator().filter(|creator| *creator != namespace);
+        Err(ServiceError::AccessDenied(format!(
+            "to change or delete it, or to set its tag {GRANTS_TAG}, call with mayCreate and {}a key with namespaces: [{namespace}]",
+            creator.map(|identity| format!("as {identity}, or with ")).unwrap_or_default()
+        )))
+    }
+
+    /// The queue of a stored name, if the caller may change it.
+    pub(crate) async fn queue_to_change(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
+        let queue = self.find_stored(name).await?;
+        match &queue.owner {
+            Some(owner) => Err(ServiceError::Declared(name.into(), owner.object.to_string())),
+            None => self.check_may_change(&queue).map(|()| queue),
+        }
+    }
+
+    /// Dead letters stay in their namespace, and go only where the caller could send them.
+    pub(crate) async fn check_dead_letter_target(
+        &self,
+        namespace: Option<&str>,
+        target: &str,
+    ) -> Result<(), ServiceError> {
+        match self.needing(Right::Send).find_stored(target).await {
+            Ok(queue) if queue.namespace() == namespace => Ok(()),
+            Ok(_) => Err(ServiceError::AccessDenied(format!(
+                "dead-letter queue {target} is of another namespace; name one of the queue's own"
+            ))),
+            Err(ServiceError::QueueMissing(name)) => Err(ServiceError::DeadLetterQueueMissing(name)),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Carries out the `Put` of a `creator`. It has a turn of its own, so that concurrent calls do not pass the quota together.
+    pub(crate) async fn create_for_namespace(
+        &self,
+        creator: &str,
+        mut put: CatalogueCommand,
+    ) -> Result<Option<QueueId>, ServiceError> {
+        let (service, creator) = (self.clone(), creator.to_owned());
+        run_to_end(async move {
+            service.core.refresh().await?;
+            let CatalogueCommand::Put { name, labels, .. } = &mut put else {
+                return Err(ServiceError::internal("a creation is no Put"));
+            };
+            *labels = created_by(&creator, labels);
+            let namespace = labels.creator_namespace().unwrap_or_default().to_owned();
+            let stored = service.name_to_create(&namespace, name, Core::any_queue, |name| {
+                service.directory.find(name).is_some()
+            });
+            *name = stored.as_str().into();
+            let turn = service.overseers.creating.lock().await;
+            if service.core.any_queue(&stored).is_none() {
+                service
+                    .core
+                    .quotas
+                    .admit_queue(&namespace, service.core.directory.queues_charged_to(&namespace))?;
+            }
+            let outcome = service.change_and_log(put, |queue| tracing::info!(queue, "queue created")).await;
+            drop(turn);
+            match outcome {
+                Ok(_) => service.core.note_queue_owners().await,
+                Err(ServiceError::QueueExists(_)) if service.directory.find(&stored).is_none() => {
+                    return Err(name_taken(&stored));
+                }
+                Err(_) => {}
+            }
+            outcome
+        })
+        .await?
+    }
+
+    /// The part of [`Service::confine`] that is about a new queue.
+    pub(crate) async fn confine_creation(
+        &self,
+        scope: &Scope,
+        put: CatalogueCommand,
+    ) -> Result<CatalogueCommand, ServiceError> {
+        let name = put.queue().unwrap_or_default();
+        match self.find_stored(name).await {
+            Ok(_) => return Err(ServiceError::QueueExists(name.into())),
+            Err(ServiceError::QueueMissing(_)) => {}
+            Err(error) => return Err(error),
+        }
+        let namespace = match &put {
+            CatalogueCommand::Put { labels, owner: None, .. } if labels.creator() == scope.creator() => {
+                labels.creator_namespace()
+            }
+            _ => None,
+        };
+        let namespace = namespace.ok_or_else(|| scope.refusal(NO_CREATION))?;
+        self.core.check_engine_has_creators().await?;
+        let Some(target) = put.target() else { return Ok(put) };
+        self.check_dead_letter_target(Some(namespace), target).await?;
+        Ok(CatalogueCommand::IfOwned { owners: vec![(target.into(), namespace.into())], command: put.into() })
+    }
+
+    /// Adds the grants to a command that sets or removes their tag on a queue with a creator.
+    pub(crate) fn with_tagged_grants(&self, mut command: CatalogueCommand) -> CatalogueCommand {
+        let CatalogueCommand::Patch { name, labels: changes, .. } = &mut command else { return command };
+        let Some(queue) =
+            self.directory.find(name).filter(|_| changes.iter().any(|(key, _)| is_grants_tag(key)))
+        else {
+            return command;
+        };
+        let Some(namespace) = queue.labels.creator_namespace() else { return command };
+        changes.push(Labels::grants_change(with_grants_of_tag(&queue.labels.with(changes)).grants()));
+        if self.directory.scope().is_some() {
+            return command;
+        }
+        // No scope confines this caller, and the name may pass to a queue on which the tag has no effect.
+        CatalogueCommand::IfOwned { owners: vec![(name.clone(), namespace.into())], command: command.into() }
+    }
+}
+
+impl Core {
+    /// Fails while a member may run a release that would take the new queue or topic for the broker's.
+    pub(crate) async fn check_engine_has_creators(&self) -> Result<(), ServiceError> {
+        if self.replica.catalogue_supports(CREATORS_SINCE).await? {
+            return Ok(());
+        }
+        Err(ServiceError::AccessDenied(format!(
+            "mayCreate needs engine version {CREATORS_SINCE}; finish the upgrade: POST /api/v1/upgrade/finish, or the Broker \
+             annotation cmq.dev/finish-upgrade"
+        )))
+    }
+
+    /// The creator of a queue or topic, if it is on the deny list. Whoever stole its token could have written the grants.
+    pub(crate) fn denied_creator<'a>(&self, entry: &'a QueueEntry) -> Option<&'a str> {
+        entry.labels.creator().filter(|creator| self.denied.has(creator))
+    }
+}
+
+/// The labels of a new queue or topic of `creator`.
+pub(crate) fn created_by(creator: &str, labels: &Labels) -> Labels {
+    with_grants_of_tag(&labels.with_creator(Some(creator)))
+}
+
+/// The labels with the grants that their tag states, if they have a creator. A malformed tag, which protocols refuse, grants nothing.
+pub(crate) fn with_grants_of_tag(labels: &Labels) -> Labels {
+    let Some(namespace) = labels.creator_namespace() else { return labels.clone() };
+    let tag = labels.iter().find(|(key, _)| is_grants_tag(key));
+    let stated = tag.and_then(|(_, text)| Grant::parse_tag(text).ok()).unwrap_or_default();
+    labels.with_grants(grants::encode(&stated, namespace).as_deref())
+}
+
+fn is_grants_tag(label: &str) -> bool {
+    label.strip_prefix("tag:") == Some(GRANTS_TAG)
+}
+
+pub(crate) fn name_taken(name: &str) -> ServiceError {
+    ServiceError::AccessDenied(format!(
+        "the name {name} is taken, and the caller has no right there; choose another name, or ask its owner for a grant"
+    ))
+}
