@@ -88,7 +88,7 @@ impl Service {
             let namespace = labels.creator_namespace().unwrap_or_default().to_owned();
             let stored = service.name_to_create(&namespace, name, Core::any_queue, |name| {
                 service.directory.find(name).is_some()
-            });
+            })?;
             *name = stored.as_str().into();
             let turn = service.overseers.creating.lock().await;
             if service.core.any_queue(&stored).is_none() {
@@ -168,7 +168,11 @@ impl Core {
 
     /// The creator of a queue or topic, if it is on the deny list. Whoever stole its token could have written the grants.
     pub(crate) fn denied_creator<'a>(&self, entry: &'a QueueEntry) -> Option<&'a str> {
-        entry.labels.creator().filter(|creator| self.denied.has(creator))
+        let is_denied = |creator: &&str| match creator.contains('/') {
+            true => self.denied.has(creator),
+            false => self.denied.has_namespace(creator),
+        };
+        entry.labels.creator().filter(|_| !self.denied.is_empty()).filter(is_denied)
     }
 }
 

@@ -13,6 +13,7 @@ use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
 use crate::topics::SubscriptionSettings;
+use crate::types::ServiceError;
 use crate::{Core, Scope, Service};
 
 /// The stored name of what an object of `namespace` declares as `name`. What the namespace has, or `adopts`, keeps its name.
@@ -130,18 +131,30 @@ impl Service {
     }
 
     /// The stored name of what a caller of `namespace` creates as `name`. `sees` tells whether the caller has a right on a stored name.
+    ///
+    /// # Errors
+    /// It has the form of another team's name, so the namespace's calls to that team would end up in it.
     pub(crate) fn name_to_create(
         &self,
         namespace: &str,
         name: &str,
         find: Find,
         sees: impl Fn(&str) -> bool,
-    ) -> String {
+    ) -> Result<String, ServiceError> {
         let meant = self.resolve(name, find);
         let is_taken = find(&self.core, &meant).is_some_and(|entry| {
             self.naming() == Naming::Shared || entry.tenant() == Some(namespace) || sees(&meant)
         });
-        if is_taken { meant.into() } else { self.naming().new_name(namespace, name) }
+        if is_taken {
+            return Ok(meant.into());
+        }
+        let short = split(name).filter(|(prefix, _)| *prefix == namespace).map_or(name, |(_, short)| short);
+        match split(short).filter(|(prefix, _)| self.directory.holdings().has_tenant(prefix)) {
+            Some((other, _)) => Err(ServiceError::AccessDenied(format!(
+                "the name {short} is that of namespace {other}; ask that team for a grant, or choose another name"
+            ))),
+            None => Ok(self.naming().new_name(namespace, name)),
+        }
     }
 
     /// The namespace whose short names the caller uses.

@@ -200,13 +200,17 @@ impl Declaration {
         let own = by_name.get(&*stored).filter(|old| old.tenant() == Some(&*item.namespace));
         let created = own.filter(|old| old.labels.creator().is_some());
         let is_own = own.is_some() && self.naming == Naming::PerNamespace || created.is_some();
-        let kept_seconds = created.filter(|_| !item.adopt).map_or(0, |old| old.attributes.retention_seconds);
-        if queue.attributes().retention_seconds < kept_seconds {
-            let message = format!(
-                "a program has created queue {stored}, and a shorter retention could drop its messages"
-            );
-            let allowed = format!("retentionSeconds: {kept_seconds} or more, until the queue is adopted");
-            return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
+        if let Some(old) = created.filter(|_| !item.adopt).map(|old| &old.attributes) {
+            let (retention, rewind, new) = (old.retention_seconds, old.rewind_seconds, queue.attributes());
+            if new.retention_seconds < retention || new.rewind_seconds < rewind {
+                let message = format!(
+                    "a program has created queue {stored}, and shorter times could drop its messages"
+                );
+                let allowed = format!(
+                    "at least retentionSeconds: {retention} and rewindSeconds: {rewind}, until the queue is adopted"
+                );
+                return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
+            }
         }
         queue.set_wire_name(stored);
         let existing = has.map(|entry| Existing { name: entry.name.clone(), kind: entry.attributes.kind });

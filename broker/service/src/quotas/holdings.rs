@@ -105,6 +105,11 @@ impl Holdings {
         }
     }
 
+    /// Whether a namespace has anything in the catalogue.
+    pub(crate) fn has_tenant(&self, namespace: &str) -> bool {
+        self.lock().by_tenant.contains_key(namespace)
+    }
+
     /// # Errors
     /// A resource that `is_limited` would grow beyond the tenant's share, which comes with it.
     pub(super) fn reserve(

@@ -123,6 +123,7 @@ impl<'a> Declaration<'a> {
     ) -> Result<Arc<Topic>, Problem> {
         let wanted = &item.base;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
+        old.as_deref().map_or(Ok(()), |old| self.check_keeps_subscribers(old, wanted))?;
         let mut labels =
             old.as_ref().map(|old| old.labels.clone()).unwrap_or_default().with_trace(item.trace);
         labels = labels.with_creator(None);

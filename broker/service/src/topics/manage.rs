@@ -104,7 +104,7 @@ impl Service {
         let mut stored = name.to_owned();
         if let Some(namespace) = labels.creator_namespace() {
             self.core.check_engine_has_creators().await?;
-            stored = self.name_to_create(namespace, name, Core::any_topic, |_| false);
+            stored = self.name_to_create(namespace, name, Core::any_topic, |_| false)?;
         }
         match self.core.put_topic(&stored, None, Draft { settings, labels, owner: None }).await? {
             Commit::Done => self.known_topic(name).inspect(|new| {

@@ -149,12 +149,16 @@ async fn of_two_teams_that_race_for_a_shared_name_one_gets_nothing() {
 async fn no_name_leads_a_creator_into_another_namespace() {
     let site = Site::per_namespace().await;
     site.create("prodmaker", "jobs", "").await.unwrap();
-    for name in ["jobs", "prod__jobs", "prod__next"] {
+    for name in ["prod__jobs", "prod__next", "staging__prod__next"] {
+        assert_refused(site.create("stagingmaker", name, "").await, "is that of namespace prod");
+        assert_refused(site.sns("stagingmaker", "CreateTopic", name, "").await, "is that of namespace prod");
+    }
+    for name in ["jobs", "orders__dead"] {
         site.create("stagingmaker", name, "").await.unwrap();
         site.send("stagingmaker", name, "m").await.unwrap();
     }
     let names = Vec::from_iter(site.service.queues().iter().map(|queue| queue.name.to_string()));
-    assert_eq!(names, ["prod__jobs", "staging__jobs", "staging__prod__jobs", "staging__prod__next"]);
+    assert_eq!(names, ["prod__jobs", "staging__jobs", "staging__orders__dead"]);
     assert_eq!(site.service.describe_queue("prod__jobs").await.unwrap().counts.active, 0);
 }
 
@@ -271,7 +275,9 @@ async fn only_its_namespace_adopts_it_and_without_a_loss() {
     let site = Site::start().await;
     site.create("tofu", "jobs", "app:send").await.unwrap();
     site.set("tofu", "jobs", json!({"MessageRetentionPeriod": "1209600"})).await.unwrap();
-    site.sns("tofu", "CreateTopic", "events", "").await.unwrap();
+    site.with_tag("tofu", "CreateTopic", "events", "staging/app:manage").await.unwrap();
+    site.create("stagingmaker", "copies", "app:send").await.unwrap();
+    site.subscribe("staging", "events", "copies").await.unwrap();
     let foreign = json!({"queues": [{"namespace": "staging", "name": "jobs", "adopt": true, "spec": {}}]});
     assert_eq!(site.post("declare", foreign).await["problems"][0]["code"], "name_taken");
     assert_eq!(
@@ -281,7 +287,12 @@ async fn only_its_namespace_adopts_it_and_without_a_loss() {
     assert!(site.queue("prod", "jobs", json!({})).await.to_string().contains("retentionSeconds: 1209600"));
     let adopted = site.queue("prod", "jobs", json!({"retentionSeconds": 1_209_600})).await;
     assert_eq!(adopted["changed"][0]["change"], "adopted");
-    site.topic("prod", "events", json!({})).await;
+    assert!(
+        site.topic("prod", "events", json!({})).await.to_string().contains("list staging in subscribers")
+    );
+    site.topic("prod", "events", json!({"subscribers": ["staging"]})).await;
+    site.sns("prodkey", "Publish", "events", "Message=m").await.unwrap();
+    assert!(site.next_body("copies").await.contains("Notification"));
     assert_refused(site.sns("tofu", "Publish", "events", "Message=m").await, "NotFound");
     for _ in ["declared", "retained"] {
         for key in ["tofu", "prod"] {

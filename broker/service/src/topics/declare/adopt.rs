@@ -1,16 +1,44 @@
-//! An object adopts the subscription that a client made for its topic and target, or each message would arrive twice.
+//! Objects adopt what clients have made. A subscription of the same topic and target must be adopted, or each message would arrive twice.
 
 use std::sync::Arc;
 
-use cmq_admin::topics::DeclaredSubscription;
+use cmq_admin::access::{Grant, Right};
+use cmq_admin::topics::{DeclaredSubscription, DeclaredTopic};
 use cmq_engine::catalogue::{ObjectRef, QueueEntry, Realm};
 use serde_json::Value;
 
 use super::{Declaration, spec};
 use crate::AccountId;
-use crate::topics::{MessageFilter, Subscription, SubscriptionSettings, Topic};
+use crate::topics::{MessageFilter, Subscription, SubscriptionSettings, Topic, TopicError};
 
 impl Declaration<'_> {
+    /// Refuses to adopt a program's topic with grants that would silently cut off another team's subscription.
+    pub(super) fn check_keeps_subscribers(
+        &self,
+        old: &Topic,
+        wanted: &DeclaredTopic,
+    ) -> Result<(), TopicError> {
+        let (Some(own), core) = (old.labels.creator_namespace(), &self.service.core) else { return Ok(()) };
+        let is_admitted = |team: &str| {
+            let admits = |grant: &Grant| {
+                grant.admits_subscriptions_of(team)
+                    || grant.namespace.as_deref() == Some(team) && grant.rights.contains(&Right::Manage)
+            };
+            team == own
+                || wanted.subscribers.iter().any(|listed| listed == team)
+                || wanted.grants.iter().any(admits)
+        };
+        let subscriptions = core.index().subscriptions_of(old);
+        let active = subscriptions.iter().filter(|subscription| !core.is_revoked(old, subscription));
+        match active.filter_map(|subscription| subscription.tenant()).find(|team| !is_admitted(team)) {
+            Some(team) => Err(TopicError::Invalid(format!(
+                "namespace {team} subscribes to topic {}, which a program has created; to adopt it, list {team} in subscribers",
+                old.name
+            ))),
+            None => Ok(()),
+        }
+    }
+
     /// The subscription that an object without one takes over.
     pub(super) fn subscription_to_adopt(&self, wanted: &DeclaredSubscription) -> Option<Arc<Subscription>> {
         let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
