@@ -1,4 +1,5 @@
 # Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS, SNS, CMQ and Tencent Cloud API 3.0.
+# The three have production's shape, and the SDKs call them with a team's key or a token.
 
 : "${TOFU_PREFIX:=target/clients/opentofu}"
 SDKS=e2e/clients/sqs
@@ -6,7 +7,12 @@ SNS_SDKS=e2e/clients/sns
 API3_SDKS=e2e/clients/api3
 SDKS_BUILT=target/clients
 # Where e2e/clients/haproxy.cfg listens.
-BALANCER=http://127.0.0.1:9624
+BALANCER=127.0.0.1:9624
+PEERS="--peers 127.0.0.1:9325,127.0.0.1:9425,127.0.0.1:9525"
+PRODUCTION="$SCRATCH/production"
+# As in e2e/clients/production.py.
+TEAM_ID=AKIDshop
+TEAM_SECRET=not-a-secret
 
 # Installs and compiles the SDKs and their tests. Quick when that is done; waits for another call that is still at work.
 build_clients() (
@@ -23,6 +29,7 @@ build_clients() (
     cargo build --locked --quiet --manifest-path "$SDKS/rust/Cargo.toml" --target-dir "$SDKS_BUILT/cargo"
     ! command -v go >/dev/null || go -C "$SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go" .
     ! command -v go >/dev/null || go -C "$SNS_SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go-sns" .
+    ! command -v go >/dev/null || go -C e2e/clients/dapr build -buildvcs=false -o "$PWD/$SDKS_BUILT/dapr" .
     install_node "$SDKS/node" "$SDKS_BUILT/node"
     install_node "$SNS_SDKS/node" "$SDKS_BUILT/node-sns"
     build_api3_clients
@@ -61,36 +68,63 @@ install_node() (
 )
 
 step_clients() {
-    local keys="$SCRATCH/sdk-keys.yaml" id=AKIDexample secret=not-a-secret shape slots pid tofu=()
+    local keys="$SCRATCH/sdk-keys.yaml" id=AKIDexample secret=not-a-secret shape pid tofu=()
+    local python="$SDKS_BUILT/python/bin/python" PATH="$PATH:/usr/sbin"
     local boto3=("$SDKS_BUILT"/python{,-query}"/bin/python $SDKS/boto3_test.py $CLIENT") others=("$SDKS_BUILT/cargo/debug/sqs-test $CLIENT")
-    local cmq="$SDKS_BUILT/python/bin/python e2e/clients/python/smoke.py $CLIENT --secret-id $id --secret-key $secret"
-    local PATH="$PATH:/usr/sbin"
+    local cmq="$python e2e/clients/python/smoke.py $CLIENT"
+    local -x BROKER_PROGRAM=$BROKER_PROGRAM TOFU_PREFIX=$TOFU_PREFIX
     need_broker
     build_clients
+    need_balancer
     command -v npm >/dev/null && others+=("node $SDKS_BUILT/node/sqs_test.mjs $CLIENT") || leave_out "the SDK for JavaScript, for there is no npm"
-    command -v go >/dev/null && others+=("$SDKS_BUILT/go $CLIENT") || leave_out "the SDK for Go, for there is no go"
-    command -v haproxy >/dev/null || (install_packages haproxy) || leave_out "calls to three brokers by turns, for there is no haproxy"
+    command -v go >/dev/null && others+=("$SDKS_BUILT/go $CLIENT") || leave_out "the SDK for Go and Dapr, for there is no go"
     printf -- '- id: %s\n  secret: %s\n' "$id" "$secret" >"$keys"
     if [[ -x $TOFU_PREFIX/bin/tofu ]] || command -v micromamba >/dev/null; then
         [[ -x $TOFU_PREFIX/bin/tofu ]] ||
             micromamba create --yes --quiet --prefix "$(realpath -m "$TOFU_PREFIX")" --channel conda-forge opentofu=1.11 terraform-provider-aws=6.46
-        for slots in 972 "973 974 975"; do
-            run_opentofu "$keys" "$id" "$secret" "$slots" &>"$SCRATCH/opentofu-${slots%% *}.log" &
-            tofu+=("$!")
-        done
+        # OpenTofu mostly waits, so it runs beside the SDKs, against brokers of its own.
+        run_opentofu "$keys" "$id" "$secret" &>"$SCRATCH/opentofu-plain.log" &
+        tofu+=("$!")
+        "$python" e2e/clients/opentofu/team_test.py &>"$SCRATCH/opentofu-team.log" &
+        tofu+=("$!")
     else
         leave_out "OpenTofu, for there is no micromamba"
     fi
-    for shape in "--shards 1" "--shards 3" "--shards 3 --peers 127.0.0.1:9325,127.0.0.1:9425,127.0.0.1:9525"; do
-        run_clients "$shape --access-keys $keys" "${boto3[@]/%/ --key $id --secret $secret}" "${others[@]/%/ $id $secret}" "$cmq"
-        run_topic_clients "$shape --access-keys $keys" "$id" "$secret"
+    for shape in "--shards 1" "--shards 3"; do
+        run_clients "$shape --access-keys $keys" "${boto3[@]/%/ --key $id --secret $secret}" "${others[@]/%/ $id $secret}" \
+            "$cmq --secret-id $id --secret-key $secret"
+        run_topic_clients "$shape --access-keys $keys" "$id" "$secret" ""
+    done
+    shape=$(production_shape "$python")
+    run_clients "$shape" "${boto3[0]} --token" "${boto3[1]} --key $TEAM_ID --secret $TEAM_SECRET" \
+        "${boto3[0]} --key $TEAM_ID --secret $TEAM_SECRET signatures." "${others[@]/%/ $TEAM_ID $TEAM_SECRET}" \
+        "$cmq --secret-id $TEAM_ID --secret-key $TEAM_SECRET"
+    # Only a plain key may subscribe an HTTP endpoint or a missing queue, and these need a test on three brokers too.
+    cat "$keys" >>"$PRODUCTION/keys.yaml"
+    run_topic_clients "$shape" "$TEAM_ID" "$TEAM_SECRET" --team \
+        "$python $SNS_SDKS/boto3_test.py $CLIENT --token --team" "$python $SNS_SDKS/boto3_test.py $CLIENT $id $secret" \
+        "$python e2e/clients/python/topics.py $CLIENT --secret-id $id --secret-key $secret"
+    for shape in "--shards 1" "--shards 3" "--shards 3 $PEERS"; do
         # Other checks of boto3 go beyond these limits.
         run_clients "$shape --purge-wait 60 --recreate-wait 60 --queue-rate 10" "${boto3[@]/%/ queues.purged}" "${others[@]/%/ --limits}"
     done
+    ! command -v go >/dev/null || "$python" e2e/clients/dapr/dapr_test.py "$SDKS_BUILT/dapr"
     run_api3_clients
     for pid in "${tofu[@]}"; do
         wait "$pid" || fail "OpenTofu: $(tail -n 80 "$SCRATCH"/opentofu-*.log)"
     done
+}
+
+need_balancer() {
+    command -v haproxy >/dev/null || (install_packages haproxy) || leave_out "calls to three brokers by turns, for there is no haproxy"
+}
+
+# production_shape PYTHON: writes the files of e2e/clients/production.py to $PRODUCTION, and prints the flags for `run_clients`.
+production_shape() {
+    local flags
+    mkdir -p "$PRODUCTION" && flags=$("$1" e2e/clients/production.py "$PRODUCTION") || return
+    cat "$PRODUCTION"/tls.{crt,key} >"$PRODUCTION/balancer.pem"
+    echo "$flags $PEERS"
 }
 
 # The test starts brokers of its own.
@@ -100,41 +134,48 @@ run_api3_clients() {
     for tool in "${!commands[@]}"; do
         if command -v "$tool" >/dev/null; then clients+=("${commands[$tool]}"); else leave_out "a Tencent Cloud SDK that needs $tool"; fi
     done
-    BROKER_PROGRAM=$BROKER_PROGRAM timeout 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" "${clients[@]}"
+    timeout 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" "${clients[@]}"
 }
 
-# run_topic_clients FLAGS ID SECRET: topics by SNS and CMQ, with signed pushes to endpoints on loopback.
+# run_topic_clients FLAGS ID SECRET TEAM [COMMAND...]: topics by SNS and CMQ. TEAM is `--team` for a team's key, and otherwise empty.
 run_topic_clients() {
-    local python="$SDKS_BUILT/python/bin/python" key="$SCRATCH/sns.key" certificate="$SCRATCH/sns.crt"
-    local sns=("$python $SNS_SDKS"/{boto3,kombu,opentelemetry}_test.py)
-    local -x AWS_EC2_METADATA_DISABLED=true
+    local python="$SDKS_BUILT/python/bin/python" signing
+    local sns=("$python $SNS_SDKS"/{kombu,opentelemetry}_test.py)
     ! command -v npm >/dev/null || sns+=("node $SDKS_BUILT/node-sns/sns_test.mjs")
     ! command -v go >/dev/null || sns+=("$SDKS_BUILT/go-sns")
-    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=sns -keyout "$key" -out "$certificate" 2>/dev/null || fail "openssl made no RSA key"
-    run_clients "$1 --push-loopback-only --sns-signing-key $key --sns-signing-cert $certificate" "${sns[@]/%/ $CLIENT $2 $3}" \
-        "$python e2e/clients/python/topics.py $CLIENT --secret-id $2 --secret-key $3"
+    signing=$(sns_signing)
+    run_clients "$1 $signing" "${sns[@]/%/ $CLIENT $2 $3}" "$python $SNS_SDKS/boto3_test.py $CLIENT $2 $3${4:+ $4}" \
+        "$python e2e/clients/python/topics.py $CLIENT --secret-id $2 --secret-key $3${4:+ $4}" "${@:5}"
 }
 
-# run_opentofu KEY_FILE ID SECRET SLOTS: OpenTofu mostly waits, so it runs beside the SDKs, against brokers of its own.
-# There is one for each word of SLOTS, which is its port numbers without the last digit.
+# Makes a key that signs SNS messages, and prints its flags.
+sns_signing() {
+    local key="$SCRATCH/sns.key" certificate="$SCRATCH/sns.crt"
+    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=sns -keyout "$key" -out "$certificate" 2>/dev/null || fail "openssl made no RSA key"
+    echo "--sns-signing-key $key --sns-signing-cert $certificate"
+}
+
+# run_opentofu KEY_FILE ID SECRET: against one broker, with a plain key.
 run_opentofu() (
-    url="http://127.0.0.1:${4%% *}4" brokers=() cluster=()
-    [[ $4 != *" "* ]] || cluster=(--peers "127.0.0.1:${4// /5,127.0.0.1:}5")
-    trap 'kill "${brokers[@]}"' EXIT
-    for slot in $4; do
-        "$BROKER_PROGRAM" --data-dir "$SCRATCH/opentofu-$slot" --access-keys "$1" --account-id 111122223333 --shards 3 --push-loopback-only \
-            --client-addr "127.0.0.1:${slot}4" --peer-addr "127.0.0.1:${slot}5" --admin-addr "127.0.0.1:${slot}6" "${cluster[@]}" &
-        brokers+=("$!")
-    done
+    url=http://127.0.0.1:9724
+    "$BROKER_PROGRAM" --data-dir "$SCRATCH/opentofu" --access-keys "$1" --account-id 111122223333 --shards 3 --push-loopback-only \
+        --client-addr 127.0.0.1:9724 --admin-addr 127.0.0.1:9726 &
+    broker=$!
+    trap 'kill "$broker"' EXIT
     curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "$url/health"
-    TOFU_PREFIX=$TOFU_PREFIX timeout 900 e2e/clients/opentofu/run "$url" "$2" "$3"
+    timeout 900 e2e/clients/opentofu/run "$url" "$2" "$3"
 )
 
 # run_clients FLAGS COMMAND...: runs the commands side by side against a new broker with these flags, or against three with --peers.
-# Then the balancer takes the place of $CLIENT in the commands.
+# Then the balancer takes the place of $CLIENT in the commands. In production's shape, they get the variables of a binding.
 run_clients() {
-    local flags=$1 data port peers=() commands=("${@:2}") balanced=()
+    local flags="$1 --push-loopback-only" url=$CLIENT data port server peers=() commands=("${@:2}") balanced=()
     local -x CMQ_LOG=warn
+    if [[ $flags == *--client-tls* ]]; then
+        url=${url/http:/https:}
+        local -x TLS_DIR=$PRODUCTION {AWS_CA_BUNDLE,CURL_CA_BUNDLE,NODE_EXTRA_CA_CERTS,SSL_CERT_FILE}="$PRODUCTION/ca.crt"
+        local -x AWS_WEB_IDENTITY_TOKEN_FILE="$PRODUCTION/token" AWS_ROLE_ARN=arn:aws:iam::000000000000:role/cmq
+    fi
     echo "--- $flags"
     data="$(mktemp -d -p "$SCRATCH")"
     [[ $flags != *--peers* ]] || for port in 94 95; do
@@ -148,15 +189,17 @@ run_clients() {
         haproxy -db -f e2e/clients/haproxy.cfg &
         peers+=("$!")
         TAKE_DOWN=(kill -9 "${peers[@]}")
-        commands=("${commands[@]/"$CLIENT"/$BALANCER}")
+        url="${url%%:*}://$BALANCER"
         balanced=(9326 9426 9526)
-        for port in "${balanced[@]}" 9624; do
-            curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "http://127.0.0.1:$port/readyz" ||
-                fail "port $port is not ready after $READY_WITHIN_S s"
+        for server in "${balanced[@]/#/http://127.0.0.1:}" "$url"; do
+            curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "$server/readyz" ||
+                fail "$server is not ready after $READY_WITHIN_S s"
         done
     fi
+    # An SDK that exchanges a token makes a client of its own for that.
+    local -x AWS_ENDPOINT_URL=$url AWS_ENDPOINT_URL_STS=$url AWS_DEFAULT_REGION=us-east-1
     # Only a command that fails shows what it has printed.
-    printf '%s\n' "${commands[@]}" | xargs -P 0 -I {} bash -c \
+    printf '%s\n' "${commands[@]/"$CLIENT"/$url}" | xargs -P 0 -I {} bash -c \
         'said=$(timeout 120 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
     for port in "${balanced[@]}"; do
         curl -fsS "http://127.0.0.1:$port/metrics" | awk -v port="$port" '/^cmq_api_requests_total.*code="0"/ { calls += $2 }

@@ -13,6 +13,20 @@ step_kills() {
     target/debug/kill-loop --broker "$BROKER_PROGRAM" "${power[@]}" --kills 3 --acks 300
 }
 
+# A sample of `clients`.
+step_production() {
+    local python=.venv/bin/python PATH="$PATH:/usr/sbin" shape
+    need_broker
+    need_balancer
+    need_venv
+    .venv/bin/pip install --quiet --requirement e2e/clients/python/requirements.txt "$(grep ^cryptography= "$SNS_SDKS/requirements.txt")"
+    shape=$(production_shape "$python")
+    run_clients "$shape $(sns_signing)" \
+        "$python $SDKS/boto3_test.py $CLIENT --token queues. dead_letters. move_tasks. tags_and_permissions." \
+        "$python $SNS_SDKS/boto3_test.py $CLIENT --token --team" \
+        "$python e2e/clients/python/topics.py $CLIENT --secret-id $TEAM_ID --secret-key $TEAM_SECRET --team"
+}
+
 # A sample of `simulations`.
 step_seeds() {
     build_tests

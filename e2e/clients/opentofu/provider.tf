@@ -5,14 +5,10 @@ terraform {
 }
 
 variable "endpoint" { type = string }
-variable "key_id" { type = string }
-variable "secret" { type = string }
 
 # Without skip_credentials_validation and skip_requesting_account_id: the provider asks the broker's STS.
 provider "aws" {
   region                  = "eu-west-1"
-  access_key              = var.key_id
-  secret_key              = var.secret
   skip_metadata_api_check = true
 
   endpoints {

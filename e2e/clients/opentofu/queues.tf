@@ -22,7 +22,7 @@ resource "aws_sqs_queue" "jobs" {
   visibility_timeout_seconds = 120
   receive_wait_time_seconds  = 20
   sqs_managed_sse_enabled    = true
-  tags                       = { team = "shop", empty = "" }
+  tags                       = { team = "shop", empty = "", "cmq.dev/grants" = "web:send worker:receive" }
 }
 
 resource "aws_sqs_queue_redrive_policy" "jobs" {

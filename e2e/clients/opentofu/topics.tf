@@ -2,7 +2,7 @@ resource "aws_sns_topic" "events" {
   name              = "events"
   display_name      = "Events"
   signature_version = 2
-  tags              = { team = "shop" }
+  tags              = { team = "shop", "cmq.dev/grants" = "web:send" }
 
   delivery_policy = jsonencode({
     http = {
@@ -23,6 +23,7 @@ resource "aws_sqs_queue" "subscriber" {
   for_each   = toset(["billing", "billing-dead", "ledger.fifo"])
   name       = each.key
   fifo_queue = endswith(each.key, ".fifo")
+  tags       = { "cmq.dev/grants" = "worker:receive finance/*:view" }
 }
 
 resource "aws_sns_topic_subscription" "billing" {
@@ -40,6 +41,7 @@ resource "aws_sns_topic" "payments" {
   fifo_topic                  = true
   fifo_throughput_scope       = "MessageGroup"
   content_based_deduplication = true
+  tags                        = { "cmq.dev/grants" = "web:send" }
 }
 
 resource "aws_sns_topic_subscription" "ledger" {

@@ -58,6 +58,7 @@ def read_flags():
     parser.add_argument("endpoint", help="http://HOST:PORT of the client port")
     parser.add_argument("--secret-id", default="", help="id of an access key that the broker knows")
     parser.add_argument("--secret-key", default="", help="its secret")
+    parser.add_argument("--team", action="store_true", help="leave out what needs a plain key")
     return parser.parse_args()
 
 

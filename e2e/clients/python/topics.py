@@ -21,8 +21,10 @@ NO_MATCH = 6030
 
 def main():
     flags = read_flags()
+    # A team may subscribe only queues.
+    actions = [management, tags, routing_keys] + ([] if flags.team else [push])
     for method in ("POST", "GET"):
-        for action in (management, tags, routing_keys, push):
+        for action in actions:
             check(f"{method}: {action.__name__}", action, connect(flags, method))
 
 

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Uses SNS through unmodified boto3. Usage: boto3_test.py URL KEY SECRET [TEST...]"""
+"""Uses SNS through unmodified boto3. Usage: boto3_test.py URL (KEY SECRET | --token) [--team] [TEST...]
+
+--token calls with the token of AWS_WEB_IDENTITY_TOKEN_FILE. --team leaves out what needs a plain key.
+"""
 
 import base64
 import json
@@ -20,7 +23,8 @@ from cryptography.hazmat.primitives.hashes import SHA256
 sys.path.append(str(Path(__file__).resolve().parents[1] / "python"))
 from endpoint import Endpoint
 
-URL, KEY, SECRET, *TESTS = sys.argv[1:]
+URL, *WORDS = (word for word in sys.argv[1:] if word not in ("--token", "--team"))
+KEY, SECRET, *TESTS = [None, None, *WORDS] if "--token" in sys.argv else WORDS
 SIGNED_MEMBERS = ("Message", "MessageId", "Subject", "SubscribeURL", "Timestamp", "Token", "TopicArn", "Type")
 ATTRIBUTES = {
     "size": {"DataType": "Number", "StringValue": "7"},
@@ -35,6 +39,7 @@ def connect(service, secret=SECRET):
 
 
 sns, sqs = connect("sns"), connect("sqs")
+needs_plain_key = unittest.skipIf("--team" in sys.argv, "a team may subscribe only queues to which it may send")
 
 
 def fetch(link):
@@ -147,8 +152,9 @@ class Management(Case):
         self.assertRaises(sns.exceptions.NotFoundException, sns.get_subscription_attributes, SubscriptionArn=arn)
 
     def test_signatures_of_requests(self):
-        with self.refused("SignatureDoesNotMatch"):
-            connect("sns", "wrong").list_topics()
+        if KEY:
+            with self.refused("SignatureDoesNotMatch"):
+                connect("sns", "wrong").list_topics()
         self.assertIn(self.topic.encode(), fetch(sns.generate_presigned_url("list_topics", HttpMethod="GET")))
 
 
@@ -186,6 +192,7 @@ class Queues(Case):
         self.assertTrue(int(a["SequenceNumber"]) < int(b["SequenceNumber"]) < int(c["SequenceNumber"]))
         self.assertEqual([queue.bodies(3) for queue in queues], [list("abc")] * 2)
 
+    @needs_plain_key
     def test_dead_letter_of_a_missing_queue(self):
         dead = Queue(self)
         self.subscribe(f"{dead.arn}-missing", RedrivePolicy=json.dumps({"deadLetterTargetArn": dead.arn}))
@@ -193,6 +200,7 @@ class Queues(Case):
         self.assertEqual(json.loads(dead.next()["Body"])["Message"], "m")
 
 
+@needs_plain_key
 class Endpoints(Case):
     def test_confirmation_and_signatures(self):
         endpoint = Endpoint()

@@ -17,7 +17,8 @@ def main(url, key, secret):
     os.environ.update(AWS_ENDPOINT_URL=url, AWS_DEFAULT_REGION=REGION, AWS_EC2_METADATA_DISABLED="true")
     exchange = Exchange(f"kombu-{uuid.uuid4()}", type="fanout")
     queues = [Queue(f"{exchange.name}-{worker}", exchange) for worker in range(2)]
-    options = {"region": REGION, "is_secure": False, "supports_fanout": True, "wait_time_seconds": 1}
+    is_secure = url.startswith("https:")
+    options = {"region": REGION, "is_secure": is_secure, "supports_fanout": True, "wait_time_seconds": 1}
     received = []
 
     def on_message(body, message):

@@ -7,8 +7,8 @@
 
 Makes queues of its own and deletes them. Exits with 0 when every answer is the documented one. It goes on after a
 failed check. The version of boto3 decides about the protocol: requirements.txt has one that speaks JSON,
-requirements-query.txt one that speaks Query. With a key, calls signed wrongly must be refused; without one, the broker
-must check no signatures.
+requirements-query.txt one that speaks Query. With a key, calls signed wrongly must be refused; without a key or a token,
+the broker must check no signatures.
 """
 
 import argparse
@@ -53,6 +53,7 @@ def read_flags():
     parser.add_argument("--region", default="us-east-1", help="the region in the broker's ARNs")
     parser.add_argument("--key", default="", help="id of an access key that the broker knows")
     parser.add_argument("--secret", default="", help="its secret")
+    parser.add_argument("--token", action="store_true", help="call with the token of AWS_WEB_IDENTITY_TOKEN_FILE")
     # Words may come before and after the options.
     return parser.parse_intermixed_args()
 
@@ -60,6 +61,8 @@ def read_flags():
 def connect(flags, endpoint=None, **other_key):
     # The SDK has to sign. Without access keys the broker takes any signature.
     key = {"aws_access_key_id": flags.key or "any", "aws_secret_access_key": flags.secret or "any"} | other_key
+    if flags.token:
+        key = {}
     # A repeated call would hide an answer that should not have been.
     config = Config(retries={"total_max_attempts": 1}, read_timeout=40, max_pool_connections=4 * AT_ONCE)
     endpoint = endpoint or flags.endpoint

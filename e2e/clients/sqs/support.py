@@ -58,6 +58,7 @@ class Sqs:
     def __init__(self, client, flags, connect):
         self.client = client
         self.region = flags.region
+        self.has_token = flags.token
         self.key = {"aws_access_key_id": flags.key, "aws_secret_access_key": flags.secret}
         # Makes another client, with another endpoint or key if it is given one.
         self.connect = functools.partial(connect, flags)

@@ -74,6 +74,8 @@ def refused_ones(sqs):
     plain = sqs.queue()
     _, dead = sqs.with_dead_letters(1)
     text = "Source queue must be configured as a Dead Letter Queue."
+    if sqs.has_token:
+        text += " If it is one, the caller needs a grant on a queue that uses it."
     refused(BAD_VALUE, sqs.start_message_move_task, text, SourceArn=plain.arn)
     missing = plain.arn + "-missing"
     for call, member, arguments in (

@@ -14,6 +14,8 @@ use aws_sdk_sqs::config::retry::RetryConfig;
 use aws_sdk_sqs::config::{BehaviorVersion, Builder, Credentials, Region};
 use aws_sdk_sqs::types::SendMessageBatchRequestEntry;
 use aws_sdk_sqs::{Client, Config, Error};
+use aws_smithy_http_client::tls::Provider;
+use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 
 type Result<T = (), E = Box<dyn std::error::Error>> = std::result::Result<T, E>;
 
@@ -51,12 +53,13 @@ async fn main() -> Result {
 }
 
 fn unsigned(endpoint: &str) -> Builder {
+    let tls = Provider::Rustls(CryptoMode::Ring);
     Config::builder()
         .behavior_version(BehaviorVersion::latest())
         .endpoint_url(endpoint)
         .region(Region::new("us-east-1"))
         .retry_config(RetryConfig::disabled())
-        .http_client(aws_smithy_http_client::Builder::new().build_http())
+        .http_client(aws_smithy_http_client::Builder::new().tls_provider(tls).build_https())
 }
 
 fn signed(endpoint: &str, id: &str, secret: &str) -> Builder {
