@@ -1,12 +1,13 @@
 //! Runs the read index rounds of all groups, and completes the requests that have passed the read barrier.
 
 use cmq_engine::attributes::QueueId;
+use cmq_engine::catalogue::Catalogue;
 use cmq_engine::outcome::Refusal;
 use cmq_engine::shard::Shard;
 
 use super::Driver;
 use crate::group::Group;
-use crate::requests::barrier::{Confirmed, Read, Refresh};
+use crate::requests::barrier::{AfterShards, Confirmed, Read, Refresh};
 use crate::{Reply, Token};
 
 impl<T: Token> Driver<T> {
@@ -27,7 +28,20 @@ impl<T: Token> Driver<T> {
         }
         while let Some(read) = self.shared.barrier.take_read(confirmed) {
             match read {
-                Read::Count(token, queue) => self.count(token, queue),
+                Read::Count(token, queue) => {
+                    let (revision, now_ms) =
+                        (self.catalogue().map_or(0, Catalogue::revision), self.shared.now_ms());
+                    if self.revision_of_shards() < revision {
+                        self.shared.barrier.await_revision(
+                            revision,
+                            token,
+                            AfterShards::Count(queue),
+                            now_ms,
+                        );
+                    } else {
+                        self.count(token, queue);
+                    }
+                }
                 Read::Empty(waiter) => {
                     // A shard that nobody leads just now is not empty for that: the receive waits for its next leader.
                     let queue = waiter.queue;
@@ -73,11 +87,22 @@ impl<T: Token> Driver<T> {
         if !self.shared.barrier.awaits_revision() {
             return;
         }
-        let reached = self.shard_machines().map(Shard::revision).min().unwrap_or(u64::MAX);
-        let now_ms = self.shared.now_ms();
-        while let Some((token, reply)) = self.shared.barrier.take_change(reached, now_ms) {
-            self.shared.reply(token, reply);
+        let (reached, now_ms) = (self.revision_of_shards(), self.shared.now_ms());
+        while let Some((token, response, is_reached)) = self.shared.barrier.take_change(reached, now_ms) {
+            match response {
+                AfterShards::Change(queue) if is_reached => {
+                    self.shared.reply(token, Reply::Catalogue(Ok(queue)))
+                }
+                // The change is certain; when the shards apply it is not.
+                AfterShards::Change(_) => self.shared.reply(token, Reply::Unknown),
+                AfterShards::Count(queue) => self.count(token, queue),
+            }
         }
+    }
+
+    /// The revision of the catalogue that all shards have.
+    fn revision_of_shards(&self) -> u64 {
+        self.shard_machines().map(Shard::revision).min().unwrap_or(u64::MAX)
     }
 
     /// Asks again for the rounds in progress.

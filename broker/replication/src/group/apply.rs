@@ -19,6 +19,7 @@ use crate::log::entry::{self, Commands, Extension};
 use crate::log::id::LogId;
 use crate::membership::roles::Role;
 use crate::membership::upgrade::check_engine;
+use crate::requests::barrier::AfterShards;
 use crate::requests::forwarder::CallId;
 use crate::requests::operations::Proposed;
 use crate::requests::pending::ReplyTo;
@@ -38,7 +39,7 @@ fn detached(row: Bytes, entry_bytes: usize) -> Bytes {
 fn respond<T: Token>(token: T, outcome: CatalogueOutcome, revision: Option<u64>, shared: &mut Shared<T>) {
     match (outcome, revision) {
         (Ok(queue), Some(revision)) if !faults::is_active(Fault::PurgeAnsweredEarly) => {
-            shared.barrier.await_revision(revision, token, queue, shared.now_ms());
+            shared.barrier.await_revision(revision, token, AfterShards::Change(queue), shared.now_ms());
         }
         (outcome, _) => shared.reply(token, Reply::Catalogue(outcome)),
     }

@@ -1,7 +1,8 @@
 //! Responses that wait until the replicas of this node are up to date.
 //!
 //! An empty receive and a count wait for a read index round of every shard ([`super::reads`]). They also wait for a round of the
-//! catalogue, because another node may already use a shard that this one has not heard of.
+//! catalogue, because another node may already use a shard that this one has not heard of. A count then waits until the shards have
+//! what the catalogue has, so that a read after it sees every change that was answered before.
 
 use std::collections::VecDeque;
 
@@ -34,13 +35,21 @@ pub(crate) struct Refresh<T> {
     pub(crate) otherwise: Reply,
 }
 
-/// A delete, purge, rewind or redrive that the catalogue has applied, and the shards have not.
+/// A response that waits until the shards have a revision of the catalogue.
 #[derive(Debug)]
 struct WaitingChange<T> {
     revision: u64,
     token: T,
-    queue: Option<QueueId>,
+    response: AfterShards,
     until_ms: u64,
+}
+
+/// What is answered once the shards have a revision of the catalogue.
+#[derive(Debug)]
+pub(crate) enum AfterShards {
+    /// A delete, purge, rewind or redrive that the catalogue has applied.
+    Change(Option<QueueId>),
+    Count(QueueId),
 }
 
 /// The newest rounds that are complete.
@@ -100,9 +109,14 @@ impl<T> ReadBarrier<T> {
         self.refreshes.wait(refresh, now_ms + CALL_WITHIN_MS);
     }
 
-    /// Delays the success of a catalogue change until all shards have `revision`, so that the client's next request sees it.
-    pub(crate) fn await_revision(&mut self, revision: u64, token: T, queue: Option<QueueId>, now_ms: u64) {
-        self.changes.push_back(WaitingChange { revision, token, queue, until_ms: now_ms + CALL_WITHIN_MS });
+    /// Delays a response until all shards have `revision`, so that the client's next request sees it.
+    pub(crate) fn await_revision(&mut self, revision: u64, token: T, response: AfterShards, now_ms: u64) {
+        self.changes.push_back(WaitingChange {
+            revision,
+            token,
+            response,
+            until_ms: now_ms + CALL_WITHIN_MS,
+        });
     }
 
     pub(crate) fn awaits_round(&self) -> bool {
@@ -165,11 +179,10 @@ impl<T> ReadBarrier<T> {
         })
     }
 
-    /// Takes the response to a catalogue change that is overdue, or within the revision that all shards have `reached`.
-    pub(crate) fn take_change(&mut self, reached: u64, now_ms: u64) -> Option<(T, Reply)> {
-        let WaitingChange { revision, token, queue, .. } =
+    /// Takes a response that is overdue, or within the revision that all shards have `reached`. True: they have reached it.
+    pub(crate) fn take_change(&mut self, reached: u64, now_ms: u64) -> Option<(T, AfterShards, bool)> {
+        let WaitingChange { revision, token, response, .. } =
             self.changes.pop_front_if(|first| first.revision <= reached || first.until_ms <= now_ms)?;
-        // The change is certain; when the shards apply it is not.
-        Some((token, if revision <= reached { Reply::Catalogue(Ok(queue)) } else { Reply::Unknown }))
+        Some((token, response, revision <= reached))
     }
 }

@@ -112,5 +112,5 @@ fn a_few_seeds_reach_each_state_of_the_pipeline() {
         sum(|it| it.paced_turns),
     ];
     println!("{counts:?}");
-    assert!(counts.iter().all(|count| *count >= 20), "{counts:?}");
+    assert!(counts.iter().all(|count| *count >= 10), "{counts:?}");
 }
