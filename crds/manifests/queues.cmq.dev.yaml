@@ -155,7 +155,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       keysSecretRef:
-                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues that Queues of these namespaces declare. One with `serviceAccount` has the grants of that identity. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                         properties:
                           key:
                             description: Key of the Secret's data.
@@ -173,6 +173,17 @@ spec:
                         - key
                         - name
                         type: object
+                      mayCreate:
+                        description: "ServiceAccounts whose tokens may create queues, topics and subscriptions for their namespace, such as `shop/terraform` or `billing/*`. A change takes effect in about a minute. `apiQueues: Deny` still refuses them. Images before 0.5.0 ignore it."
+                        items:
+                          maxLength: 317
+                          minLength: 1
+                          pattern: >-
+                            ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)$
+                          type: string
+                        maxItems: 1024
+                        type: array
+                        x-kubernetes-list-type: set
                       serviceAccounts:
                         description: >-
                           Lets pods exchange their ServiceAccount token for a temporary key. They have
@@ -189,6 +200,10 @@ spec:
                     - message: access has keysSecretRef, serviceAccounts, or both
                       reason: FieldValueInvalid
                       rule: has(self.keysSecretRef) || has(self.serviceAccounts)
+                    - fieldPath: .mayCreate
+                      message: "mayCreate needs serviceAccounts; an access key gets mayCreate: true in its entry"
+                      reason: FieldValueInvalid
+                      rule: "!has(self.mayCreate) || has(self.serviceAccounts)"
                   accountId:
                     description: "AWS account id in queue URLs and ARNs: 12 digits, in quotes. Default: `000000000000`."
                     maxLength: 12
@@ -2362,7 +2377,7 @@ spec:
                         - Delete
                         type: string
                       iops:
-                        description: "Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It provisions nothing. A change restarts the pods. Default: the broker assumes no limit."
+                        description: "Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It provisions nothing. A change restarts the pods. Images before 0.5.0 ignore it. Default: the broker assumes no limit."
                         format: int32
                         maximum: 1000000
                         minimum: 10

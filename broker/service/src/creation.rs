@@ -3,6 +3,7 @@
 //! The entry records its creator, and [`QueueEntry::namespace`] then answers as for a declared one. So names, quotas, alerts and the trash
 //! need no rules of their own. Its grants are those of the tag [`GRANTS_TAG`], and change in the same command.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use cmq_admin::access::{GRANTS_TAG, Grant, Right};
@@ -10,6 +11,7 @@ use cmq_admin::created::CreatedBy;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, Labels, QueueEntry};
 use cmq_engine::version::CREATORS_SINCE;
+use parking_lot::Mutex;
 
 use crate::types::ServiceError;
 use crate::{Core, Scope, Service, grants, run_to_end, view};
@@ -17,6 +19,38 @@ use crate::{Core, Scope, Service, grants, run_to_end, view};
 /// The end of a sentence that begins with "may not".
 const NO_CREATION: &str = "create queues; declare a Queue, or allow it by mayCreate: true in the key's entry, or for a \
     token by spec.access.mayCreate of the Broker";
+
+/// The namespace and the name of each queue that is on its way to the catalogue, so that concurrent calls do not pass a quota together.
+#[derive(Debug, Default)]
+pub(crate) struct Creations(Mutex<Vec<(String, String)>>);
+
+/// Keeps an entry in [`Creations`].
+struct Pending<'a>(&'a Creations, (String, String));
+
+impl Creations {
+    fn admit(&self, core: &Core, namespace: &str, name: &str) -> Result<Pending<'_>, ServiceError> {
+        let (mut pending, queues) = (self.0.lock(), core.directory.all());
+        let stored =
+            queues.iter().filter(|queue| queue.tenant() == Some(namespace)).map(|queue| &*queue.name);
+        let coming = pending.iter().filter(|(own, _)| own == namespace).map(|(_, name)| name.as_str());
+        let names = HashSet::<_>::from_iter(stored.chain(coming));
+        if !names.contains(name) && core.any_queue(name).is_none() {
+            core.quotas.admit_queue(namespace, names.len() as u64)?;
+        }
+        let entry = (namespace.to_owned(), name.to_owned());
+        pending.push(entry.clone());
+        Ok(Pending(self, entry))
+    }
+}
+
+impl Drop for Pending<'_> {
+    fn drop(&mut self) {
+        let mut pending = self.0.0.lock();
+        if let Some(at) = pending.iter().position(|entry| *entry == self.1) {
+            pending.swap_remove(at);
+        }
+    }
+}
 
 impl Service {
     /// Whether the caller may change the settings of a queue, and delete it. Nobody may do that to a declared one.
@@ -72,7 +106,7 @@ impl Service {
         }
     }
 
-    /// Carries out the `Put` of a `creator`. It has a turn of its own, so that concurrent calls do not pass the quota together.
+    /// Carries out the `Put` of a `creator`. It goes on when the caller leaves, and so counts against the quota until it is done.
     pub(crate) async fn create_for_namespace(
         &self,
         creator: &str,
@@ -90,15 +124,9 @@ impl Service {
                 service.directory.find(name).is_some()
             })?;
             *name = stored.as_str().into();
-            let turn = service.overseers.creating.lock().await;
-            if service.core.any_queue(&stored).is_none() {
-                service
-                    .core
-                    .quotas
-                    .admit_queue(&namespace, service.core.directory.queues_charged_to(&namespace))?;
-            }
+            let pending = service.overseers.creations.admit(&service.core, &namespace, &stored)?;
             let outcome = service.change_and_log(put, |queue| tracing::info!(queue, "queue created")).await;
-            drop(turn);
+            drop(pending);
             match outcome {
                 Ok(_) => service.core.note_queue_owners().await,
                 Err(ServiceError::QueueExists(_)) if service.directory.find(&stored).is_none() => {

@@ -150,8 +150,7 @@ pub struct Service {
 struct Overseers {
     problems: problems::Surveyor,
     trash: trash::TrashKeeper,
-    /// Held from the check of a quota until the new queue counts.
-    creating: tokio::sync::Mutex<()>,
+    creations: creation::Creations,
 }
 
 impl Service {

@@ -127,7 +127,11 @@ impl Target<'_> {
         let settings = [("region", region(self.broker)), ("endpoint_url", &address)].into_iter();
         let settings =
             settings.chain(has_authorities.then_some(("ca_bundle", &*authorities))).chain(credentials);
-        settings.fold("[profile cmq]\n".to_owned(), |text, (name, value)| format!("{text}{name} = {value}\n"))
+        let settings = String::from_iter(settings.map(|(name, value)| format!("{name} = {value}\n")));
+        // The SDK for Go makes its STS client before it reads the profile's own endpoint.
+        format!(
+            "[profile cmq]\n{settings}services = cmq\n\n[services cmq]\nsts =\n  endpoint_url = {address}\n"
+        )
     }
 }
 

@@ -5,6 +5,12 @@ AWS_REGION: us-east-1
 AWS_SECRET_ACCESS_KEY: any
 QUEUE_NAME: orders
 QUEUE_URL: http://orders-cmq.shop.svc:9324/000000000000/orders
+aws.config: |
+  [profile cmq]
+  region = us-east-1
+  endpoint_url = http://orders-cmq.shop.svc:9324
+  aws_access_key_id = any
+  aws_secret_access_key = any
 host: orders-cmq.shop.svc
 password: any
 port: "9324"
@@ -52,6 +58,13 @@ AWS_WEB_IDENTITY_TOKEN_FILE: /var/run/secrets/cmq.dev/token
 NODE_EXTRA_CA_CERTS: /var/run/secrets/cmq.dev/ca.crt
 QUEUE_NAME: Bills.fifo
 QUEUE_URL: https://bus-cmq.bank.svc:9324/000000000000/Bills.fifo
+aws.config: |
+  [profile cmq]
+  region = us-east-1
+  endpoint_url = https://bus-cmq.bank.svc:9324
+  ca_bundle = /var/run/secrets/cmq.dev/ca.crt
+  web_identity_token_file = /var/run/secrets/cmq.dev/token
+  role_arn = arn:aws:iam::000000000000:role/cmq
 ca.crt: |
   (authorities)
 host: bus-cmq.bank.svc

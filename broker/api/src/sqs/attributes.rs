@@ -114,7 +114,7 @@ impl GetQueueAttributes {
         for name in [&mut queue.name].into_iter().chain(&mut queue.dead_letter_queue) {
             *name = context.service.local_queue_name(name).into();
         }
-        let mut attributes = shown(&queue, &context.client.names);
+        let mut attributes = shown(&queue, &context.client.names, context.service);
         attributes.retain(|name, _| wanted.iter().any(|wanted| wanted == "All" || wanted == name));
         Ok(Attributes { attributes })
     }
@@ -176,7 +176,7 @@ pub(crate) fn asks_for_encryption(queue: &QueueDescription) -> bool {
 }
 
 /// The attributes of a queue that are set.
-fn shown(queue: &QueueDescription, names: &Names) -> BTreeMap<&'static str, String> {
+fn shown(queue: &QueueDescription, names: &Names, service: &Service) -> BTreeMap<&'static str, String> {
     let attributes = &queue.attributes;
     let seconds = |ms: u64| (ms / 1_000).to_string();
     let mut shown = BTreeMap::from([
@@ -208,6 +208,10 @@ fn shown(queue: &QueueDescription, names: &Names) -> BTreeMap<&'static str, Stri
     }
     // The protocol has no word for dead letters by age.
     if let Some((target, DeadLetterRule::MaxReceiveCount(count))) = dead_letter(queue) {
+        // The name of a deleted queue is still the stored one.
+        let local =
+            if queue.dead_letter_queue.is_none() { service.local_queue_name(target) } else { target.into() };
+        let target = &*local;
         // CMQ or a declaration may have named another queue since.
         let arn = queue.labels.get(TARGET_ARN).filter(|arn| names::of_arn(arn) == Some(target));
         shown.insert("RedrivePolicy", RedrivePolicy::write(arn.unwrap_or(&names.arn(target)), count));

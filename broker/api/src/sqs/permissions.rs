@@ -64,7 +64,7 @@ impl AddPermission {
             let reason = "Only the queue owner is allowed to invoke this action.";
             return Err(Error::invalid(format!("SQS:{other}"), "ActionName", reason));
         }
-        let arn = context.client.names.arn(&queue.name);
+        let arn = context.client.names.arn(&context.service.local_queue_name(&queue.name));
         let present = policy(&queue.labels, &arn).unwrap_or_default();
         if statements(&present).iter().any(|statement| statement["Sid"] == label) {
             return Err(Error::invalid(label, "Label", "Already exists."));

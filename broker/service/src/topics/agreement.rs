@@ -208,7 +208,7 @@ impl Core {
         })
     }
 
-    /// The queue with which `heir` replaces an undeclared one.
+    /// The declared queue with which `heir` replaces one of no namespace.
     fn inherited_queue(
         &self,
         subscription: &Subscription,
@@ -219,7 +219,9 @@ impl Core {
             return None;
         }
         let same_name = self.any_queue(name).filter(|queue| queue.namespace() == Some(heir));
-        same_name.or_else(|| self.qualified_successor(subscription, heir, name))
+        same_name
+            .or_else(|| self.qualified_successor(subscription, heir, name))
+            .filter(|queue| queue.owner.is_some())
     }
 
     /// None: no namespace has queues or topics, or several have.

@@ -148,7 +148,7 @@ async fn sns_actions() {
                 "PublishBatchRequestEntries.member.1.Id=a&PublishBatchRequestEntries.member.1.Message=m"
             }
             "SetSubscriptionAttributes" => "AttributeName=RawMessageDelivery&AttributeValue=false",
-            "SetTopicAttributes" => "AttributeName=DisplayName&AttributeValue=n",
+            "SetTopicAttributes" => "AttributeName=SignatureVersion&AttributeValue=2",
             "TagResource" | "UntagResource" => "Tags.member.1.Key=k&Tags.member.1.Value=v&TagKeys.member.1=k",
             _ => "Message=m&Token=00&Protocol=sqs&Endpoint=arn:aws:sqs:r:0:shop",
         };

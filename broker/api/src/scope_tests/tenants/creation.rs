@@ -354,7 +354,7 @@ async fn a_new_declared_subscription_names_the_topic_as_its_namespace_does() {
         site.topic("prod", "events", json!({"subscribers": ["staging"]})).await;
         for team in ["prod", "staging", "prod"] {
             site.queue(team, "jobs", json!({})).await;
-            site.subscription(team, "jobs", ("prod", "events"), json!({"format": "sns"})).await;
+            site.subscription(team, "jobs", ("prod", "events"), json!({"format": "Sns"})).await;
         }
         site.sns("prodkey", "Publish", "events", "Message=m").await.unwrap();
         assert!(site.next_body("prod__jobs").await.contains(own), "{engine}");
