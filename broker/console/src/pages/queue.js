@@ -234,7 +234,9 @@ function settings({ queue, deadLetterQueue, tracing, scheduled }, actions) {
   const schedules = scheduled?.schedules ?? [];
   const hidden = schedules.some(({ body }) => !body) ? "This broker hides the bodies of schedules." : "";
   const { namespace, serviceAccount } = queue.createdBy ?? {};
-  const creator = namespace ? `${serviceAccount ? `ServiceAccount ${serviceAccount}` : "A key"} of namespace ${namespace}` : "A client";
+  const creator = namespace
+    ? `${serviceAccount ? `ServiceAccount ${serviceAccount}` : "A key"} of namespace ${namespace}`
+    : "A client";
   const advice = queue.declaredBy
     ? "To change a setting, edit the manifest that declares this queue."
     : `${creator} created this queue. You can declare it with this manifest.`;

@@ -39,7 +39,11 @@ export class TopicsPage {
         style: "lead",
         cell: ({ name, fifo }) => [rowLink(topicHref(name), name), when(fifo, () => badge("FIFO"))],
       },
-      { title: "Namespace", style: "wide", cell: ({ declaredBy, createdBy }) => (declaredBy ?? createdBy)?.namespace ?? NONE },
+      {
+        title: "Namespace",
+        style: "wide",
+        cell: ({ declaredBy, createdBy }) => (declaredBy ?? createdBy)?.namespace ?? NONE,
+      },
       { title: "Delivery", cell: ({ name, subscriptions }) => (subscriptions ? delivery(name, troubled) : NONE) },
       { title: "Subscriptions", style: "numeric", cell: ({ subscriptions }) => number(subscriptions) },
     ]);
