@@ -28,6 +28,8 @@ pub(crate) async fn advance(service: &Service, by_ms: u64) -> Result<u64, Advanc
     let core = &service.core;
     let (_, true) = core.clock() else { return Err(AdvanceError::NotManual) };
     let _alone = core.advancing.write().await;
+    // What becomes due must meet the attributes that were set before the call.
+    _ = core.catch_up().await;
     let now_ms = core.clock().0;
     let end_ms = now_ms.saturating_add(by_ms);
     if let Err(error) = walk(service, now_ms, end_ms).await {

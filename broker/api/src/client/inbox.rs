@@ -162,14 +162,20 @@ async fn store(
         Target::Queue => {
             let (queue, uuids) = (service.find(name).await?, service.uuids()?);
             let is_fifo = queue.attributes.kind != QueueKind::Standard;
-            message.check_fifo(is_fifo, queue.attributes.content_based_deduplication)?;
+            match queue.attributes.kind {
+                QueueKind::Standard => message.check_standard()?,
+                QueueKind::Fifo { .. } => message.check_fifo(queue.attributes.content_based_deduplication)?,
+            }
             let sent = service.send(name, vec![message.into_outgoing(is_fifo, key.map(Key::sender))]).await?;
             Ok(uuids.of(*sent.first().ok_or(ServiceError::Unknown)?))
         }
         Target::Topic => {
             let publisher = service.publisher(name).await?;
             let settings = &publisher.topic().settings;
-            message.check_fifo(settings.fifo.is_some(), settings.content_based_deduplication)?;
+            match settings.fifo {
+                None => message.check_standard()?,
+                Some(_) => message.check_fifo(settings.content_based_deduplication)?,
+            }
             let published = publisher.publish(vec![message.into_publication()]).await?.pop();
             // A refusal here is of a subscriber's queue, and none of the sender's fault.
             let published = published.unwrap_or(Err(ServiceError::Unknown));

@@ -61,18 +61,23 @@ impl Message {
         })
     }
 
-    /// Checks that the message has what its queue or topic needs for order and deduplication, and no more.
-    pub(super) fn check_fifo(&self, is_fifo: bool, is_content_based: bool) -> Result<(), Error> {
-        match (is_fifo, &self.group, &self.deduplication_id) {
-            (true, None, _) => {
+    /// Checks that the message asks a standard queue or topic for no deduplication.
+    pub(super) fn check_standard(&self) -> Result<(), Error> {
+        match self.deduplication_id {
+            Some(_) => Err(invalid("only a FIFO queue or topic deduplicates; leave out deduplicationHeader")),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that the message has what a FIFO queue or topic needs for order and deduplication.
+    pub(super) fn check_fifo(&self, is_content_based: bool) -> Result<(), Error> {
+        match (&self.group, &self.deduplication_id) {
+            (None, _) => {
                 Err(invalid("a FIFO queue or topic needs a message group; add group=NAME to the query"))
             }
-            (true, _, None) if !is_content_based => Err(invalid(
+            (_, None) if !is_content_based => Err(invalid(
                 "a FIFO queue or topic needs contentBasedDeduplication, or the header that deduplicationHeader=NAME names",
             )),
-            (false, _, Some(_)) => {
-                Err(invalid("only a FIFO queue or topic deduplicates; leave out deduplicationHeader"))
-            }
             _ => Ok(()),
         }
     }
