@@ -11,6 +11,11 @@ aws.config: |
   endpoint_url = http://orders-cmq.shop.svc:9324
   aws_access_key_id = any
   aws_secret_access_key = any
+  services = cmq
+
+  [services cmq]
+  sts =
+    endpoint_url = http://orders-cmq.shop.svc:9324
 host: orders-cmq.shop.svc
 password: any
 port: "9324"
@@ -65,6 +70,11 @@ aws.config: |
   ca_bundle = /var/run/secrets/cmq.dev/ca.crt
   web_identity_token_file = /var/run/secrets/cmq.dev/token
   role_arn = arn:aws:iam::000000000000:role/cmq
+  services = cmq
+
+  [services cmq]
+  sts =
+    endpoint_url = https://bus-cmq.bank.svc:9324
 ca.crt: |
   (authorities)
 host: bus-cmq.bank.svc
