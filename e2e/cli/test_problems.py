@@ -135,5 +135,5 @@ def test_a_volume_at_its_limit_is_a_problem_while_the_load_lasts(start):
         until(lambda: "is at its limit of IOPS" in broker.cmq("status").stdout)
         assert metrics(broker)['cmq_problems{kind="volume_throttled"}'] == 1
         is_throttled.set()
-    assert all(sender.result() for sender in senders)
+    assert [sender.exception() for sender in senders] == [None] * len(senders)
     until(lambda: kinds(broker, code=None) == [])
