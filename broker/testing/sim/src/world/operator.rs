@@ -4,8 +4,8 @@ use cmq_engine::browse::{BrowseBounds, MessageState, MessageView, Place, Visited
 use cmq_engine::catalogue::DeletionPolicy;
 use cmq_engine::chunk::Pages;
 use cmq_engine::limits::REDRIVES_MAX;
-use cmq_engine::message::DeliveryId;
-use cmq_engine::outcome::Handled;
+use cmq_engine::message::{DeliveryId, Slot};
+use cmq_engine::outcome::{Delivery, Handled};
 use cmq_replication::browse::{Filter, Walk};
 use cmq_replication::driver::Driver;
 use cmq_replication::{GroupId, NodeId, Reply};
@@ -189,11 +189,29 @@ impl World {
             Walk { shard: meant.shard, queue: queue.queue, from, visited: ALL, filter: Filter::default() };
         let seen = look(self.node(node), &walk, 1);
         let hidden = seen.first().filter(|one| one.id == meant.message && one.state != MessageState::Ready);
-        if let Some(hidden) = hidden {
+        if let Some(hidden) = hidden.filter(|one| !awaits_confirmation(self.node(node), one)) {
             let detail = format!("operation {id} returned {meant:?}: {hidden:?}");
             self.find("a returned message is ready at once", detail);
         }
     }
+}
+
+/// Whether the last receive of a message is unconfirmed. The next receive then hides it again, and starts no delivery.
+fn awaits_confirmation(node: &Node, message: &MessageView) -> bool {
+    let Slot { body, bytes, receive_count, sent_ms, first_received_ms, dead_letter } = message.slot;
+    let (id, visible_again_ms) = (message.id, 0);
+    let delivery = [Delivery {
+        id,
+        body,
+        bytes,
+        sent_ms,
+        first_received_ms,
+        visible_again_ms,
+        receive_count,
+        dead_letter,
+    }];
+    let mut shards = node.driver().into_iter().flat_map(Driver::shard_machines);
+    shards.any(|shard| shard.confirmations(&delivery).next().is_some())
 }
 
 /// What the leader of a shard shows of a queue without its disk.

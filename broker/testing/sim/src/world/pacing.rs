@@ -50,11 +50,12 @@ impl World {
         let queued_us = meter.empty_us.saturating_sub(now_us);
         self.pacing.queued_batches += u64::from(queued_us > 0);
 
-        // Votes are exempt from the pace, so an election begins a new count.
-        let period =
-            (now_us / SECOND_US, process.driver.figures().groups.iter().map(|group| group.term).sum());
-        meter.batches =
-            if std::mem::replace(&mut meter.period, period) == period { meter.batches + 1 } else { 1 };
+        // Votes and new voters are exempt from the pace, so an election or a change of voters begins a new count.
+        let groups = process.driver.figures().groups;
+        let period = (now_us / SECOND_US, groups.iter().map(|group| group.term).sum());
+        let goes_on = std::mem::replace(&mut meter.period, period) == period
+            && !groups.iter().any(|group| group.is_changing);
+        meter.batches = if goes_on { meter.batches + 1 } else { 1 };
         if limit.is_declared && meter.batches > limit.iops.get() {
             self.find("a broker keeps to its IOPS", format!("node {id} wrote over {} batches", limit.iops));
         }
