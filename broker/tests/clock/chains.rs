@@ -80,6 +80,13 @@ impl Site {
             "SetSubscriptionAttributes",
             &format!("&SubscriptionArn={arn}&AttributeName={name}&AttributeValue={value}"),
         );
+        // The former dispatcher polls for a moment more, and a message that it gets loses an attempt.
+        advance(&self.broker, "0s");
+        let deadline = Instant::now() + Duration::from_secs(60);
+        while !self.broker.admin("/metrics").1.contains("\ncmq_waiting_receives 1\n") {
+            assert!(Instant::now() < deadline, "the former dispatcher goes on");
+            std::thread::sleep(Duration::from_millis(10));
+        }
     }
 
     fn use_dead_letter_queue(&self) {
