@@ -57,8 +57,8 @@ def serve():
         service, method, parameters = command
         if service == "sns" and "TOPIC_ARN" in os.environ:
             parameters.setdefault("TopicArn", os.environ["TOPIC_ARN"])
-        if service == "sqs" and "QueueName" not in parameters:
-            parameters.setdefault("QueueUrl", os.environ["QUEUE_URL"])
+        if service == "sqs" and not parameters.keys() & {"QueueName", "QueueUrl"}:
+            parameters["QueueUrl"] = os.environ["QUEUE_URL"]
         started = time.monotonic()
         try:
             outcome = {"code": "Ok", "response": getattr(clients[service], method)(**parameters)}
