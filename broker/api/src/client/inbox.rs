@@ -17,6 +17,7 @@ use cmq_net::http::callers::Caller;
 use cmq_net::http::limits::{BODY_BYTES_MAX, BODY_WITHIN};
 use cmq_net::http::{Response, body};
 use cmq_service::Service;
+use cmq_service::topics::TopicError;
 use cmq_service::trail::Trail;
 use cmq_service::types::{NAME_BYTES_MAX, ServiceError};
 use hyper::body::Incoming;
@@ -170,7 +171,11 @@ async fn store(
             Ok(uuids.of(*sent.first().ok_or(ServiceError::Unknown)?))
         }
         Target::Topic => {
-            let publisher = service.publisher(name).await?;
+            let publisher = service.publisher(name).await.map_err(|error| match error {
+                // The topic is draining, which like a closed queue ends when it is declared again.
+                TopicError::Invalid(_) => Error::new(Kind::OverLimit, error),
+                error => error.into(),
+            })?;
             let settings = &publisher.topic().settings;
             match settings.fifo {
                 None => message.check_standard()?,

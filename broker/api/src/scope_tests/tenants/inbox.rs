@@ -2,6 +2,8 @@
 
 use cmq_base::testing::SOON;
 use cmq_service::types::ReceivedMessage;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpSocket;
 
 use super::*;
 
@@ -114,4 +116,32 @@ async fn an_open_broker_deduplicates_by_a_header_and_explains_bad_posts() {
         Vec::from_iter(receive(&broker.service, "q.fifo").await.into_iter().map(|message| message.body));
     assert_eq!(bodies, ["first"]);
     assert_eq!(broker.service.describe_queue("q").await.unwrap().counts.active, 0);
+}
+
+#[tokio::test]
+async fn a_draining_topic_has_the_status_that_senders_retry() {
+    let site = Site::start().await;
+    let topic = json!({"brokerRef": {"name": "main"}, "grants": [grant("prod", "send")]});
+    let subscription = json!({"topicRef": {"name": "events"}, "http": {"url": "http://127.0.0.1:1/"}});
+    site.apply(&[("Topic", "prod", "events", topic), ("Subscription", "prod", "push", subscription)]).await;
+    assert!(post(&site.teams.broker, "topics/events", HOOK, b"m").await.starts_with("200"));
+    site.post("apply", json!({"files": [{"name": "a.yaml", "text": "# none"}], "prune": true})).await;
+    let response = post(&site.teams.broker, "topics/events", HOOK, b"m").await;
+    assert!(response.starts_with("503") && response.contains("declare it again"), "{response}");
+}
+
+#[tokio::test]
+async fn a_password_from_the_network_needs_tls() {
+    let site = Site::of_one_base("send").await;
+    // A service mesh passes calls of the network on from such an address.
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 6], 0).into()).unwrap();
+    let mut stream = socket.connect(site.teams.broker.address).await.unwrap();
+    let head =
+        "POST /inbox/queues/jobs HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-length: 1";
+    stream.write_all(format!("{head}\r\n{HOOK}\r\nm").as_bytes()).await.unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    assert!(response.starts_with("HTTP/1.1 403") && response.contains("needs TLS"), "{response}");
+    assert_eq!(site.service.describe_queue("prod__jobs").await.unwrap().counts.active, 0);
 }
