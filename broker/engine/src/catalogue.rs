@@ -43,7 +43,7 @@ pub use dead_copies::DEAD_COPIES_LEASE_MS;
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
 pub use operation::{CatalogueOperation, OPERATIONS_SINCE};
-pub use owner::{DeletionPolicy, ObjectRef, Owner, Realm};
+pub use owner::{Creator, DeletionPolicy, ObjectRef, Owner, Realm};
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
 pub use shards::Growth;

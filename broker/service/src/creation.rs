@@ -9,7 +9,7 @@ use std::sync::Arc;
 use cmq_admin::access::{GRANTS_TAG, Grant, Right};
 use cmq_admin::created::CreatedBy;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueCommand, Labels, QueueEntry};
+use cmq_engine::catalogue::{CatalogueCommand, Creator, Labels, QueueEntry};
 use cmq_engine::version::CREATORS_SINCE;
 use parking_lot::Mutex;
 
@@ -34,7 +34,7 @@ impl Creations {
             queues.iter().filter(|queue| queue.tenant() == Some(namespace)).map(|queue| &*queue.name);
         let coming = pending.iter().filter(|(own, _)| own == namespace).map(|(_, name)| name.as_str());
         let names = HashSet::<_>::from_iter(stored.chain(coming));
-        if !names.contains(name) && core.any_queue(name).is_none() {
+        if !names.contains(name) {
             core.quotas.admit_queue(namespace, names.len() as u64)?;
         }
         let entry = (namespace.to_owned(), name.to_owned());
@@ -56,8 +56,7 @@ impl Service {
     /// Whether the caller may change the settings of a queue, and delete it. Nobody may do that to a declared one.
     pub fn may_change(&self, entry: &QueueEntry) -> bool {
         let is_own = |scope: &Scope| {
-            // A key stands for its whole namespace.
-            let owners = [entry.labels.creator(), entry.labels.creator_namespace()];
+            let owners = [entry.labels.creator(), entry.labels.creator_namespace().map(Creator::key)];
             scope.creator().is_some_and(|caller| owners.contains(&Some(caller)))
         };
         entry.owner.is_none() && self.directory.scope().is_none_or(is_own)
@@ -74,7 +73,7 @@ impl Service {
             return Ok(());
         }
         let namespace = entry.namespace().unwrap_or_default();
-        let creator = entry.labels.creator().filter(|creator| *creator != namespace);
+        let creator = entry.labels.creator().filter(|creator| creator.service_account.is_some());
         Err(ServiceError::AccessDenied(format!(
             "to change or delete it, or to set its tag {GRANTS_TAG}, call with mayCreate and {}a key with namespaces: [{namespace}]",
             creator.map(|identity| format!("as {identity}, or with ")).unwrap_or_default()
@@ -109,34 +108,63 @@ impl Service {
     /// Carries out the `Put` of a `creator`. It goes on when the caller leaves, and so counts against the quota until it is done.
     pub(crate) async fn create_for_namespace(
         &self,
-        creator: &str,
+        creator: Creator<'_>,
         mut put: CatalogueCommand,
     ) -> Result<Option<QueueId>, ServiceError> {
-        let (service, creator) = (self.clone(), creator.to_owned());
+        self.core.refresh().await?;
+        let CatalogueCommand::Put { name, labels, .. } = &mut put else {
+            return Err(ServiceError::internal("a creation is no Put"));
+        };
+        let stored = self.name_to_create(creator.namespace, name, Core::any_queue, |name| {
+            self.directory.find(name).is_some()
+        })?;
+        if self.core.any_queue(&stored).is_some() {
+            return Err(self.refusal_of_existing(&stored));
+        }
+        self.check_inherits_nothing(&stored)?;
+        (*name, *labels) = (stored.as_str().into(), created_by(creator, labels));
+        let (service, namespace) = (self.clone(), creator.namespace.to_owned());
         run_to_end(async move {
-            service.core.refresh().await?;
-            let CatalogueCommand::Put { name, labels, .. } = &mut put else {
-                return Err(ServiceError::internal("a creation is no Put"));
-            };
-            *labels = created_by(&creator, labels);
-            let namespace = labels.creator_namespace().unwrap_or_default().to_owned();
-            let stored = service.name_to_create(&namespace, name, Core::any_queue, |name| {
-                service.directory.find(name).is_some()
-            })?;
-            *name = stored.as_str().into();
             let pending = service.overseers.creations.admit(&service.core, &namespace, &stored)?;
             let outcome = service.change_and_log(put, |queue| tracing::info!(queue, "queue created")).await;
             drop(pending);
             match outcome {
                 Ok(_) => service.core.note_queue_owners().await,
-                Err(ServiceError::QueueExists(_)) if service.directory.find(&stored).is_none() => {
-                    return Err(name_taken(&stored));
-                }
+                Err(ServiceError::QueueExists(_)) => return Err(service.refusal_of_existing(&stored)),
                 Err(_) => {}
             }
             outcome
         })
         .await?
+    }
+
+    fn refusal_of_existing(&self, stored: &str) -> ServiceError {
+        match self.directory.find(stored) {
+            Some(_) => ServiceError::QueueExists(stored.into()),
+            None => name_taken(stored),
+        }
+    }
+
+    /// Subscriptions and dead-letter policies outlive their queue, and deliver to the next one of its name. An identity must not get
+    /// messages by that which it has no right to read. A key reads all of its namespace anyway.
+    fn check_inherits_nothing(&self, stored: &str) -> Result<(), ServiceError> {
+        let Some(identity) = self.directory.identity() else { return Ok(()) };
+        let is_closed_source = |source: &Arc<QueueEntry>| {
+            source.labels.detached_dead_letter().is_some_and(|(target, _)| target == stored)
+                && source.tenant() == Some(identity.parts().0)
+                && !grants::allow(source, identity, Right::Receive)
+        };
+        let (link, right) = if self.core.directory.all().iter().any(is_closed_source) {
+            ("the dead-letter policy of a queue", Right::Receive)
+        } else if self.core.would_inherit_copies(identity, stored) {
+            ("a subscription of a topic", Right::Manage)
+        } else {
+            return Ok(());
+        };
+        Err(ServiceError::AccessDenied(format!(
+            "{link} on which {identity} lacks the right {right} still delivers to the name {stored}; choose another name, or ask \
+             for that right"
+        )))
     }
 
     /// The part of [`Service::confine`] that is about a new queue.
@@ -195,17 +223,17 @@ impl Core {
     }
 
     /// The creator of a queue or topic, if it is on the deny list. Whoever stole its token could have written the grants.
-    pub(crate) fn denied_creator<'a>(&self, entry: &'a QueueEntry) -> Option<&'a str> {
-        let is_denied = |creator: &&str| match creator.contains('/') {
-            true => self.denied.has(creator),
-            false => self.denied.has_namespace(creator),
+    pub(crate) fn denied_creator<'a>(&self, entry: &'a QueueEntry) -> Option<Creator<'a>> {
+        let is_denied = |creator: &Creator| match creator.service_account {
+            Some(_) => self.denied.has(&creator.to_string()),
+            None => self.denied.has_namespace(creator.namespace),
         };
         entry.labels.creator().filter(|_| !self.denied.is_empty()).filter(is_denied)
     }
 }
 
 /// The labels of a new queue or topic of `creator`.
-pub(crate) fn created_by(creator: &str, labels: &Labels) -> Labels {
+pub(crate) fn created_by(creator: Creator, labels: &Labels) -> Labels {
     with_grants_of_tag(&labels.with_creator(Some(creator)))
 }
 

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use cmq_admin::FieldChange;
 use cmq_admin::access::{Grant, Identity, Right};
-use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::catalogue::{Creator, QueueEntry};
 use cmq_engine::version::GRANTS_SINCE;
 use memchr::{memchr, memchr_iter};
 
@@ -110,7 +110,7 @@ fn includes(rights: &str, right: Right) -> bool {
 /// Whether any grant of the entry gives an identity a right. Its creator has all.
 pub(crate) fn allow(entry: &QueueEntry, identity: &Identity, right: Right) -> bool {
     lines(entry.labels.grants()).any(|(subject, rights)| identity.matches(subject) && includes(rights, right))
-        || entry.labels.creator() == Some(identity.as_str())
+        || entry.labels.creator() == Some(Creator::identity(identity.parts()))
 }
 
 /// Whether a topic grants `manage` to any identity of a namespace.

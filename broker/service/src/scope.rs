@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use cmq_admin::access::{Identity, Right};
 use cmq_engine::attributes::{AttributesPatch, DeadLetterChange};
-use cmq_engine::catalogue::{CatalogueCommand, QueueEntry};
+use cmq_engine::catalogue::{CatalogueCommand, Creator, QueueEntry};
 use tokio::sync::watch;
 
 use super::grants::redrives::Starter;
@@ -67,12 +67,12 @@ impl Scope {
         self.creator().is_some()
     }
 
-    /// What it creates records this as [its creator](cmq_engine::catalogue::Labels::creator). None: it may create nothing.
-    pub(super) fn creator(&self) -> Option<&str> {
+    /// None: it may create nothing.
+    pub(super) fn creator(&self) -> Option<Creator<'_>> {
         match (&self.identity, &self.namespaces[..]) {
             _ if !self.may_create => None,
-            (Some(identity), _) => Some(identity.as_str()),
-            (None, [only]) => Some(only),
+            (Some(identity), _) => Some(Creator::identity(identity.parts())),
+            (None, [only]) => Some(Creator::key(only)),
             (None, _) => None,
         }
     }

@@ -63,8 +63,7 @@ pub fn kind(attributes: &QueueAttributes) -> admin::QueueKind {
 
 /// Who created the queue or topic with these labels for a namespace.
 pub fn created_by(labels: &cmq_engine::catalogue::Labels) -> Option<admin::created::CreatedBy> {
-    let account = labels.creator()?.split_once('/').map(|(_, name)| name);
-    Some(admin::created::CreatedBy::new(labels.creator_namespace()?, account))
+    labels.creator().map(|creator| admin::created::CreatedBy::new(creator.namespace, creator.service_account))
 }
 
 /// The object that declares a queue, a topic or a subscription.

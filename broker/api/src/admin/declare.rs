@@ -200,17 +200,11 @@ impl Declaration {
         let own = by_name.get(&*stored).filter(|old| old.tenant() == Some(&*item.namespace));
         let created = own.filter(|old| old.labels.creator().is_some());
         let is_own = own.is_some() && self.naming == Naming::PerNamespace || created.is_some();
-        if let Some(old) = created.filter(|_| !item.adopt).map(|old| &old.attributes) {
-            let (retention, rewind, new) = (old.retention_seconds, old.rewind_seconds, queue.attributes());
-            if new.retention_seconds < retention || new.rewind_seconds < rewind {
-                let message = format!(
-                    "a program has created queue {stored}, and shorter times could drop its messages"
-                );
-                let allowed = format!(
-                    "at least retentionSeconds: {retention} and rewindSeconds: {rewind}, until the queue is adopted"
-                );
-                return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
-            }
+        if let Some(kept) = created.filter(|_| !item.adopt).and_then(|old| protection_to_keep(old, &queue)) {
+            let message =
+                format!("a program has created queue {stored}, and this spec could drop its messages");
+            let allowed = format!("{kept}, until the queue is adopted");
+            return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
         }
         queue.set_wire_name(stored);
         let existing = has.map(|entry| Existing { name: entry.name.clone(), kind: entry.attributes.kind });
@@ -272,6 +266,18 @@ pub fn declare_in_memory_with(
     declaration.add_outcome(broker.declare_queues(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
     DeclareReport::new(DeclareAnswer { revision: Some(revision), ..declaration.answer }, declaration.names)
+}
+
+/// What a spec lacks to keep messages as well as the `old` queue does.
+fn protection_to_keep(old: &QueueEntry, queue: &Queue) -> Option<String> {
+    let (old, new) = (&old.attributes, queue.attributes());
+    if new.retention_seconds < old.retention_seconds {
+        Some(format!("at least retentionSeconds: {}", old.retention_seconds))
+    } else if new.rewind_seconds < old.rewind_seconds {
+        Some(format!("at least rewindSeconds: {}", old.rewind_seconds))
+    } else {
+        (old.dead_letter.is_some() && queue.dead_letter().is_none()).then(|| "a spec with deadLetter".into())
+    }
 }
 
 /// Whether a queue differs from what the object wants in something that cannot be changed. Then that object never declared it.

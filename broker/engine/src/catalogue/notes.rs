@@ -4,7 +4,7 @@
 //! them, and a queue without any pays nothing.
 
 use super::keys::{self, CREATOR, DETACHED, GRANTS, PINNED, REDRIVE_STARTER, RETAINED_BY, TRACE};
-use super::{LabelChange, Labels};
+use super::{Creator, LabelChange, Labels};
 use crate::attributes::DeadLetterRule;
 use crate::limits::REDRIVES_MAX;
 
@@ -19,20 +19,20 @@ impl Labels {
         own.map(|(name, text)| (name.into(), text.into())).collect()
     }
 
-    /// Who created the queue or topic for a namespace: `NAMESPACE/NAME` of an identity, or `NAMESPACE` of a key.
-    pub fn creator(&self) -> Option<&str> {
-        self.get(CREATOR)
+    /// Who created the queue or topic for a namespace.
+    pub fn creator(&self) -> Option<Creator<'_>> {
+        self.get(CREATOR).map(Creator::decode)
     }
 
     /// The namespace of the [creator](Self::creator).
     pub fn creator_namespace(&self) -> Option<&str> {
-        self.creator()?.split('/').next()
+        Some(self.creator()?.namespace)
     }
 
     /// These labels with a creator, or without one. A command may name one from [`CREATORS_SINCE`](crate::version::CREATORS_SINCE) on.
     #[must_use]
-    pub fn with_creator(&self, creator: Option<&str>) -> Self {
-        self.with(&[(CREATOR.into(), creator.map(Into::into))])
+    pub fn with_creator(&self, creator: Option<Creator>) -> Self {
+        self.with(&[(CREATOR.into(), creator.map(|creator| creator.to_string().into()))])
     }
 
     /// The grants of the declaration or the creator, in the service's encoding.

@@ -103,3 +103,36 @@ impl Owner {
         Ok(Some(Self { object, deletion }))
     }
 }
+
+/// Who created a queue or topic for a namespace. It is stored as `NAMESPACE/NAME`, or for a key as `NAMESPACE`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Creator<'a> {
+    /// The namespace that the queue or topic belongs to.
+    pub namespace: &'a str,
+    /// None: a key of the whole namespace.
+    pub service_account: Option<&'a str>,
+}
+
+impl<'a> Creator<'a> {
+    /// A key of a whole namespace.
+    pub fn key(namespace: &'a str) -> Self {
+        Self { namespace, service_account: None }
+    }
+
+    /// A ServiceAccount, given as its namespace and its name.
+    pub fn identity((namespace, name): (&'a str, &'a str)) -> Self {
+        Self { namespace, service_account: Some(name) }
+    }
+
+    pub(super) fn decode(text: &'a str) -> Self {
+        text.split_once('/').map_or(Self::key(text), Self::identity)
+    }
+}
+
+impl std::fmt::Display for Creator<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.namespace)?;
+        self.service_account.map_or(Ok(()), |name| write!(f, "/{name}"))
+    }
+}

@@ -55,7 +55,7 @@ impl Subscription {
     }
 
     /// The namespace for which a call subscribed a queue.
-    fn queue_namespace(&self, name: &str) -> Option<&str> {
+    pub(super) fn queue_namespace(&self, name: &str) -> Option<&str> {
         self.authorized_namespace(name).or_else(|| self.state.queue_owners.of(name)?.namespace())
     }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use cmq_admin::access::Right;
 use cmq_engine::catalogue::{
-    CatalogueCommand, CatalogueRefusal, Labels, ObjectRef, QueueEntry, TOPICS_ENGINE_VERSION, TopicCommand,
-    TopicPut, TopicRefusal,
+    CatalogueCommand, CatalogueRefusal, Creator, Labels, ObjectRef, QueueEntry, TOPICS_ENGINE_VERSION,
+    TopicCommand, TopicPut, TopicRefusal,
 };
 use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_replication::{Reply, Request};
@@ -173,7 +173,7 @@ impl Service {
     }
 
     /// Returns the creator that a new topic records, if the caller has a scope.
-    pub(super) fn check_may_create(&self) -> Result<Option<&str>, TopicError> {
+    pub(super) fn check_may_create(&self) -> Result<Option<Creator<'_>>, TopicError> {
         let creator = self.directory.scope().map(|scope| scope.creator().ok_or(TopicError::NO_CREATION));
         let creator = creator.transpose()?;
         self.core.check_calls_may_create().map(|()| creator)

@@ -1,12 +1,13 @@
 //! What a caller may do with topics and subscriptions: an identity by its grants, any other key by its namespaces.
 
 use cmq_admin::access::{Identity, Right};
+use cmq_admin::names::qualify;
 
 use super::entry::Draft;
 use super::labels::{AUTHORIZED_QUEUES, PerQueue};
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError};
 use crate::directory::Directory;
-use crate::{Scope, Service, grants};
+use crate::{Core, Scope, Service, grants};
 
 impl Service {
     /// Checks that the caller may send to the queues of a subscription, and notes their namespaces in it.
@@ -61,10 +62,30 @@ impl Service {
     }
 }
 
+impl Core {
+    /// Whether a new queue of an identity would get the copies of a topic to which it could not subscribe.
+    pub(crate) fn would_inherit_copies(&self, identity: &Identity, stored: &str) -> bool {
+        let home = identity.parts().0;
+        let leads_there = |subscription: &Subscription| {
+            subscription.settings.queues().any(|name| {
+                (name == stored || qualify(home, name) == stored)
+                    && subscription.queue_namespace(name).map_or(name == stored, |agreed| agreed == home)
+            })
+        };
+        // A declared subscription delivers only to declared queues.
+        let subscriptions = self.index().subscriptions();
+        let mut topics = subscriptions
+            .iter()
+            .filter(|subscription| subscription.owner.is_none() && leads_there(subscription))
+            .filter_map(|subscription| self.index().topic_of(subscription));
+        topics.any(|topic| !grants::allow(&topic.entry, identity, Right::Manage))
+    }
+}
+
 impl Directory {
     /// What a subscription records of the caller that makes it. None: it has no namespace.
     pub(super) fn subscriber(&self) -> Option<&str> {
-        self.identity().map(Identity::as_str).or_else(|| self.scope()?.creator())
+        self.identity().map(Identity::as_str).or_else(|| Some(self.scope()?.creator()?.namespace))
     }
 
     /// Whether the caller's key has a namespace. A key without a scope has all, and what nobody declares.

@@ -126,7 +126,7 @@ impl Service {
             }
             match self.directory.identity() {
                 Some(_) => self.core.check_calls_may_create()?,
-                None if topic.admits(self.check_may_create()?) => {}
+                None if topic.admits(self.check_may_create()?.map(|key| key.namespace)) => {}
                 None => {
                     return Err(TopicError::Forbidden(
                         "the topic does not admit this key's namespace; ask its owner to grant receive to all of that",

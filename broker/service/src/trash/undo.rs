@@ -149,7 +149,7 @@ fn obstacle(refusal: &CatalogueRefusal, name: &str, held: &TrashUsage) -> Option
 
 fn taken(name: &str, held: &TrashUsage) -> String {
     format!(
-        "{name} is taken, and messages return only to their own namespace; free the name first{}",
+        "{name} is taken, and messages return only to their own namespace and creator; free the name first{}",
         other_name(held)
     )
 }

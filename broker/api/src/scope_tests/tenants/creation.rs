@@ -249,6 +249,50 @@ async fn copies_do_not_follow_a_shared_name_to_the_team_that_creates_it_next() {
 }
 
 #[tokio::test]
+async fn an_identity_gets_no_messages_of_others_by_taking_a_freed_name() {
+    let site = Site::per_namespace().await;
+    site.service.set_undo_time(Duration::from_secs(60));
+    site.with_tag("tofu", "CreateTopic", "events", "").await.unwrap();
+    for queue in ["jobs", "dead", "copies", "undone"] {
+        site.create("tofu", queue, "").await.unwrap();
+    }
+    let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 3});
+    site.set("tofu", "jobs", json!({"RedrivePolicy": policy.to_string()})).await.unwrap();
+    site.subscribe("tofu", "events", "copies").await.unwrap();
+    for (queue, refusal) in [("dead", "lacks the right receive"), ("copies", "lacks the right manage")] {
+        site.on_queue("tofu", "DeleteQueue", queue).await.unwrap();
+        assert_refused(site.create("bus", queue, "").await, refusal);
+        site.create("tofu", queue, "").await.unwrap();
+    }
+    site.sns("tofu", "Publish", "events", "Message=m").await.unwrap();
+    assert!(site.next_body("prod__copies").await.contains("Notification"));
+
+    site.send("tofu", "undone", "secret").await.unwrap();
+    site.on_queue("tofu", "DeleteQueue", "undone").await.unwrap();
+    let id = site.service.trash().await.unwrap().entries[0].id;
+    site.create("bus", "undone", "").await.unwrap();
+    assert!(site.service.undo(id, None).await.unwrap_err().to_string().contains("is taken"));
+    site.on_queue("bus", "DeleteQueue", "undone").await.unwrap();
+    site.create("tofu", "undone", "").await.unwrap();
+    site.service.undo(id, None).await.unwrap();
+    assert_eq!(site.next_body("prod__undone").await, "secret");
+}
+
+#[tokio::test]
+async fn an_adoption_keeps_a_dead_letter_policy() {
+    let site = Site::per_namespace().await;
+    for queue in ["jobs", "dead"] {
+        site.create("tofu", queue, "").await.unwrap();
+    }
+    let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 3});
+    site.set("tofu", "jobs", json!({"RedrivePolicy": policy.to_string()})).await.unwrap();
+    assert!(site.queue("prod", "jobs", json!({})).await.to_string().contains("a spec with deadLetter"));
+    site.queue("prod", "dead", json!({})).await;
+    let spec = json!({"deadLetter": {"queueRef": {"name": "dead"}, "maxReceiveCount": 3}});
+    assert_eq!(site.queue("prod", "jobs", spec).await["changed"][0]["change"], "adopted");
+}
+
+#[tokio::test]
 async fn the_grants_of_a_denied_creator_end_until_an_object_adopts() {
     let site = Site::per_namespace().await;
     site.create("tofu", "jobs", "staging/app:receive").await.unwrap();

@@ -110,8 +110,12 @@ impl Catalogue {
 
 impl TrashEntry {
     /// Whether its messages would stay with their tenant. Those without one go with their queue to the tenant that has adopted it.
+    /// A ServiceAccount does not get the messages of others by creating a queue of their name.
     pub fn may_return_to(&self, target: &QueueEntry) -> bool {
-        target.tenant() == self.queue.tenant() || self.queue.tenant().is_none() && target.id == self.queue.id
+        let (origin, is_same) = (&self.queue, target.id == self.queue.id);
+        let reader = target.labels.creator().filter(|creator| creator.service_account.is_some());
+        (target.tenant() == origin.tenant() || origin.tenant().is_none() && is_same)
+            && (is_same || reader.is_none() || reader == origin.labels.creator())
     }
 }
 

@@ -45,7 +45,9 @@ impl<T: Display + for<'a> From<&'a str>> Value for Option<PerQueue<T>> {
 pub(crate) enum QueueOwner {
     /// `cluster/NAMESPACE`.
     Cluster(Box<str>),
-    /// `manifests/NAMESPACE`, `created/NAMESPACE` for a queue with a creator, or a realm that this release does not know.
+    /// `created/NAMESPACE`: a program has created it.
+    Created(Box<str>),
+    /// `manifests/NAMESPACE`, or a realm that this release does not know.
     Manifests { realm: Box<str>, namespace: Box<str> },
     /// `#ID`: a queue of no namespace stands for itself.
     Undeclared(QueueId),
@@ -60,16 +62,15 @@ impl QueueOwner {
             Some(object) => {
                 Self::Manifests { realm: "manifests".into(), namespace: object.namespace.clone() }
             }
-            None => queue.namespace().map_or(Self::Undeclared(queue.id), |namespace| Self::Manifests {
-                realm: "created".into(),
-                namespace: namespace.into(),
-            }),
+            None => queue.namespace().map_or(Self::Undeclared(queue.id), |own| Self::Created(own.into())),
         }
     }
 
     pub(crate) fn namespace(&self) -> Option<&str> {
         match self {
-            Self::Cluster(namespace) | Self::Manifests { namespace, .. } => Some(namespace),
+            Self::Cluster(namespace) | Self::Created(namespace) | Self::Manifests { namespace, .. } => {
+                Some(namespace)
+            }
             Self::Undeclared(_) | Self::Unreadable(_) => None,
         }
     }
@@ -82,7 +83,7 @@ impl QueueOwner {
             queue.owner.as_ref().is_some_and(|owner| owner.object.realm == Realm::Manifests);
         match self {
             Self::Cluster(namespace) => *heir == **namespace && !is_of_manifests,
-            Self::Manifests { namespace, .. } => *heir == **namespace,
+            Self::Created(namespace) | Self::Manifests { namespace, .. } => *heir == **namespace,
             _ if is_of_manifests => true,
             Self::Undeclared(id) => *id == queue.id,
             Self::Unreadable(text) => text.trim_start_matches('#').parse() == Ok(queue.id.0),
@@ -92,7 +93,7 @@ impl QueueOwner {
     /// Whether it stays the owner while the queue of that name is undeclared, as a namespace does.
     pub(crate) fn keeps_claim(&self) -> bool {
         match self {
-            Self::Cluster(_) => true,
+            Self::Cluster(_) | Self::Created(_) => true,
             Self::Undeclared(_) => false,
             Self::Manifests { realm: text, .. } | Self::Unreadable(text) => !text.starts_with('#'),
         }
@@ -103,6 +104,7 @@ impl From<&str> for QueueOwner {
     fn from(text: &str) -> Self {
         match text.split_once('/') {
             Some(("cluster", namespace)) => Self::Cluster(namespace.into()),
+            Some(("created", namespace)) => Self::Created(namespace.into()),
             Some((realm, namespace)) => Self::Manifests { realm: realm.into(), namespace: namespace.into() },
             None => {
                 let queue =
@@ -117,6 +119,7 @@ impl Display for QueueOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cluster(namespace) => write!(f, "cluster/{namespace}"),
+            Self::Created(namespace) => write!(f, "created/{namespace}"),
             Self::Manifests { realm, namespace } => write!(f, "{realm}/{namespace}"),
             Self::Undeclared(id) => write!(f, "#{}", id.0),
             Self::Unreadable(text) => f.write_str(text),
