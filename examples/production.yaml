@@ -50,6 +50,8 @@ metadata:
   name: payments
 spec:
   brokerRef: {name: payments}
+  # If this object is deleted, the queue stays, and applying it again takes the queue back.
+  deletionPolicy: Retain
   bindingSecretName: payments-binding
   visibilityTimeoutSeconds: 120
   pollingWaitSeconds: 20
@@ -64,5 +66,6 @@ metadata:
   name: payments-dead
 spec:
   brokerRef: {name: payments}
+  deletionPolicy: Retain
   # Retention counts from the original send, so it must exceed the four days of `payments`.
   retentionSeconds: 1209600

@@ -7,6 +7,7 @@ kind: Queue
 metadata: {name: jobs}
 spec:
   brokerRef: {name: shared, namespace: platform}
+  deletionPolicy: Retain
   bindingSecretName: jobs
   deadLetter: {queueRef: {name: jobs-dead}, maxReceiveCount: 3}
   grants: [{serviceAccount: worker, rights: [send, receive]}]
@@ -16,6 +17,7 @@ kind: Queue
 metadata: {name: jobs-dead}
 spec:
   brokerRef: {name: shared, namespace: platform}
+  deletionPolicy: Retain
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic

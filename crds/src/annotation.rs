@@ -89,7 +89,7 @@ pub const ALL: [Annotation; 10] = [
         name: ADOPT,
         kinds: &["Broker", "Queue", "Topic"],
         value: "\"true\"",
-        effect: "uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a \
+        effect: "uses what has this name already: the volumes or the queue that another object has left, or what a client created; also takes a \
                  name that another namespace has given up",
     },
     Annotation {

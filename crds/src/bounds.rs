@@ -100,7 +100,8 @@ pub const IMAGE_LENGTH_MAX: u32 = 512;
 /// Characters of a size in bytes.
 pub const BYTE_SIZE_LENGTH_MAX: u32 = 16;
 /// A size in bytes as a Kubernetes quantity: a whole number with a binary or decimal suffix.
-pub const BYTE_SIZE_PATTERN: &str = "^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$";
+pub const BYTE_SIZE_PATTERN: &str =
+    r"^([1-9][0-9]{0,14}|[1-9][0-9]{0,8}\.[0-9]{1,3}|0\.[1-9][0-9]{0,2})(Ki|Mi|Gi|Ti|k|M|G|T)?$";
 /// Characters of a resource quantity.
 pub const QUANTITY_LENGTH_MAX: u32 = 32;
 /// A Kubernetes quantity that is not negative.

@@ -97,7 +97,7 @@ pub struct OwnBrokerSpec {
     #[serde(default, rename = "commonMetadata", skip_serializing_if = "Option::is_none")]
     pub common_metadata: Option<CommonMetadata>,
     /// Seconds for which `cmq undo` can bring back purged messages, deleted queues and the copies of deleted subscriptions. 0 erases
-    /// them at once. Nothing brings back a deleted Broker. A change restarts the pods. Default: 86400.
+    /// them at once. Nothing brings back deleted volumes. A change restarts the pods. Default: 86400.
     #[serde(default, rename = "undoSeconds", skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = UNDO_SECONDS_MAX))]
     pub undo_seconds: Option<i32>,

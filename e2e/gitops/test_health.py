@@ -69,7 +69,7 @@ def test_both_tools_agree(observed):
         rests = it.holds("Paused") or it.reason("Ready") in ("Stopped", "BrokerStopped", "RevocationPaused")
         if rests and not it.holds("Stalled"):
             # kstatus has no state for a stop or a pause.
-            assert it.argo == ("Degraded" if it.reason("Ready") == "RevocationPaused" else "Suspended"), it
+            assert it.argo == ("Degraded" if it.reason("Ready") == "RevocationPaused" else "Healthy"), it
         else:
             assert (it.argo, it.flux) in agreeing, it
 
@@ -102,14 +102,14 @@ def test_a_blocked_deletion_says_why(assessed):
         ("Ready", "EndpointFailing", "Healthy", "Current"),
         ("Ready", "BackupFailed", "Healthy", "Current"),
         ("Ready", "GrantsNotEnforced", "Progressing", "InProgress"),
-        ("Ready", "Stopped", "Suspended", "InProgress"),
-        ("Ready", "BrokerStopped", "Suspended", "InProgress"),
+        ("Ready", "Stopped", "Healthy", "InProgress"),
+        ("Ready", "BrokerStopped", "Healthy", "InProgress"),
         ("Ready", "RevocationPaused", "Degraded", "InProgress"),
         ("Reconciling", "RollingOut", "Progressing", "InProgress"),
         ("Reconciling", "BrokerNotFound", "Progressing", "InProgress"),
         ("Stalled", "ConsentRequired", "Degraded", "Failed"),
         ("Stalled", "RolloutStuck", "Degraded", "Failed"),
-        ("Paused", "Paused", "Suspended", "Current"),
+        ("Paused", "Paused", "Healthy", "Current"),
     ],
 )
 def test_the_documented_states_occur(observed, condition, reason, argo, flux):

@@ -30,7 +30,8 @@ data:
       -- A pause that lets a revoked caller in must not look like a harmless one.
       return { status = "Degraded", message = ready.message }
     elseif active.Paused or ready.reason == "Stopped" or ready.reason == "BrokerStopped" then
-      return { status = "Suspended", message = (active.Paused or ready).message }
+      -- Suspended would never end a wave, and so block the commit that resumes the object.
+      return { status = "Healthy", message = (active.Paused or ready).message }
     elseif active.Reconciling or not active.Ready then
       return { status = "Progressing", message = (active.Reconciling or ready).message }
     end
@@ -60,7 +61,8 @@ data:
       -- A pause that lets a revoked caller in must not look like a harmless one.
       return { status = "Degraded", message = ready.message }
     elseif active.Paused or ready.reason == "Stopped" or ready.reason == "BrokerStopped" then
-      return { status = "Suspended", message = (active.Paused or ready).message }
+      -- Suspended would never end a wave, and so block the commit that resumes the object.
+      return { status = "Healthy", message = (active.Paused or ready).message }
     elseif active.Reconciling or not active.Ready then
       return { status = "Progressing", message = (active.Reconciling or ready).message }
     end
@@ -90,7 +92,8 @@ data:
       -- A pause that lets a revoked caller in must not look like a harmless one.
       return { status = "Degraded", message = ready.message }
     elseif active.Paused or ready.reason == "Stopped" or ready.reason == "BrokerStopped" then
-      return { status = "Suspended", message = (active.Paused or ready).message }
+      -- Suspended would never end a wave, and so block the commit that resumes the object.
+      return { status = "Healthy", message = (active.Paused or ready).message }
     elseif active.Reconciling or not active.Ready then
       return { status = "Progressing", message = (active.Reconciling or ready).message }
     end
@@ -120,7 +123,8 @@ data:
       -- A pause that lets a revoked caller in must not look like a harmless one.
       return { status = "Degraded", message = ready.message }
     elseif active.Paused or ready.reason == "Stopped" or ready.reason == "BrokerStopped" then
-      return { status = "Suspended", message = (active.Paused or ready).message }
+      -- Suspended would never end a wave, and so block the commit that resumes the object.
+      return { status = "Healthy", message = (active.Paused or ready).message }
     elseif active.Reconciling or not active.Ready then
       return { status = "Progressing", message = (active.Reconciling or ready).message }
     end

@@ -22,7 +22,8 @@ elseif ready.reason == "RevocationPaused" then
   -- A pause that lets a revoked caller in must not look like a harmless one.
   return { status = "Degraded", message = ready.message }
 elseif active.Paused or ready.reason == "Stopped" or ready.reason == "BrokerStopped" then
-  return { status = "Suspended", message = (active.Paused or ready).message }
+  -- Suspended would never end a wave, and so block the commit that resumes the object.
+  return { status = "Healthy", message = (active.Paused or ready).message }
 elseif active.Reconciling or not active.Ready then
   return { status = "Progressing", message = (active.Reconciling or ready).message }
 end

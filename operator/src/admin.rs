@@ -5,8 +5,10 @@
 use std::sync::Arc;
 
 use cmq_admin::names::DeclareReport;
+use cmq_admin::problems::ProblemList;
 use cmq_admin::schedules::SchedulePage;
-use cmq_admin::{DeclaredBy, GrantsRequest, HandoverRequest, HandoverResponse, topics};
+use cmq_admin::take_back::{DeclareCall, FormerDeclarer};
+use cmq_admin::{DeadLetterPolicy, DeclaredBy, GrantsRequest, HandoverRequest, HandoverResponse, topics};
 use cmq_crds::current;
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
@@ -40,8 +42,12 @@ pub type DeclaredQueue = cmq_admin::DeclaredQueue<QueueSpec>;
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct QueueStock {
+    #[serde(default)]
+    pub(crate) name: String,
     pub(crate) declared_by: Option<DeclaredBy>,
+    pub(crate) former_declarer: Option<FormerDeclarer>,
     pub(crate) attributes: KeptFor,
+    pub(crate) dead_letter: Option<DeadLetterPolicy>,
     pub(crate) counts: MessageCounts,
 }
 
@@ -75,6 +81,21 @@ pub trait BrokerConnector: Send + Sync {
         Box::pin(async move {
             Ok(DeclareReport::new(self.declare(pod, &transcode(pod, request)?).await?, Vec::new()))
         })
+    }
+
+    /// [`declare_queue_objects`](Self::declare_queue_objects) with the UIDs of namespaces. By default it makes that call, without them.
+    fn declare_in_namespaces<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        call: &'a DeclareCall<current::QueueSpec>,
+    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
+        let request = QueueDeclarations { queues: call.queues.clone(), withdraw: call.withdraw.clone() };
+        Box::pin(async move { self.declare_queue_objects(pod, &request).await })
+    }
+
+    /// `GET /api/v1/problems`: the first few of each kind. By default there are none.
+    fn problems<'a>(&'a self, _pod: &'a PodAddress) -> BoxFuture<'a, Result<ProblemList, CallError>> {
+        Box::pin(async { Ok(ProblemList::default()) })
     }
 
     /// `POST /api/v1/declare/grants`: replaces only the grants of an object. By default it is refused, as by a broker of 0.2.0.

@@ -43,6 +43,7 @@ mod cleanup;
 pub mod cluster;
 mod compat;
 mod console;
+pub(crate) mod former;
 mod keeper;
 mod members;
 mod observe;
@@ -59,6 +60,7 @@ mod set;
 pub(crate) mod shards;
 mod status;
 mod topology;
+mod trial;
 pub(crate) mod turns;
 mod upgrade;
 mod volumes;
@@ -245,7 +247,9 @@ async fn reconcile_once(watched: &Broker, context: &Context) -> Result<Option<Du
         finalizer::put(&api(broker, context), broker).await?;
     }
     let observed = observe::observe(context, broker).await?;
-    let mut outcome = Outcome { paused, queues: queues(broker, context), ..seen(broker, &observed) };
+    let retained = context.counts.retained(&Key::of(broker));
+    let mut outcome =
+        Outcome { paused, retained, queues: queues(broker, context), ..seen(broker, &observed) };
     if paused {
         pause::inspect(context, broker, &observed, &mut outcome).await?;
         set::end_turn(context, &Key::of(broker)).await;

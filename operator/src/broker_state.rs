@@ -70,6 +70,12 @@ pub(crate) fn supports_handover(broker: &Broker) -> bool {
     !version.is_some_and(|version| ["0.1.", "0.2."].iter().any(|old| version.starts_with(old)))
 }
 
+/// Whether the pods of a Broker remember which object has left a queue.
+pub(crate) fn supports_take_back(broker: &Broker) -> bool {
+    let version = broker.status.as_ref().and_then(|status| status.engine_version);
+    version >= Some(cmq_admin::take_back::NAMESPACE_UIDS_SINCE.into())
+}
+
 /// Whether the spec of a Broker gives each namespace its own names.
 pub(crate) fn is_per_namespace(broker: &Broker) -> bool {
     broker.spec.sharing.naming == Some(Naming::PerNamespace)

@@ -11,6 +11,9 @@ type Entries = BTreeMap<String, String>;
 
 /// Begins the keys by which the operator gives and takes orders.
 const OWN_PREFIX: &str = "cmq.dev/";
+/// The domains of the labels by which deployment tools track objects.
+const TOOL_DOMAINS: [&str; 6] =
+    ["argoproj.io", "fluxcd.io", "helm.sh", "applyset.kubernetes.io", "k14s.io", "cattle.io"];
 /// Kubernetes' limit for the prefix of a key.
 const PREFIX_BYTES_MAX: usize = 253;
 /// Kubernetes' limit for the rest of a key, and for the value of a label.
@@ -53,6 +56,17 @@ pub(crate) fn add(spec: &OwnBrokerSpec, metadata: &mut ObjectMeta) {
 pub(crate) fn is_in(common: &CommonMetadata, present: &CommonMetadata) -> bool {
     let has = |all: &Entries, wanted: &Entries| wanted.iter().all(|(key, value)| all.get(key) == Some(value));
     has(&present.labels, &common.labels) && has(&present.annotations, &common.annotations)
+}
+
+/// The labels of an object that its Secret gets too. Deployment tools would take a Secret with theirs for their own, and prune it.
+pub(crate) fn inheritable(metadata: &ObjectMeta) -> Entries {
+    let is_of_tool = |key: &str| {
+        let domain = key.split_once('/').map_or("", |(domain, _)| domain);
+        TOOL_DOMAINS.iter().any(|tool| domain.ends_with(tool))
+    };
+    let mut labels = metadata.labels.clone().unwrap_or_default();
+    labels.retain(|key, _| !is_own(key) && !is_of_tool(key));
+    labels
 }
 
 fn is_own(key: &str) -> bool {

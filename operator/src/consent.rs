@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use cmq_crds::accepted::{self, Accepted};
-use cmq_crds::annotation::ALLOW_REMOVAL;
+use cmq_crds::annotation::{ADOPT, ALLOW_REMOVAL};
 use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -138,6 +138,42 @@ where
     Err(format!("{kind} {} does not take over, because it {held}", successor.name_any()))
 }
 
+/// Fails if a spec of this `kind` leaves out protective fields of the `former` one, whose data it takes back. `object` may consent, but not
+/// for the `used` fields: the former object named them too, so that annotation has only stayed in the manifest.
+pub(crate) fn check_take_back(
+    kind: &str,
+    (former, used): (&Value, &BTreeSet<String>),
+    spec: &Value,
+    object: &impl Resource,
+) -> Result<(), String> {
+    let removals = guards::removals(kind, former, spec, &Authorship::default());
+    if removals.iter().any(|removal| used.contains(removal.name())) {
+        return Err(format!(
+            "leaves out {}. To consent, set its annotation {ADOPT}=\"true\"",
+            effects(&removals)
+        ));
+    }
+    lacking_consent(&removals, &named_by(object), &BTreeSet::new()).map_or(Ok(()), Err)
+}
+
+/// The fields that the annotation of an object names.
+pub(crate) fn named_by(object: &impl Resource) -> BTreeSet<String> {
+    named(&json!({ "annotations": object.meta().annotations }))
+        .into_iter()
+        .filter(|field| !field.is_empty())
+        .collect()
+}
+
+/// The part of a spec that [`check_take_back`] needs of the former one.
+pub(crate) fn protective_fields(kind: &str, spec: &Value) -> Value {
+    let mut fields = json!({});
+    for field in guards::possible_removals(kind, spec) {
+        let keys = field.path().split('/').skip(1);
+        *keys.fold(&mut fields, |block, key| &mut block[key]) = field.undo(spec, &Value::Null);
+    }
+    fields
+}
+
 /// An object as JSON, with the blocks of [`KEPT_AS_WRITTEN`] as their author wrote them.
 fn as_written<K: Serialize>(object: &InForce<K>) -> Value {
     let mut json = json!(**object);
@@ -190,15 +226,21 @@ fn lacking_consent(
     if !is_reused && names.iter().all(|name| named.contains(*name)) {
         return None;
     }
-    let effects = Vec::from_iter(removals.iter().map(Removal::to_string)).join(", ");
-    let effects =
-        if effects.len() > EFFECTS_BYTES_MAX { "fields that protect access and messages" } else { &effects };
     let step = if is_reused {
         "remove the used annotation of this object, and then set"
     } else {
         "set its annotation"
     };
-    Some(format!("leaves out {effects}. To consent, {step} {ALLOW_REMOVAL}=\"{}\"", names.join(",")))
+    Some(format!(
+        "leaves out {}. To consent, {step} {ALLOW_REMOVAL}=\"{}\"",
+        effects(removals),
+        names.join(",")
+    ))
+}
+
+fn effects(removals: &[Removal]) -> String {
+    let effects = Vec::from_iter(removals.iter().map(Removal::to_string)).join(", ");
+    if effects.len() > EFFECTS_BYTES_MAX { "fields that protect access and messages".into() } else { effects }
 }
 
 /// The previous spec, with those fields of the wanted one that never wait.

@@ -18,6 +18,7 @@ use crate::consent::InForce;
 use crate::events::Events;
 use crate::issuer::IssuerCache;
 use crate::metrics::Metrics;
+use crate::namespaces::NamespaceUids;
 use crate::neighbours::{Concerned, Neighbours};
 use crate::pki::{IdentityError, Source};
 use crate::queue::counts::Counts;
@@ -123,6 +124,7 @@ pub struct Context {
     pub(crate) handovers: Handovers,
     /// When the changes that drop messages take effect.
     pub(crate) deadlines: Deadlines,
+    pub(crate) namespace_uids: NamespaceUids,
     /// Tells users about changes.
     pub events: Events,
     /// What is counted.
@@ -183,6 +185,7 @@ impl Context {
             silences: Failures::default(),
             handovers: Handovers::default(),
             deadlines: Deadlines::default(),
+            namespace_uids: NamespaceUids::default(),
             client,
             settings,
             options,

@@ -12,7 +12,7 @@ use crate::apply;
 /// Revisions that Helm keeps by default.
 const HISTORY: u32 = 10;
 
-/// Returns whether `helm upgrade` now finds a deployed revision. `rendered` is the revision that the hook was rendered for.
+/// Returns whether `helm upgrade` now finds a deployed revision, or there is no release, as under Argo CD. `rendered` is the revision that the hook was rendered for.
 ///
 /// # Errors
 /// If the API server fails, or denies access to the Secrets of the release.
@@ -23,17 +23,18 @@ pub async fn unblock_upgrades(
     rendered: u32,
 ) -> kube::Result<bool> {
     let secrets = Api::<Secret>::namespaced(client.clone(), namespace);
-    let mut refused = None;
+    let (mut refused, mut has_release) = (None, false);
     // The operator may not list Secrets. A rollback copies the hook to a later revision; a failed upgrade leaves an earlier one deployed.
     for revision in rendered.saturating_sub(HISTORY)..=rendered.saturating_add(HISTORY) {
         let name = format!("sh.helm.release.v1.{release}.v{revision}");
         let Some(secret) = secrets.get_metadata_opt(&name).await? else { continue };
+        has_release = true;
         match secret.labels().get("status").map(String::as_str) {
             Some("deployed") => return Ok(true),
             status => refused = (status == Some("uninstalling")).then(|| (name, secret.resource_version())),
         }
     }
-    let Some((name, version)) = refused else { return Ok(false) };
+    let Some((name, version)) = refused else { return Ok(!has_release) };
     let patch = json!({ "metadata": { "resourceVersion": version, "labels": { "status": "deployed" } } });
     apply::merge(&secrets, &name, patch).await?;
     Ok(true)

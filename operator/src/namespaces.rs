@@ -1,9 +1,13 @@
-//! What the operator reads of namespaces: their labels, whether they go, and whether a Broker admits them.
+//! What the operator reads of namespaces: their UIDs and labels, whether they go, and whether a Broker admits them.
+
+use std::collections::HashMap;
 
 use cmq_crds::current::{Broker, Queue};
 use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::{PartialObjectMeta, Selector, SelectorExt};
 use kube::{Api, Client, ResourceExt};
+use parking_lot::Mutex;
 
 use crate::queue_state::was_declared;
 
@@ -46,4 +50,31 @@ pub(crate) async fn is_admitted(client: &Client, broker: &Broker, namespace: &st
 /// Whether a Queue was never on the Broker that it names, and may not get there. Its finalizer says nothing: its author can write that.
 pub(crate) async fn is_shut_out(client: &Client, queue: &Queue, broker: &Broker) -> kube::Result<bool> {
     Ok(!was_declared(queue) && !is_admitted(client, broker, &queue.namespace().unwrap_or_default()).await?)
+}
+
+/// The UID of each namespace with Queues, and when the newest Queue was created that is known to be in it.
+#[derive(Debug, Default)]
+pub(crate) struct NamespaceUids(Mutex<HashMap<String, (String, Option<Time>)>>);
+
+impl NamespaceUids {
+    /// The UID of a Queue's namespace; None if the operator may not read it.
+    pub(crate) async fn of(&self, client: &Client, queue: &Queue) -> kube::Result<Option<String>> {
+        let (name, created) = (queue.namespace().unwrap_or_default(), queue.creation_timestamp());
+        // A newer Queue may be of a namespace that was created again.
+        if let Some((uid, _)) = self.0.lock().get(&name).filter(|(_, newest)| created <= *newest) {
+            return Ok(Some(uid.clone()));
+        }
+        let namespace = match metadata(client, &name).await {
+            Err(kube::Error::Api(status)) if status.is_forbidden() => None,
+            found => found?,
+        };
+        // A watch that is far behind may still show a Queue of the former namespace.
+        let uid = namespace.filter(|it| it.creation_timestamp() <= created).and_then(|it| it.uid());
+        self.0.lock().extend(uid.clone().map(|uid| (name, (uid, created))));
+        Ok(uid)
+    }
+
+    pub(crate) fn forget(&self, namespace: &str) {
+        self.0.lock().remove(namespace);
+    }
 }

@@ -106,6 +106,7 @@ impl BrokerFacts {
             broker.spec.replicas,
             broker.spec.allowed_namespaces,
             broker_state::is_per_namespace(broker).then_some([status.engine_version]),
+            broker_state::supports_take_back(broker),
             broker.spec.tls.client,
             status.address,
             broker.spec.access,

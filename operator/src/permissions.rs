@@ -59,7 +59,8 @@ pub const PERMISSIONS: &[Permission] = &[
     watched("monitoring.coreos.com", "podmonitors", CHILD),
     watched("cert-manager.io", "certificates", CHILD),
     watched("", "secrets", CHILD),
-    watched("", "pods", &["get", "list", "watch", "delete"]),
+    // Pods are created only as a dry run.
+    watched("", "pods", &["get", "list", "watch", "create", "delete"]),
     watched("", "pods/eviction", &["create"]),
     watched("", "persistentvolumeclaims", WATCHED_CHILD),
     watched("events.k8s.io", "events", &["list", "create", "patch"]),

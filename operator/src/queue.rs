@@ -25,7 +25,7 @@ use crate::succession::Renamable;
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
 use crate::watch::Feed;
-use crate::{finalizer, labels, naming};
+use crate::{broker_state, finalizer, labels, naming};
 use status::Found;
 
 pub mod binding;
@@ -43,7 +43,9 @@ mod orphans;
 mod own_broker;
 mod schedules;
 mod status;
+mod stock;
 mod successor;
+mod take_back;
 mod validate;
 
 pub use compat::{controller, neighbours};
@@ -71,6 +73,7 @@ pub(crate) async fn run(
         move |event: &Event<InForce<Queue>>| {
             if let Event::Delete(queue) = event {
                 context.deadlines.forget(&Key::of(queue));
+                context.namespace_uids.forget(&Key::of(queue).namespace);
             }
             context.tell(context.neighbours.note_queue(&mut listed, event));
         }
@@ -225,6 +228,16 @@ async fn advance(
     context: &Context,
     stored_name: &mut String,
 ) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
+    let former_broker = take_back::former_broker(context, queue).await?;
+    if let Some(name) = former_broker.as_ref().filter(|name| **name != queue.own_broker_name())
+        && inheritance::is_unassigned(context, queue)
+    {
+        inheritance::assign(context, queue, name).await?;
+        return Ok((
+            Verdict::waiting(Reason::Starting, format!("it takes back the volumes of Broker {name}")),
+            None,
+        ));
+    }
     if let Some(verdict) = successor::wait(context, queue) {
         return Ok((verdict, None));
     }
@@ -236,7 +249,9 @@ async fn advance(
         return Ok((verdict, world.broker));
     }
     // Without the finalizer, a deletion would take the volumes and ask nobody.
-    let has_data = own_broker::may_have_data(queue, world.broker.as_deref());
+    let has_data = former_broker.is_some()
+        || queue.has_own_broker() && finalizer::is_set(queue)
+        || own_broker::may_have_data(queue, world.broker.as_deref());
     if has_data {
         finalizer::put::<Queue>(&api(queue, context), queue).await?;
     }
@@ -268,11 +283,24 @@ async fn advance(
     if !has_data {
         finalizer::put::<Queue>(&api(queue, context), queue).await?;
     }
-    let held = match grace::hold(context, queue, &broker).await {
-        Ok(held) => held,
+    let namespace_uid = match broker_state::supports_take_back(&broker) {
+        true => context.namespace_uids.of(&context.client, queue).await?,
+        false => None,
+    };
+    let namespace_uid = namespace_uid.as_deref();
+    let stock = match grace::may_shorten(queue) {
+        true => stock::find(context, queue, &broker, namespace_uid).await,
+        false => Ok(None),
+    };
+    let stock = match stock {
+        Ok(stock) => stock,
         Err(error) => return Ok((error.into(), Some(broker))),
     };
-    let outcome = declare::declare(context, queue, &broker, &dead_letters, stored_name).await;
+    if let Some(verdict) = stock.as_ref().and_then(|stock| take_back::hold(context, queue, stock)) {
+        return Ok((verdict, Some(broker)));
+    }
+    let held = grace::hold(context, queue, stock.as_ref()).await;
+    let outcome = declare::declare(context, queue, &broker, &dead_letters, namespace_uid, stored_name).await;
     if let Some((reason, note)) = outcome.news {
         tracing::info!(queue = %Key::of(queue), %reason, "{note}");
         context.events.normal(&*queue, reason, "Declare", note).await;

@@ -138,7 +138,7 @@ reasons! {
         => "Wait. If this lasts, the events of the PersistentVolumeClaim say why.",
     VolumeDeleted: "A PersistentVolumeClaim that a pod uses is being deleted. Its data is deleted when the pod stops."
         => "The message says how to keep the messages.",
-    VolumesRetained: "Volumes of an earlier Broker with this name still exist, with its data."
+    VolumesRetained: "Volumes with this Broker's name hold data that another object has left, or that the new spec would put at risk."
         => "Set the annotation cmq.dev/adopt to \"true\" to use this data, or delete the PersistentVolumeClaims.",
     VolumeLost: "The volume of a pod is empty, has an old state, or belongs to another Broker."
         => "Bring the right volume back. If its data is lost, do what the message says.",
@@ -213,7 +213,7 @@ reasons! {
         => "The message says why. If this lasts, compare the versions of operator and broker.",
     NamespaceNotAllowed: "The Broker does not serve objects of this namespace."
         => "Ask the owner of the Broker to add the namespace to spec.allowedNamespaces.",
-    QueueExists: "A client already created a queue with this name, so the operator leaves it alone."
+    QueueExists: "A client has created a queue with this name, or another object has left it, so the operator leaves it alone."
         => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client. Check spec.retentionSeconds first: older messages are dropped at once.",
     OtherQueueDeclares: "Another Queue object declares a queue with this name, or declared it in the backup that the Broker was restored from."
         => "Choose another spec.queueName. To finish a rename, delete the old Queue. After a restore, create the Queue with the name and in the namespace that it had.",
@@ -246,14 +246,14 @@ reasons! {
     GrantsNotEnforced: "The object has grants, but its Broker does not authenticate callers, so anybody may call."
         => "Ask the owner of the Broker to set access, or remove spec.grants.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
-        => "Receive or purge the messages, or set spec.deletionPolicy to Delete. To keep them, see docs/recover.md#a-queue-was-deleted-by-mistake.",
+        => "To finish the deletion, receive or purge the messages, or set spec.deletionPolicy to Delete.",
     BrokerGone: "The operator deleted the object but could not tell its broker, which is deleted, stopped or unreachable."
         => "Nothing to do.",
     NamespaceGone: "The object was deleted with its namespace. What it declared may still be on the broker."
         => "Nothing to do.",
     Withdrawn: "The queue, topic or subscription was deleted from the broker."
         => "Nothing to do.",
-    Retained: "The object was deleted. Its queue stays on the broker. A topic or subscription stays if it has undelivered messages and the deletion cannot wait for them."
+    Retained: "The object was deleted. Its queue stays on the broker, until the same manifest takes it back. A topic or subscription stays if it has undelivered messages and the deletion cannot wait for them."
         => "Nothing to do.",
     Adopted: "The object adopted a queue that already existed on the broker."
         => "Nothing to do.",
@@ -298,16 +298,18 @@ reasons! {
         => "Repair the target, or delete the Subscription with spec.deletionPolicy: Delete.",
     Draining: "The subscription will be deleted when no message waits or is parked."
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
-    MessagesDropped: "A deletion dropped messages that a subscription had not delivered, or a shorter retention took effect. The event says how many."
-        => "Send them again if they are needed.",
+    MessagesDropped: "A deletion dropped the messages of a queue or subscription, or a shorter retention took effect. The event says how many."
+        => "If a deletion was a mistake, `cmq undo` brings them back: see docs/undo.md.",
     BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."
         => "Upgrade the Broker, or remove the field.",
     ConsentRequired: "A change would drop messages or copies, or remove a protection. It waits for consent, or for the grace period that the message names."
         => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
         => "Nothing to do.",
-    RenameWaits: "The object was renamed, but others still refer to its old name, or the rename was taken back. It serves as before."
-        => "Finish the rename: create the new object, and point all references at it. See docs/gitops.md#take-a-rename-back.",
+    Renaming: "Another object of this namespace has the name, and hands its messages over when it is deleted."
+        => "Wait. If both objects are meant to stay, give the new one another queueName or topicName.",
+    RenameWaits: "The object was deleted by a rename, which was then taken back. It serves as before."
+        => "Finish the rename: create the new object again. See docs/gitops.md#take-a-rename-back.",
     RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
         => "Upgrade the Broker to 0.3.0 or later.",
     RenameMissed: "A Queue was replaced by one with the same queueName on another Broker, which did not get its messages."

@@ -28,6 +28,7 @@ pub mod settings;
 mod shortening;
 mod size;
 mod stats;
+pub mod take_back;
 pub mod topics;
 pub mod trace;
 mod traffic;

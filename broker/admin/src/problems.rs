@@ -215,6 +215,8 @@ pub enum ProblemKind {
     /// The volume of the responding broker is at its limit of IOPS or throughput.
     // `Other` keeps the number that it was released with, and serde needs it last.
     VolumeThrottled = 23,
+    /// A queue has outlived the object that declared it.
+    Retained = 24,
     /// A kind that a newer broker knows.
     #[serde(other)]
     Other = 22,
@@ -253,7 +255,9 @@ impl ProblemKind {
             | Self::LateConsumers
             | Self::VolumeThrottled
             | Self::Other => Severity::Warning,
-            Self::Paused | Self::FilterMatchesNothing | Self::DeletedWithMessages => Severity::Note,
+            Self::Paused | Self::FilterMatchesNothing | Self::DeletedWithMessages | Self::Retained => {
+                Severity::Note
+            }
         }
     }
 }

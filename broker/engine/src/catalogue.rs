@@ -35,7 +35,7 @@ use crate::meaning::split_note;
 use crate::message::QueueEpoch;
 use crate::outcome::Digest;
 use crate::row::{Dirty, RowKey};
-use crate::version::{EngineVersion, GRANTS_SINCE};
+use crate::version::{DECLARERS_SINCE, EngineVersion, GRANTS_SINCE};
 
 pub use change::{Change, PastRedrive, Redrive, Rewind};
 pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
@@ -43,7 +43,7 @@ pub use dead_copies::DEAD_COPIES_LEASE_MS;
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
 pub use operation::{CatalogueOperation, OPERATIONS_SINCE};
-pub use owner::{Creator, DeletionPolicy, ObjectRef, Owner, Realm};
+pub use owner::{Creator, Declarer, DeletionPolicy, ObjectRef, Owner, Realm};
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
 pub use shards::Growth;
@@ -123,6 +123,11 @@ impl QueueEntry {
     /// The namespace that is charged for it: its [own](Self::namespace), or the one that left it behind by `Retain`.
     pub fn tenant(&self) -> Option<&str> {
         self.namespace().or_else(|| self.labels.retained_by())
+    }
+
+    /// Whether it has outlived the object that declared it, by `Retain` or by an undo.
+    pub fn is_retained(&self) -> bool {
+        self.namespace().is_none() && self.labels.retained_by().is_some()
     }
 
     /// Whether its dead letters go to `target`.
@@ -420,6 +425,13 @@ impl Catalogue {
         }
         if self.engine.has_schedules() && *mode != PutMode::Update {
             labels = labels.with_schedules_of(declared, self.stamp_ms);
+        }
+        if *mode == PutMode::Declare && self.engine.number >= DECLARERS_SINCE {
+            // The first declaration after an upgrade adds it, and must not fail for lack of room.
+            let noted = labels.with_declarer(declared.declarer().as_ref());
+            if self.check_labels(existing.as_deref(), &noted).is_ok() {
+                labels = noted;
+            }
         }
         self.check_labels(existing.as_deref(), &labels)?;
         let is_same =

@@ -50,6 +50,9 @@ pub const BOUNDED_FLOORS_SINCE: u32 = 5;
 /// The first version whose queues and topics may have a [creator](crate::catalogue::Labels::creator).
 pub const CREATORS_SINCE: u32 = 5;
 
+/// The first version under which a declaration changes the [declarer](crate::catalogue::Labels::declarer) of a queue.
+pub const DECLARERS_SINCE: u32 = 5;
+
 const WHOLE_RETURNS_SINCE: u32 = 5;
 
 const DECLARED_TRACE_SINCE: u32 = 3;

@@ -21,7 +21,7 @@ use cmq_admin::DeadLetterPolicy;
 use cmq_admin::access::Grant;
 use cmq_admin::schedules::Schedule;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
-use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
+use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use tokio::task::JoinSet;
 
 use super::types::ServiceError;
@@ -48,11 +48,13 @@ pub struct QueueDeclaration {
     pub trace: bool,
     /// They must have passed [`schedules::check`](crate::schedules::check).
     pub schedules: Vec<Schedule>,
+    /// The owner, if the UID of its namespace is known. None keeps the one that the queue has.
+    pub declarer: Option<Declarer>,
 }
 
 impl From<WantedQueue> for QueueDeclaration {
     fn from(base: WantedQueue) -> Self {
-        Self { base, trace: false, schedules: Vec::new() }
+        Self { base, trace: false, schedules: Vec::new(), declarer: None }
     }
 }
 

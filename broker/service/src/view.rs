@@ -66,6 +66,14 @@ pub fn created_by(labels: &cmq_engine::catalogue::Labels) -> Option<admin::creat
     labels.creator().map(|creator| admin::created::CreatedBy::new(creator.namespace, creator.service_account))
 }
 
+/// The object that may take a retained queue back.
+pub fn former_declarer(
+    queue: &cmq_engine::catalogue::QueueEntry,
+) -> Option<admin::take_back::FormerDeclarer> {
+    let declarer = queue.labels.declarer().filter(|_| queue.is_retained())?;
+    Some(admin::take_back::FormerDeclarer::new(&declarer.namespace_uid, &declarer.name))
+}
+
 /// The object that declares a queue, a topic or a subscription.
 pub fn declared_by(object: &ObjectRef) -> admin::DeclaredBy {
     let realm = match object.realm {

@@ -50,10 +50,10 @@
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]
-# A pod that must restart and cannot be evicted is deleted.
+# A pod that must restart and cannot be evicted is deleted. Its successor is created as a dry run first.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, delete]
+  verbs: [get, list, watch, create, delete]
 # A pod that restarts is evicted, so that no drain takes another one at the same time.
 - apiGroups: [""]
   resources: [pods/eviction]

@@ -23,7 +23,7 @@ pub struct Storage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
     pub storage_class_name: Option<String>,
-    /// What happens to the volumes when the Broker is deleted. `Retain`: they stay, and a later Broker can use them.
+    /// What happens to the volumes when the Broker is deleted. `Retain`: they stay, and the same Broker takes them back.
     /// `Delete`: they are deleted with all messages.
     pub deletion_policy: VolumeDeletionPolicy,
 }

@@ -56,7 +56,7 @@ pub(super) fn policies(scene: &Scene<'_>) -> Result<()> {
     retained(scene)
 }
 
-/// A kept volume serves a later Broker of the name only on order.
+/// A kept volume serves the next Broker of its name.
 fn retained(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     apply_broker(kubectl, "Retain")?;
@@ -70,8 +70,6 @@ fn retained(scene: &Scene<'_>) -> Result<()> {
     check::that(kubectl.find("pvc", "data-shared-cmq-0")?.is_some(), "Retain deleted the volume")?;
 
     apply_broker(kubectl, "Delete")?;
-    scene.wait_for_reason("broker", "shared", "VolumesRetained", 30)?;
-    kubectl.annotate("broker", "shared", "cmq.dev/adopt=true")?;
     scene.settle("broker", "shared", 60)?;
     served(kubectl, "kept")?;
     check::same(

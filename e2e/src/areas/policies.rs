@@ -77,7 +77,10 @@ pub(super) fn refusals(scene: &Scene<'_>) -> Result<()> {
     }
     // An open Queue from before the policy can still be deleted.
     kubectl.run(&["delete", "queue,broker", QUEUE, "--ignore-not-found", "--timeout=120s"])?;
-    command::output("kubectl", &["delete", "--filename", REQUIRE_ACCESS]).map(drop)
+    command::output("kubectl", &["delete", "--filename", REQUIRE_ACCESS])?;
+    // The API server enforces a deleted policy for a moment longer, and would refuse the objects of the next area.
+    wait::until("the policy has ended", 60, || is_admitted("Broker", json!({})), |admitted| *admitted)
+        .map(drop)
 }
 
 fn says(object: &Value, condition: &str, part: &str) -> Result<()> {

@@ -23,6 +23,7 @@ kind: Queue
 metadata: {name: jobs}
 spec:
   brokerRef: {name: shop}
+  deletionPolicy: Retain
   bindingSecretName: jobs-binding
   deadLetter: {queueRef: {name: jobs-dead}, maxReceiveCount: 5}
   grants: [{serviceAccount: worker, rights: [receive]}]
@@ -32,6 +33,7 @@ kind: Queue
 metadata: {name: jobs-dead}
 spec:
   brokerRef: {name: shop}
+  deletionPolicy: Retain
 ---
 apiVersion: v1
 kind: ServiceAccount

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::names::DeclareReport;
+use cmq_admin::take_back::DeclareCall;
 use cmq_crds::current;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
@@ -13,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::breaker::Breaker;
 use super::{
     BrokerConnector, CallError, Change, DeclareRequest, DeclaredQueue, PodAddress, Problem, ProblemCode,
-    QueueDeclarations, Withdrawal, Withdrawn,
+    Withdrawal, Withdrawn,
 };
 use crate::wakes::Key;
 
@@ -79,7 +80,8 @@ struct Request {
 
 #[derive(Clone)]
 enum Item {
-    Declare(Box<cmq_admin::DeclaredQueue<current::QueueSpec>>),
+    /// With the UID of its namespace.
+    Declare(Box<cmq_admin::DeclaredQueue<current::QueueSpec>>, Option<String>),
     Withdraw(Withdrawal),
 }
 
@@ -101,7 +103,7 @@ impl Batcher {
     pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
         let DeclaredQueue { namespace, name, adopt, spec } = queue;
         let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec: spec.into() };
-        Ok(self.declare_named(pods, queue).await?.0)
+        Ok(self.declare_named(pods, queue, None).await?.0)
     }
 
     /// As [`declare`](Self::declare), with the queue's name on the broker if that is not the one of its spec.
@@ -109,8 +111,9 @@ impl Batcher {
         &self,
         pods: &[PodAddress],
         queue: cmq_admin::DeclaredQueue<current::QueueSpec>,
+        namespace_uid: Option<&str>,
     ) -> Result<(Declared, Option<String>), CallError> {
-        match self.request(pods, Item::Declare(Box::new(queue))).await? {
+        match self.request(pods, Item::Declare(Box::new(queue), namespace_uid.map(Into::into))).await? {
             Answer::Declared(declared, name) => Ok((declared, name)),
             Answer::Withdrawn(_) => Err(mixed_up(pods)),
         }
@@ -235,10 +238,13 @@ impl Inner {
 
     /// Asks one pod after the other until one answers.
     async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareReport, CallError> {
-        let mut body = QueueDeclarations::default();
+        let mut body = DeclareCall::default();
         for request in batch {
             match &request.item {
-                Item::Declare(queue) => body.queues.push((**queue).clone()),
+                Item::Declare(queue, uid) => {
+                    body.namespace_uids.extend(uid.clone().map(|uid| (queue.namespace.clone(), uid)));
+                    body.queues.push((**queue).clone());
+                }
                 Item::Withdraw(withdrawal) => body.withdraw.push(withdrawal.clone()),
             }
         }
@@ -270,7 +276,7 @@ impl Inner {
     async fn ask_pod(
         &self,
         pod: &PodAddress,
-        body: &mut QueueDeclarations,
+        body: &mut DeclareCall<current::QueueSpec>,
     ) -> Result<DeclareReport, CallError> {
         if !body.withdraw.is_empty() {
             let revision = self.connector.declare(pod, &DeclareRequest::default()).await?.revision;
@@ -278,7 +284,7 @@ impl Inner {
                 withdrawal.revision = revision;
             }
         }
-        self.connector.declare_queue_objects(pod, body).await
+        self.connector.declare_in_namespaces(pod, body).await
     }
 }
 
@@ -304,7 +310,7 @@ fn settle(batch: Vec<Request>, DeclareReport { base: answer, names, .. }: Declar
         .collect();
     for request in batch {
         let answer = match &request.item {
-            Item::Declare(queue) => {
+            Item::Declare(queue, _) => {
                 let key = key(&queue.namespace, &queue.name);
                 let declared = match (problems.remove(&key), changed.get(&key)) {
                     (Some(problem), _) => Declared::Refused(problem),

@@ -6,8 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_admin::names::DeclareReport;
+use cmq_admin::problems::ProblemList;
 use cmq_admin::schedules::SchedulePage;
+use cmq_admin::take_back::DeclareCall;
 use cmq_admin::{ErrorAnswer, GrantsRequest, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
+use cmq_crds::current;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
@@ -197,6 +200,20 @@ where
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
         self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()
+    }
+
+    fn declare_in_namespaces<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        request: &'a DeclareCall<current::QueueSpec>,
+    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
+        let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
+        self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()
+    }
+
+    fn problems<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<ProblemList, CallError>> {
+        let call = read("problems", "/api/v1/problems?limit=5".into());
+        self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
     }
 
     fn queues<'a>(

@@ -61,10 +61,14 @@ pub(super) async fn ensure_secret(
         state = refresh(context, model, &mut issuer, &mut tokens).await;
     }
     let deny = spec.access.as_ref().map(|access| access.deny.as_slice()).unwrap_or_default();
+    let mut quotas = spec.quotas.clone();
+    for backlog in quotas.iter_mut().filter_map(|quota| quota.backlog.as_mut()) {
+        *backlog = super::render::stateful_set::whole_size(backlog);
+    }
     let files = [
         (DENY_FILE, Some(json!(deny).to_string())),
         (CREATORS_FILE, (!spec.may_create().is_empty()).then(|| json!(spec.may_create()).to_string())),
-        (QUOTAS_FILE, Some(json!(spec.quotas).to_string())),
+        (QUOTAS_FILE, Some(json!(quotas).to_string())),
         (TOKEN_POLICY_FILE, issuer.is_some().then(|| json!(tokens).to_string())),
         (ISSUER_FILE, issuer.map(|issuer| json!(issuer).to_string())),
         (SIGNING_KEY_FILE, signing_key),

@@ -1,6 +1,5 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
-use cmq_crds::annotation::ALLOW_REMOVAL;
 use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
@@ -14,22 +13,21 @@ use super::refusal::Refusal;
 use super::render::{self, Children, Model, model};
 use super::served::Served;
 use super::status::Outcome;
-use super::volumes::{self, ClaimView, Growth, Ownership};
+use super::volumes::{ClaimView, Growth};
 use super::{
     Error, backup, certificates, console, members, quorum, rollback_guard, self_service, set, upgrade,
 };
 use crate::apply::{self, ApplyError};
-use crate::consent::{self, InForce};
+use crate::consent::InForce;
 use crate::context::Context;
-use crate::labels::{ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
-use crate::reason::{AnyReason, Reason};
-use crate::verdict::Verdict;
+use crate::reason::Reason;
 use crate::{broker_state, common_metadata, names};
 use decide::Progress;
 
 mod decide;
 mod evict;
 mod resize;
+mod take_over;
 mod traffic;
 
 pub(super) use evict::{end_pod, restart_pods};
@@ -48,7 +46,7 @@ pub(super) async fn advance(
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {
-        Ok(()) => claims_are_ours(context, broker, &model, &observed.claims, outcome).await?,
+        Ok(()) => take_over::claims(context, broker, &observed.claims, outcome).await?,
         Err(refusal) => Some(refusal),
     };
     if let Some(refusal) = refusal {
@@ -175,46 +173,6 @@ async fn pods_and_volumes(
         outcome.notes.push(Refusal::waiting(Reason::EngineWaits, message));
     }
     Ok(())
-}
-
-/// Takes over claims of a former Broker where that was asked for; says what is in the way where it was not.
-async fn claims_are_ours(
-    context: &Context,
-    broker: &Broker,
-    model: &Model<'_>,
-    claims: &[ClaimView],
-    outcome: &mut Outcome<'_>,
-) -> Result<Option<Refusal>, Error> {
-    let queue = broker.owner_references().iter().find(|owner| owner.controller == Some(true));
-    let ownership =
-        |adopt| volumes::ownership(claims, model.uid, queue.map(|queue| queue.uid.as_str()), adopt);
-    let is_ordered = is_on(broker, ADOPT);
-    let surplus =
-        volumes::surplus(claims, model.spec.replicas).filter(|_| !consent::is_named(broker, "replicas"));
-    if let (Ownership::Retained(mut refusal), Some(surplus)) = (ownership(false), surplus) {
-        if is_ordered {
-            let detail = format!("{surplus}, or consent by the annotation {ALLOW_REMOVAL}=\"replicas\"");
-            outcome.pending_consent = Some(Verdict::user_error(AnyReason::ConsentRequired, detail));
-        }
-        refusal.message += &format!("; {surplus}");
-        return Ok(Some(refusal));
-    }
-    match ownership(is_ordered) {
-        Ownership::Ours => Ok(None),
-        Ownership::Retained(refusal) => Ok(Some(refusal)),
-        Ownership::Adopt(names) => {
-            let api = context.api::<PersistentVolumeClaim>(model.namespace);
-            let mut labels = crate::labels::of_children(model.name);
-            labels.insert(BROKER_UID.into(), model.uid.into());
-            labels.insert(VOLUME.into(), ADOPTED.into());
-            for name in &names {
-                apply::merge(&api, name, json!({ "metadata": { "labels": labels } })).await?;
-            }
-            let note = format!("goes on with the data of {}", names.join(", "));
-            context.events.normal(broker, Reason::StorageReady, "Adopt", note).await;
-            Ok(None)
-        }
-    }
 }
 
 /// Holds back a rollout whose pods could not mount the key that signs SNS messages.

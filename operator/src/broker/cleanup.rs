@@ -9,10 +9,11 @@ use kube::api::ListParams;
 use serde_json::json;
 
 use super::certificates::kept;
+use super::former::{self, FORMER_BROKER, Former};
 use super::observe::Observed;
 use super::refusal::Refusal;
 use crate::context::Context;
-use crate::labels::{BROKER_UID, FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME, is_on};
+use crate::labels::{FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME, is_on, is_paused};
 use crate::namespaces::is_shut_out;
 use crate::reason::Reason;
 use crate::topics::topics_on;
@@ -102,7 +103,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     let is_made_anew = namesake
         .as_ref()
         .is_some_and(|queue| queue.has_own_broker() && queue.metadata.deletion_timestamp.is_none());
-    let maker = namesake.filter(|queue| {
+    let maker = namesake.as_ref().filter(|queue| {
         broker.owner_references().iter().any(|owner| Some(&owner.uid) == queue.metadata.uid.as_ref())
     });
     // A renamed Queue may have inherited the Broker, and its predecessor may have gone, since the Broker was read.
@@ -113,9 +114,19 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     {
         return Ok(Step::Wait);
     }
-    // Only the one that made this Broker gets them without being told to adopt them.
-    let heir = maker.as_ref().filter(|_| is_made_anew);
-    let users = if heir.is_some() { Vec::new() } else { users(context, broker, maker.as_ref()).await? };
+    // The Queue of its name makes it anew with these volumes, so its users need not go first.
+    let is_heir = |queue: &Queue| {
+        let is_next = queue.own_broker_name() == broker.name_any() && !is_paused(queue);
+        let has_consent = |spec| former::check_heir(broker, &spec, queue).is_ok();
+        is_made_anew
+            && former::owning_queue(broker).is_some()
+            && (maker.is_some() || is_next && queue.own_broker_spec().is_some_and(has_consent))
+    };
+    let users = if namesake.as_ref().is_some_and(is_heir) {
+        Vec::new()
+    } else {
+        users(context, broker, maker).await?
+    };
     let forced = is_on(broker, FORCE_DELETE)
         || (!users.is_empty() && namespaces::ends(&context.client, &namespace).await?);
     let own_claims =
@@ -130,7 +141,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
         set_ends: own_set.is_some_and(|set| set.metadata.deletion_timestamp.is_some()),
         pods: !observed.pods.is_empty(),
         running: running.map(|pod| (pod.name.clone(), pod.uid.clone())).collect(),
-        claims: own_claims.map(|claim| (claim.name.clone(), claim.uid.clone())).collect(),
+        claims: own_claims.clone().map(|claim| (claim.name.clone(), claim.uid.clone())).collect(),
     };
     let step = step(&leaving);
     let claims = context.api::<PersistentVolumeClaim>(&namespace);
@@ -155,17 +166,17 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
             }
         }
         Step::Finish => {
-            let holds = heir.and_then(|queue| queue.uid()).unwrap_or(uid);
-            let mut labels = json!({ BROKER_UID: holds });
-            // People delete unused volumes by this label.
             if !leaving.orphans {
-                labels[VOLUME] = KEPT.into();
                 kept::leave_to_claims(&context.api(&namespace), broker, &leaving.claims).await?;
-            }
-            for (name, _) in &leaving.claims {
-                match apply::merge(&claims, name, json!({ "metadata": { "labels": labels } })).await {
-                    Err(error) if apply::is_absent(&error) => {}
-                    result => result?,
+                for claim in own_claims {
+                    // People delete unused volumes by this label.
+                    let former = json!(Former::of(broker, claim)).to_string();
+                    let metadata =
+                        json!({ "labels": { VOLUME: KEPT }, "annotations": { FORMER_BROKER: former } });
+                    match apply::merge(&claims, &claim.name, json!({ "metadata": metadata })).await {
+                        Err(error) if apply::is_absent(&error) => {}
+                        result => result?,
+                    }
                 }
             }
             let brokers = context.api::<Broker>(&namespace);
@@ -178,9 +189,8 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
 
 /// The name of the Queue that has, or would create, this Broker as its own.
 fn queue_name(context: &Context, broker: &Broker) -> String {
-    let owner = broker.owner_references().iter().find(|owner| owner.kind == "Queue");
     let claimant = || Some(context.neighbours.owner_of(&Key::of(broker))?.0.name.to_string());
-    owner.map(|owner| owner.name.clone()).or_else(claimant).unwrap_or_else(|| broker.name_any())
+    former::owning_queue(broker).map(Into::into).or_else(claimant).unwrap_or_else(|| broker.name_any())
 }
 
 /// Whether a Broker is deleted without its children. The garbage collector takes its finalizer off when they have no owner any more.

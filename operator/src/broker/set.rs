@@ -24,7 +24,7 @@ use super::render::{pod, policy, region, stateful_set};
 use super::roll::{self, Attempt, Memory, Rollback, SetView, Step};
 use super::turns::Turns;
 use super::volumes::{Growth, REPLACING_PODS};
-use super::{Error, render::stateful_set::Form};
+use super::{Error, render::stateful_set::Form, trial};
 use crate::apply::{self, ApplyError, owned, owner_reference};
 use crate::consent::InForce;
 use crate::context::Context;
@@ -207,7 +207,16 @@ impl Roller<'_> {
         // One more that restarts could leave no majority, and nobody asked for it.
         let is_broken = is_upgrade && !(0..self.pods).all(|ordinal| self.serves(ordinal));
         let (mut turn, mut waits) = (None, None);
-        if step == Step::Begin && is_broken {
+        let refusal = match self.staying.iter().find(|pod| pod.ready) {
+            Some(pod) if step == Step::Begin && self.may_start => {
+                trial::refusal(context, model, self.set, &self.template, pod).await?
+            }
+            _ => None,
+        };
+        let is_refused = refusal.is_some();
+        if is_refused {
+            waits = refusal;
+        } else if step == Step::Begin && is_broken {
             let message = "the pods change when all of them serve; cmq.dev/restart-at changes them now";
             waits = Some(Refusal::waiting(Reason::UpgradeWaits, message));
         } else if step == Step::Begin && is_upgrade {
@@ -236,7 +245,7 @@ impl Roller<'_> {
         let took_turn = turn.is_some() && waits.is_none();
         drop(turn);
         let is_over = match applied {
-            Ok(()) => !memory.upgrade && (waits.is_none() || is_broken),
+            Ok(()) => !memory.upgrade && (waits.is_none() || is_broken || is_refused),
             // No pod tries the new version. If only the answer was lost, the StatefulSet tells the next Broker to wait.
             Err(_) => took_turn,
         };

@@ -66,6 +66,8 @@ pub(super) struct Outcome<'a> {
     pub(super) backups: backup::Runs,
     /// Queues that refer to the Broker.
     pub(super) queues: usize,
+    /// The names of its queues without an object. None: they have not been read yet.
+    pub(super) retained: Option<String>,
     /// The namespaces that have self-service.
     pub(super) teams: Vec<String>,
     /// Whether teams may still have the Role of self-service, though the spec has it off.
@@ -191,11 +193,29 @@ fn unchecked_storage(broker: &Broker, outcome: &Outcome<'_>) -> Option<Finding> 
     (is_cut_short && stays).then(|| Finding::new(ConditionType::StorageReady, State::False, reason, message))
 }
 
+/// The queues without an object, in place of the `storage` finding if that has nothing else to say.
+fn retained(broker: &Broker, outcome: &Outcome<'_>, storage: &Finding) -> Option<Finding> {
+    let message = match &outcome.retained {
+        _ if storage.reason != Reason::StorageReady => return None,
+        Some(names) if names.is_empty() => return None,
+        Some(names) => bounded(&format!(
+            "retained without a Queue object: {names}. Apply the manifests again, or remove a queue with `kubectl cmq queue delete NAME`"
+        )),
+        None => {
+            let old = find(&broker.status.as_ref()?.conditions, ConditionType::StorageReady)?;
+            (old.reason == Reason::Retained.as_str()).then(|| old.message.clone())?
+        }
+    };
+    Some(Finding::new(ConditionType::StorageReady, State::True, Reason::Retained, message))
+}
+
 fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Vec<AnyFinding> {
     let spec = &broker.spec;
     let storage = match storage(name, spec, outcome) {
         found if found.reason.needs_a_person() => found,
-        found => unchecked_storage(broker, outcome).unwrap_or(found),
+        found => {
+            unchecked_storage(broker, outcome).or_else(|| retained(broker, outcome, &found)).unwrap_or(found)
+        }
     };
     let found =
         [ready(name, spec, outcome), replicas(name, spec, outcome), storage, certificates(outcome, now)];

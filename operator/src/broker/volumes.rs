@@ -9,6 +9,7 @@ use cmq_crds::current::CommonMetadata;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 
+use super::former::Former;
 use super::refusal::Refusal;
 use crate::labels::{ADOPTED, ASKED_BYTES, ASKED_CLASS, BROKER_UID, VOLUME};
 use crate::names;
@@ -29,6 +30,8 @@ pub(super) struct ClaimView {
     pub(super) broker_uid: Option<String>,
     /// Whether it is from a former Broker, and was taken over.
     pub(super) adopted: bool,
+    /// The deleted Broker that has left it.
+    pub(super) former: Option<Box<Former>>,
     /// Whether it has a volume.
     pub(super) bound: bool,
     /// Whether it never had one, nor gets one with data.
@@ -71,6 +74,7 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
         version: claim.resource_version().unwrap_or_default(),
         broker_uid: claim.labels().get(BROKER_UID).cloned(),
         adopted: claim.labels().get(VOLUME).is_some_and(|state| state == ADOPTED),
+        former: Former::read(claim).map(Box::new),
         is_new: spec.volume_name.is_none()
             && spec.selector.is_none()
             && spec.data_source.is_none()
@@ -87,41 +91,16 @@ pub(super) fn view(broker: &str, claim: &PersistentVolumeClaim) -> Option<ClaimV
     })
 }
 
-/// Whose the claims are.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Ownership {
-    /// Ours, or not there.
-    Ours,
-    /// Those of a former Broker are taken over: these.
-    Adopt(Vec<String>),
-    /// Those of a former Broker are in the way.
-    Retained(Refusal),
-}
-
-/// Whether the claims are ours. Also one beyond the pods that are wanted counts: the others may need its data. Those that a former
-/// Broker left to the Queue that makes both are taken over unasked.
-pub(super) fn ownership(claims: &[ClaimView], uid: &str, queue_uid: Option<&str>, adopt: bool) -> Ownership {
-    let foreign = || claims.iter().filter(|claim| claim.broker_uid.as_deref() != Some(uid));
-    let is_left_to_us = |claim: &ClaimView| queue_uid.is_some() && claim.broker_uid.as_deref() == queue_uid;
-    let adopt = adopt || foreign().all(is_left_to_us);
-    let foreign: Vec<_> = foreign().map(|claim| claim.name.clone()).collect();
-    if foreign.is_empty() {
-        return Ownership::Ours;
-    }
-    if adopt {
-        return Ownership::Adopt(foreign);
-    }
-    let names = foreign.join(", ");
-    let message = format!(
-        "{names}: holds the data of a former Broker; set the annotation cmq.dev/adopt: \"true\" to use that data, or delete the \
-         claim to drop it"
-    );
-    Ownership::Retained(Refusal::waiting(Reason::VolumesRetained, message))
+/// The claims that a Broker has yet to take over. Also one beyond the pods that are wanted counts: the others may need its data.
+pub(super) fn foreign<'a>(claims: &'a [ClaimView], uid: &str) -> Vec<&'a ClaimView> {
+    claims.iter().filter(|claim| claim.broker_uid.as_deref() != Some(uid)).collect()
 }
 
 /// What adopting these claims would delete, if there are more of them than pods, and what prevents that.
 pub(super) fn surplus(claims: &[ClaimView], replicas: i32) -> Option<String> {
-    let beyond = Vec::from_iter(claims.iter().filter(|claim| claim.ordinal >= replicas && !claim.ending));
+    let beyond = Vec::from_iter(
+        claims.iter().filter(|claim| claim.ordinal >= replicas && !claim.ending && !claim.is_new),
+    );
     let needed = beyond.iter().map(|claim| claim.ordinal + 1).max()?;
     let names = Vec::from_iter(beyond.iter().map(|claim| claim.name.as_str())).join(", ");
     Some(format!("with replicas: {replicas} the adoption would delete {names}, so set replicas to {needed}"))
@@ -430,24 +409,5 @@ mod tests {
             let seen = view("orders", &serde_json::from_value(claim).unwrap()).unwrap();
             assert_eq!(seen.is_new, is_new, "{spec}");
         }
-    }
-
-    #[test]
-    fn whose_claims_they_are() {
-        let former = ClaimView { broker_uid: Some("former".into()), ..claim(0, 2, 2) };
-        let nobodys = ClaimView { broker_uid: None, ..claim(1, 2, 2) };
-        let adopted = |names: [&str; 2]| Ownership::Adopt(names.map(str::to_owned).into());
-        let both = ["data-orders-cmq-0", "data-orders-cmq-1"];
-        assert_eq!(ownership(&[claim(0, 2, 2)], "uid", None, false), Ownership::Ours);
-        assert_eq!(ownership(&[former.clone(), nobodys], "uid", None, true), adopted(both));
-        let left = |ordinal| ClaimView { broker_uid: Some("queue".into()), ..claim(ordinal, 2, 2) };
-        assert_eq!(ownership(&[left(0), left(1)], "uid", Some("queue"), false), adopted(both));
-        for (claims, queue) in [([left(0), left(1)], None), ([former.clone(), left(1)], Some("queue"))] {
-            assert!(matches!(ownership(&claims, "uid", queue, false), Ownership::Retained(_)));
-        }
-        let Ownership::Retained(refusal) = ownership(&[claim(1, 2, 2), former], "uid", None, false) else {
-            panic!("not refused")
-        };
-        assert!(refusal.message.starts_with("data-orders-cmq-0: "), "{}", refusal.message);
     }
 }

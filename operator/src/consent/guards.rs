@@ -246,7 +246,8 @@ pub(super) fn removals(kind: &str, old: &Value, new: &Value, authorship: &Author
     if is_certain { removals } else { Vec::new() }
 }
 
-fn possible_removals(kind: &str, spec: &Value) -> impl Iterator<Item = Removal> {
+/// The protective fields that a spec has.
+pub(super) fn possible_removals(kind: &str, spec: &Value) -> impl Iterator<Item = Removal> {
     all(kind).filter(move |field| field.is_set(kind, spec))
 }
 

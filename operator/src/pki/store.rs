@@ -70,6 +70,9 @@ pub(crate) async fn write_for(
 ) -> kube::Result<()> {
     let is_local = owner.meta().namespace == broker.metadata.namespace;
     let mut common = if is_local { common_metadata::of(&broker.spec) } else { CommonMetadata::default() };
+    if owner.meta().uid != broker.metadata.uid {
+        common.labels.extend(common_metadata::inheritable(owner.meta()));
+    }
     common.labels.extend(labels::of_children(&broker.name_any()));
     wanted.annotations.extend(common.annotations.into_iter().map(|(key, value)| (key, Some(value))));
     write_labelled(api, owner, common.labels, read, wanted).await

@@ -9,7 +9,7 @@ use cmq_crds::queue::DeletionPolicy;
 use futures_util::future::join_all;
 use kube::ResourceExt;
 
-use super::{counts, inheritance, missed_rename, successor};
+use super::{counts, inheritance, missed_rename, status, stock, successor};
 use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, WithdrawnState};
 use crate::consent::InForce;
 use crate::context::Context;
@@ -113,8 +113,8 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
             deletion::note_silence(queue, context, false);
             return Ok(Cleanup::Blocked(succession::taken_back::<Queue>()));
         }
-        // Nobody will point these at a successor that is deleted already.
-        Some(next) if is_deleting(next) => (facts.sources, facts.draining) = (Vec::new(), None),
+        // Nobody will point it at a successor that is deleted already.
+        Some(next) if is_deleting(next) => facts.draining = None,
         _ => {}
     }
     let hold = missed_rename::hold(context, queue).filter(|_| !facts.is_renamed && !facts.namespace_goes);
@@ -315,20 +315,52 @@ fn plan(facts: &Facts) -> Step {
         );
         return blocked(Verdict::waiting(AnyReason::Deleting, detail));
     }
-    if !facts.sources.is_empty() {
-        let detail = format!("the dead letters of {} come here", named(&facts.sources));
-        let reason = if facts.is_renamed { AnyReason::RenameWaits } else { AnyReason::InUse };
-        return blocked(Verdict::waiting(reason, detail));
+    // A queue that is retained or handed over serves on, and so does a Broker that others still use.
+    let is_ending = facts.policy != DeletionPolicy::Retain && !facts.is_renamed;
+    let way_back = way_back(facts);
+    if !facts.sources.is_empty() && is_ending {
+        let detail = format!("the dead letters of {} come here. {way_back}", named(&facts.sources));
+        return blocked(Verdict::waiting(AnyReason::InUse, detail));
     }
     if let Some(subscription) = &facts.draining {
         let detail = format!("Subscription {subscription} is being deleted, and first delivers what it has");
         return blocked(Verdict::waiting(AnyReason::Deleting, detail));
     }
-    if !facts.guests.is_empty() && !facts.is_renamed {
-        let detail = format!("{} on the Broker that goes with this one", live(&facts.guests));
+    if !facts.guests.is_empty() && is_ending {
+        let detail = format!("{} on the Broker that goes with this one. {way_back}", live(&facts.guests));
         return blocked(Verdict::waiting(AnyReason::InUse, detail));
     }
     Step::Withdraw
+}
+
+/// The change that ends a deletion without a loss, so that the manifest can be applied again.
+fn way_back(facts: &Facts) -> String {
+    let volumes = match (facts.volumes_stay, facts.own_broker) {
+        (true, _) => String::new(),
+        (false, true) => "spec.broker.storage.deletionPolicy and ".into(),
+        (false, false) => format!(
+            "first storage.deletionPolicy of Broker {}, if that is deleted too, and then ",
+            facts.broker
+        ),
+    };
+    format!(
+        "If the deletion is a mistake, set {volumes}spec.deletionPolicy to Retain, and then apply the Queue again"
+    )
+}
+
+/// The Warning about messages that a deletion drops, with the way to get them back.
+fn dropped(context: &Context, facts: &Facts, name: &str, messages: u64) -> String {
+    let broker = context.brokers().get(&facts.broker);
+    let broker_goes = broker.as_ref().is_some_and(is_deleting)
+        || context.neighbours.owner_of(&facts.broker).is_some_and(|(_, owner)| owner.deleting);
+    let has_trash = broker.is_some_and(|broker| broker.spec.undo_seconds != Some(0));
+    let undo =
+        format!("`kubectl cmq -n {} undo {name}` brings them back from the trash", facts.key.namespace);
+    let way_back = match has_trash && (facts.volumes_stay || !broker_goes) {
+        true => format!("Apply the Queue again, and {undo}"),
+        false => "Only a backup has them".into(),
+    };
+    format!("{name} was deleted from Broker {}; messages dropped: {messages}. {way_back}", facts.broker)
 }
 
 /// Asks the broker, and weighs its answer.
@@ -360,6 +392,13 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         // The batcher puts it in.
         revision: None,
     };
+    let name = status::stored_name(queue);
+    let stock = match facts.policy == DeletionPolicy::Delete && was_declared(queue) {
+        // The count is for the event, and holds up no deletion.
+        true => stock::read(context, &facts.broker, name).await.ok().flatten(),
+        false => None,
+    };
+    let held = stock.map_or(0, |stock| stock.counts.ready + stock.counts.in_flight + stock.counts.delayed);
     let answer = context.batcher.withdraw(&pods, ask(facts.policy)).await;
     let answer = match answer {
         Ok(withdrawn) if waits_in_vain(facts, &withdrawn) => {
@@ -368,7 +407,13 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         answer => answer,
     };
     match answer {
-        Ok(withdrawn) => answered(facts, queue, &withdrawn),
+        Ok(withdrawn) => {
+            if held > 0 && withdrawn.state == WithdrawnState::Gone && withdrawn.queue_name.is_some() {
+                let note = dropped(context, facts, name, held);
+                context.events.report(queue, AnyReason::MessagesDropped, "Delete", note).await;
+            }
+            answered(facts, queue, &withdrawn)
+        }
         Err(error) => {
             context.call_failed(&facts.broker, &error);
             unanswered(facts, &error)
@@ -476,7 +521,7 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
                     format!("the dead letters of {sources}, or of a kept queue, come here; {keep}"),
                 )
             }
-            _ => blocked(AnyReason::NotEmpty, format!("{wire_name} holds messages")),
+            _ => blocked(AnyReason::NotEmpty, format!("{wire_name} holds messages. {}", way_back(facts))),
         },
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_admin::problems::ProblemKind;
 use cmq_admin::{QueueRow, Realm};
 use cmq_crds::queue::schedule::ScheduleStatus;
 use futures_util::{StreamExt, stream};
@@ -40,6 +41,8 @@ struct Walk {
     due: Instant,
     queues: HashMap<Key, Coarse>,
     schedules: schedules::Statuses,
+    /// The names of the queues without an object, as a message has them. None until the Broker has told.
+    retained: Option<String>,
 }
 
 impl Counts {
@@ -51,6 +54,11 @@ impl Counts {
     /// The schedules of a Queue at the last walk over its Broker.
     pub(super) fn schedules(&self, broker: &Key, queue: &Key) -> Option<Vec<ScheduleStatus>> {
         self.0.lock().get(broker)?.schedules.get(queue).cloned()
+    }
+
+    /// The retained queues of a Broker at the last walk; empty if it has none.
+    pub(crate) fn retained(&self, broker: &Key) -> Option<String> {
+        self.0.lock().get(broker)?.retained.clone()
     }
 
     /// Makes the next walk over a Broker due now.
@@ -69,6 +77,7 @@ impl Counts {
                 due: now + INTERVAL.mul_f64(fastrand::f64() / 6.0),
                 queues: HashMap::new(),
                 schedules: HashMap::new(),
+                retained: None,
             };
             let walk = walks.entry(broker.clone()).or_insert_with(first);
             if walk.due <= now {
@@ -135,10 +144,36 @@ async fn walk(context: &Context, broker: &Key) {
                 let changed = changed(context, broker, &queues);
                 context.counts.update(broker, |walk| walk.queues = queues);
                 changed.into_iter().for_each(|queue| context.wake_queue(queue));
+                walk_retained(context, broker, pod).await;
                 return walk_schedules(context, broker, pod, &known).await;
             }
             Err(error) => tracing::debug!(%broker, %error, "cannot read the counts of the queues"),
         }
+    }
+}
+
+/// Reads which queues have outlived their objects, and wakes the Broker if that has changed.
+async fn walk_retained(context: &Context, broker: &Key, pod: &PodAddress) {
+    if !context.brokers().get(broker).is_some_and(|broker| broker_state::supports_take_back(&broker)) {
+        return;
+    }
+    let list = match context.connector.problems(pod).await {
+        Ok(list) if !list.stale => list,
+        _ => return tracing::debug!(%broker, "cannot read the problems"),
+    };
+    let retained = list.problems.iter().filter(|problem| problem.kind == ProblemKind::Retained);
+    let mut names = Vec::from_iter(retained.map(|problem| problem.subject.to_string()));
+    names.sort();
+    let omitted = list.omitted_of(ProblemKind::Retained);
+    // The broker lists the fullest, and a status must not change with their counts.
+    let names = if omitted > 0 {
+        format!("{} queues", omitted.saturating_add(names.len() as u64))
+    } else {
+        names.join(", ")
+    };
+    if context.counts.retained(broker).as_ref() != Some(&names) {
+        context.counts.update(broker, |walk| walk.retained = Some(names));
+        context.wake_broker(broker.clone());
     }
 }
 

@@ -126,6 +126,7 @@ pub(super) async fn declare(
     queue: &Queue,
     broker: &Broker,
     dead_letters: &DeadLetters,
+    namespace_uid: Option<&str>,
     stored_name: &mut String,
 ) -> Outcome {
     let may_adopt = may_adopt(queue, broker);
@@ -140,13 +141,15 @@ pub(super) async fn declare(
     let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
     let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
     let mut waiting = None;
-    let mut answer = declare_supported(context, &pods, queue, first, &mut waiting).await;
+    let mut answer = declare_supported(context, &pods, queue, namespace_uid, first, &mut waiting).await;
     if missing.is_none()
         && let Ok((Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }), _)) =
             &answer
     {
         missing = Some(message.clone());
-        answer = declare_supported(context, &pods, queue, fallback(&whole, in_force), &mut waiting).await;
+        answer =
+            declare_supported(context, &pods, queue, namespace_uid, fallback(&whole, in_force), &mut waiting)
+                .await;
     }
     match answer {
         Ok((declared, name)) => {
@@ -171,10 +174,11 @@ async fn declare_supported(
     context: &Context,
     pods: &[PodAddress],
     queue: &Queue,
+    namespace_uid: Option<&str>,
     mut request: DeclaredQueue,
     waiting: &mut Option<Verdict>,
 ) -> Result<(Declared, Option<String>), CallError> {
-    let answer = context.batcher.declare_named(pods, request.clone()).await?;
+    let answer = context.batcher.declare_named(pods, request.clone(), namespace_uid).await?;
     let Declared::Refused(Problem { code, message, .. }) = &answer.0 else { return Ok(answer) };
     let reason = match code {
         ProblemCode::Invalid if message.contains(": unknown field") => AnyReason::BrokerTooOld,
@@ -184,7 +188,7 @@ async fn declare_supported(
     *waiting = Some(Verdict { reachable: Some(true), ..Verdict::waiting(reason, message) });
     request.spec.schedules.clear();
     request.spec.trace &= reason == AnyReason::EngineWaits;
-    context.batcher.declare_named(pods, request).await
+    context.batcher.declare_named(pods, request, namespace_uid).await
 }
 
 /// Whether the broker has taken the spec, at most without the fields that wait for its upgrade or for a grace period.

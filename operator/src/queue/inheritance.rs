@@ -66,7 +66,7 @@ pub(super) async fn restore_name(context: &Context, queue: &Queue) -> kube::Resu
     assign(context, queue, &owned.name_any()).await.map(|()| true)
 }
 
-async fn assign(context: &Context, queue: &Queue, broker: &str) -> kube::Result<()> {
+pub(super) async fn assign(context: &Context, queue: &Queue, broker: &str) -> kube::Result<()> {
     let patch = json!({ "metadata": { "uid": queue.uid(), "annotations": { BROKER_NAME: broker } } });
     apply::merge(&super::api(queue, context), &queue.name_any(), patch).await
 }

@@ -11,19 +11,21 @@ use serde_json::json;
 
 use super::drift;
 use crate::apply::{self, ApplyError};
-use crate::broker::shards;
+use crate::broker::{former, shards};
 use crate::context::Context;
 use crate::labels::{
     ADOPT, FIELD_MANAGER, FINISH_UPGRADE, FORCE_NEW_CLUSTER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT,
     REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES, is_on, is_paused,
 };
-use crate::reason::Reason;
+use crate::reason::{AnyReason, Reason};
 use crate::verdict::{ChildError, Verdict};
 use crate::{common_metadata, namespaces};
 
 /// Orders to the Broker that may be given on its Queue, where users and their tools keep what they want.
-const PASSED_ON: [&str; 8] = [
+const PASSED_ON: [&str; 9] = [
     ADOPT,
+    // The Broker asks for consent only when it takes over volumes. Its spec is reviewed as a part of the Queue.
+    ALLOW_REMOVAL,
     FORCE_NEW_CLUSTER,
     FINISH_UPGRADE,
     MAY_ADOPT,
@@ -44,9 +46,7 @@ fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Bro
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&broker.name_any()));
     // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
-    // The Broker asks for consent only when it adopts volumes. Its spec is reviewed as a part of the Queue.
-    let passed_on = PASSED_ON.into_iter().chain(is_on(queue, ADOPT).then_some(ALLOW_REMOVAL));
-    for (name, value) in passed_on.filter_map(|name| queue.annotations().get_key_value(name)) {
+    for (name, value) in PASSED_ON.into_iter().filter_map(|name| queue.annotations().get_key_value(name)) {
         broker.annotations_mut().insert(name.clone(), value.clone());
     }
     common_metadata::add(wanted, &mut broker.metadata);
@@ -63,6 +63,20 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
     let brokers = context.api::<Broker>(&queue.namespace().unwrap_or_default());
     let present = brokers.get_opt(&queue.own_broker_name()).await?;
     let is_leaving = present.as_ref().is_some_and(|broker| broker.metadata.deletion_timestamp.is_some());
+    let is_former =
+        |broker: &&Broker| !is_own(queue, broker) && former::owning_queue(broker) == Some(&*queue.name_any());
+    if let Some(leaving) = present.as_ref().filter(is_former) {
+        let waits = || {
+            Verdict::waiting(
+                Reason::Starting,
+                format!("the former Broker {} is about to end", leaving.name_any()),
+            )
+        };
+        let lacking = former::check_heir(leaving, wanted, queue).err();
+        return Err(ChildError::Verdict(
+            lacking.map_or_else(waits, |it| Verdict::user_error(AnyReason::ConsentRequired, it)),
+        ));
+    }
     let present = present.filter(|broker| is_own(queue, broker));
     let desired = build(queue, wanted, present.as_ref());
     if present.as_ref().is_some_and(|present| shards::count(present) < desired.spec.shards) {
@@ -145,9 +159,7 @@ pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Re
 
 /// Whether volumes that go with a Queue may hold messages, also while no pod serves. Pure.
 pub(super) fn may_have_data(queue: &Queue, broker: Option<&Broker>) -> bool {
-    let has_data = |broker: &Broker| {
-        is_on(broker, ADOPT) || broker.status.as_ref().is_some_and(|status| status.cluster_id.is_some())
-    };
+    let has_data = |broker: &Broker| is_on(broker, ADOPT) || former::has_served(broker);
     queue.has_own_broker()
         && (is_on(queue, ADOPT) || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker)))
 }

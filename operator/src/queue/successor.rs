@@ -7,13 +7,13 @@ use cmq_crds::current::Queue;
 use super::inheritance;
 use crate::consent::InForce;
 use crate::context::Context;
+use crate::finalizer;
 use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::reconcile::is_deleting;
 use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{finalizer, topics};
 
 impl Renamable for Queue {
     fn is_declared(&self) -> bool {
@@ -70,9 +70,13 @@ pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
     let has_broker = |other: &InForce<Queue>| {
         queue.has_own_broker() && inheritance::owns(context, other, &broker_of(queue))
     };
-    let (holder, outlook) = match succession::predecessor(queue, context) {
-        Some(holder) => (holder, "this Queue takes over when that one is deleted"),
-        None => (queue.namesakes(context).into_iter().find(has_broker)?, "cannot hand its messages over"),
+    let (holder, reason, outlook) = match succession::predecessor(queue, context) {
+        Some(holder) => (holder, AnyReason::Renaming, "this Queue takes over when that one is deleted"),
+        None => (
+            queue.namesakes(context).into_iter().find(has_broker)?,
+            AnyReason::OtherQueueDeclares,
+            "cannot hand its messages over",
+        ),
     };
     let mut detail = format!(
         "Queue {} has the name {} on Broker {}, and {outlook}",
@@ -83,28 +87,24 @@ pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
     if queue.has_own_broker() {
         detail += &format!("; for a separate Broker, set the annotation {BROKER_NAME} to a free name");
     }
-    Some(Verdict::waiting(AnyReason::OtherQueueDeclares, detail))
+    Some(Verdict::waiting(reason, detail))
 }
 
-/// Hands the queue over as soon as no reference breaks by it. Until then the queue serves as it is.
+/// Hands the queue over. What still refers to the old object keeps delivering, so a later wave of the sync may update it.
 pub(super) async fn hand_over(
     context: &Context,
     queue: &InForce<Queue>,
     successor: &InForce<Queue>,
 ) -> Result<String, Verdict> {
-    // A successor that is deleted already waits for the end of its handover, and no reference follows it any more.
+    // A successor that is deleted already waits for the end of its handover, and its spec never takes effect.
     if !is_deleting(successor) {
-        check_references(context, queue, successor)?;
+        check_dead_letter_queue(context, successor)?;
     }
     succession::hand_over(context, &broker_of(queue), HandoverKind::Queue, queue, successor).await
 }
 
-fn check_references(context: &Context, queue: &Queue, successor: &Queue) -> Result<(), Verdict> {
+fn check_dead_letter_queue(context: &Context, successor: &Queue) -> Result<(), Verdict> {
     let next = Key::of(successor);
-    if let Some(subscription) = topics::delivering_to(context, &Key::of(queue)) {
-        let detail = format!("Queue {next} waits for Subscription {subscription}");
-        return Err(Verdict::waiting(AnyReason::RenameWaits, detail));
-    }
     // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
     if let Some(rule) = &successor.spec.dead_letter {
         let target = Key::new(next.namespace.clone(), &*rule.queue_ref.name);

@@ -47,10 +47,6 @@ pub(super) async fn withdraw<K: PubSubKind>(
     let may_be_renamed = is_deleting(object) && !namespace_ends;
     match may_be_renamed.then(|| succession::successor::<K>(object, context)).flatten() {
         Some(successor) => {
-            // Nobody will point a reference at a successor that is deleted already.
-            if !is_deleting(&successor) {
-                check_unused(dependents, Some(Key::of(&successor)))?;
-            }
             references::check_serving(&broker)?;
             let note = succession::hand_over(context, &key, K::KIND, object, &successor).await?;
             K::hand_over_binding(object, &successor, context).await?;
@@ -59,7 +55,7 @@ pub(super) async fn withdraw<K: PubSubKind>(
         None if may_be_renamed && object.renaming() && !is_deleting(&broker) => {
             return Err(succession::taken_back::<K>());
         }
-        None => check_unused(dependents, None)?,
+        None => check_unused(dependents)?,
     }
     let policy = object.deletion_policy(namespace_ends);
     let withdrawn = match references::check_serving(&broker) {
@@ -121,7 +117,7 @@ pub(super) fn is_in_use(verdict: &Verdict) -> bool {
     matches!(verdict.reason, AnyReason::InUse | AnyReason::RenameWaits | AnyReason::Draining)
 }
 
-fn check_unused(mut dependents: Vec<Key>, successor: Option<Key>) -> Result<(), Verdict> {
+fn check_unused(mut dependents: Vec<Key>) -> Result<(), Verdict> {
     if dependents.is_empty() {
         return Ok(());
     }
@@ -130,11 +126,8 @@ fn check_unused(mut dependents: Vec<Key>, successor: Option<Key>) -> Result<(), 
     if dependents.len() > NAMED_MAX {
         names.push(format!("{} more", dependents.len() - NAMED_MAX));
     }
-    let names = names.join(", ");
-    Err(match successor {
-        Some(next) => {
-            Verdict::waiting(AnyReason::RenameWaits, format!("Topic {next} waits for Subscriptions: {names}"))
-        }
-        None => Verdict::waiting(AnyReason::InUse, format!("Subscriptions refer to this Topic: {names}")),
-    })
+    Err(Verdict::waiting(
+        AnyReason::InUse,
+        format!("Subscriptions refer to this Topic: {}", names.join(", ")),
+    ))
 }

@@ -192,15 +192,6 @@ fn subscribed_topic(subscription: &Subscription) -> Option<&str> {
     subscription.status.as_ref()?.arn.as_deref()?.rsplit(':').nth(1)
 }
 
-/// A Subscription that refers to this Queue, and is declared or has just taken over.
-pub(crate) fn delivering_to(context: &Context, queue: &Key) -> Option<Key> {
-    let delivers =
-        |found: &Subscription| found.was_declared() || (found.renaming() && finalizer::is_set(found));
-    let view = context.pubsub.subscriptions.view();
-    let found = view.filter(|found| delivers(found) && found.queues().contains(queue));
-    found.iter().map(|found| Key::of(&**found)).min()
-}
-
 /// A Subscription that is being deleted, and needs this Queue to drain.
 pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Result<Option<Key>> {
     let needs = |found: &Subscription| {

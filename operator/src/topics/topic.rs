@@ -205,7 +205,11 @@ fn wait_for_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
     });
     let Some(holder) = holders.iter().map(Key::of).min() else { return Ok(()) };
     let detail = format!("Topic {holder} has the name {} on Broker {}", topic.wire_name(), broker_key(topic));
-    Err(Verdict::waiting(Reason::OtherTopicDeclares, detail))
+    let is_renamed = succession::predecessor(topic, context).is_some();
+    Err(Verdict::waiting(
+        if is_renamed { AnyReason::Renaming } else { AnyReason::OtherTopicDeclares },
+        detail,
+    ))
 }
 
 fn grants_request(topic: &Topic) -> GrantsRequest {

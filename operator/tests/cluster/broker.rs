@@ -298,13 +298,13 @@ impl Brokers {
     pub(crate) fn declare(
         &mut self,
         address: &PodAddress,
-        request: &cmq_admin::DeclareRequest<impl serde::Serialize>,
+        request: &impl serde::Serialize,
     ) -> Result<DeclareReport, CallError> {
         let (process, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
         let before = queues.0.catalogue.revision();
         queues.0.queues_max = self.queues_max;
-        let mut request: cmq_admin::DeclareRequest<Value> =
+        let mut request: cmq_admin::take_back::DeclareCall<Value> =
             serde_json::from_value(serde_json::json!(request)).unwrap();
         let mut refused = Vec::new();
         if let Some((code, message)) = self.schedule_refusal {
@@ -363,6 +363,14 @@ impl Brokers {
     pub(crate) fn queue(&mut self, address: &PodAddress, name: &str) -> Result<QueueStock, CallError> {
         let (process, id) = self.serving(address)?;
         self.clusters[&id].queues.stock(name).ok_or_else(|| process.refuses(404, "no_such_queue"))
+    }
+
+    pub(crate) fn problems(
+        &mut self,
+        address: &PodAddress,
+    ) -> Result<cmq_admin::problems::ProblemList, CallError> {
+        let (_, id) = self.serving(address)?;
+        Ok(self.clusters[&id].queues.problems())
     }
 
     pub(crate) fn queues(

@@ -351,6 +351,22 @@ impl BrokerConnector for Life {
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, request)).boxed()
     }
 
+    fn declare_in_namespaces<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+        call: &'a cmq_admin::take_back::DeclareCall<cmq_crds::current::QueueSpec>,
+    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
+        let write = format!("declare {}/{}", pod.namespace, pod.broker);
+        self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, call)).boxed()
+    }
+
+    fn problems<'a>(
+        &'a self,
+        pod: &'a PodAddress,
+    ) -> BoxFuture<'a, Result<cmq_admin::problems::ProblemList, CallError>> {
+        self.clone().broker_call(pod.clone(), None, move |brokers| brokers.problems(pod)).boxed()
+    }
+
     fn queues<'a>(
         &'a self,
         pod: &'a PodAddress,

@@ -33,6 +33,7 @@ mod shape;
 mod slips;
 mod specs;
 mod storage;
+mod take_back;
 mod teams;
 pub(crate) mod topics;
 mod traffic;
@@ -73,6 +74,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         schedules::SCENARIOS,
         retention::SCENARIOS,
         policies::SCENARIOS,
+        take_back::SCENARIOS,
     ]
     .concat()
 }
@@ -279,4 +281,11 @@ pub(crate) fn same_pod(world: &World, name: &str) -> bool {
 
 pub(crate) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
+}
+
+/// The events of a reason.
+pub(crate) fn events(world: &World, reason: &str) -> Vec<Value> {
+    let store = world.server.read();
+    let events = store.list(named("Event"), Some(SHOP));
+    events.filter(|event| event["reason"] == reason).map(|event| json!(**event)).collect()
 }

@@ -149,7 +149,9 @@ impl Snapshot {
             });
             crate::cluster::api::created(&mut store, class);
         }
-        Self { store, brokers: Brokers::default(), image: IMAGE.into() }
+        let mut brokers = Brokers::default();
+        brokers.engine.version = *cmq_engine::version::ENGINE_VERSIONS.end();
+        Self { store, brokers, image: IMAGE.into() }
     }
 }
 

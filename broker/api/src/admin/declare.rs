@@ -7,9 +7,10 @@ mod answer;
 use std::collections::{HashMap, HashSet};
 
 use cmq_admin::names::{DeclareReport, Naming, StoredName, qualify};
-use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, GrantsRequest, HandoverResponse, ProblemCode};
+use cmq_admin::take_back::DeclareCall;
+use cmq_admin::{DeclareAnswer, DeclaredQueue, GrantsRequest, HandoverResponse, ProblemCode};
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
-use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
+use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
 use cmq_service::Service;
 use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue, Withdrawal};
@@ -106,7 +107,7 @@ impl Declaration {
         if body.trim_ascii_start().first() != Some(&b'{') {
             return Err(ApiError::body("the body is not a JSON object", FORM));
         }
-        let body: DeclareRequest<&RawValue> = serde_json::from_slice(body)
+        let body: DeclareCall<&RawValue> = serde_json::from_slice(body)
             .map_err(|error| ApiError::body(shortened_to(&error.to_string(), TOLD_CHARS_MAX), FORM))?;
         for (list, count) in [("queues", body.queues.len()), ("withdraw", body.withdraw.len())] {
             if count > OBJECTS_MAX {
@@ -119,6 +120,9 @@ impl Declaration {
         for (list, namespace, name) in queues.chain(withdraw) {
             check_name(list, "namespace", namespace, NAMESPACE_LENGTH_MAX)?;
             check_name(list, "name", name, NAME_LENGTH_MAX)?;
+        }
+        for uid in body.namespace_uids.values() {
+            check_name("namespaceUids", "UID", uid, NAMESPACE_LENGTH_MAX)?;
         }
 
         let by_name: HashMap<&str, &QueueEntry> =
@@ -147,7 +151,9 @@ impl Declaration {
                 }
                 None => {
                     let has = by_owner.get(&object).copied();
-                    declaration.add(&item, object, has, &by_name);
+                    let declarer =
+                        body.namespace_uids.get(&item.namespace).map(|uid| Declarer::new(uid, &item.name));
+                    declaration.add(&item, object, declarer, has, &by_name);
                 }
             }
         }
@@ -169,6 +175,7 @@ impl Declaration {
         &mut self,
         item: &DeclaredQueue<&RawValue>,
         object: ObjectRef,
+        declarer: Option<Declarer>,
         has: Option<&QueueEntry>,
         by_name: &HashMap<&str, &QueueEntry>,
     ) {
@@ -196,10 +203,10 @@ impl Declaration {
         if stored != queue.wire_name() {
             self.names.push(StoredName::new(&item.namespace, &item.name, &stored));
         }
-        // A team must be able to free the quota that its retained queue takes.
         let own = by_name.get(&*stored).filter(|old| old.tenant() == Some(&*item.namespace));
         let created = own.filter(|old| old.labels.creator().is_some());
-        let is_own = own.is_some() && self.naming == Naming::PerNamespace || created.is_some();
+        let is_own =
+            created.is_some() || own.is_some_and(|old| takes_back(self.naming, old, declarer.as_ref()));
         if let Some(kept) = created.filter(|_| !item.adopt).and_then(|old| protection_to_keep(old, &queue)) {
             let message =
                 format!("a program has created queue {stored}, and this spec could drop its messages");
@@ -212,14 +219,16 @@ impl Declaration {
         if !changes.is_empty() {
             return self.refuse_fields(object, ProblemCode::Immutable, &changes);
         }
-        self.wanted.push(queue.declaration(WantedQueue {
+        let mut wanted = queue.declaration(WantedQueue {
             name: queue.wire_name().into(),
             owner: Owner { object, deletion: queue.deletion() },
             attributes: queue.attributes(),
             dead_letter: queue.dead_letter().map(|(name, rule)| (REALM.object(&item.namespace, name), rule)),
             grants: queue.grants(),
             takeover: if item.adopt || is_own { Takeover::Undeclared } else { Takeover::Nothing },
-        }));
+        });
+        wanted.declarer = declarer;
+        self.wanted.push(wanted);
     }
 
     /// Each object is declared, withdrawn or told to be wrong, and no two declare under one owner.
@@ -266,6 +275,18 @@ pub fn declare_in_memory_with(
     declaration.add_outcome(broker.declare_queues(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
     DeclareReport::new(DeclareAnswer { revision: Some(revision), ..declaration.answer }, declaration.names)
+}
+
+/// Whether an object gets a queue unasked that a namespace of its name has left.
+fn takes_back(naming: Naming, old: &QueueEntry, new: Option<&Declarer>) -> bool {
+    // With names of its own, a team must be able to free the quota that its retained queue takes, by any object.
+    let has_own_names = naming == Naming::PerNamespace;
+    match (old.labels.declarer(), new) {
+        (Some(old), Some(new)) => {
+            old.namespace_uid == new.namespace_uid && (has_own_names || old.name == new.name)
+        }
+        _ => has_own_names,
+    }
 }
 
 /// What a spec lacks to keep messages as well as the `old` queue does.

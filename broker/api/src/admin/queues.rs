@@ -4,6 +4,7 @@ pub(super) mod manage;
 
 use cmq_admin::created::{CreatedBy, Queues, WithCreator};
 use cmq_admin::removals::RemovalCount;
+use cmq_admin::take_back::FormerDeclarer;
 use cmq_admin::triage::MarkedHistory;
 use cmq_admin::{QueueDetails, QueueSummary, ShardCounts, Totals};
 use cmq_base::wall_clock;
@@ -82,6 +83,9 @@ pub(super) struct Details {
     /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
     #[serde(skip_serializing_if = "Option::is_none")]
     created_by: Option<CreatedBy>,
+    /// Left out unless the queue has outlived its object. That object takes it back when it is applied again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    former_declarer: Option<FormerDeclarer>,
     /// What SQS clients call it, at the broker's `clientUrl`. They may use any address of the broker instead.
     url: String,
     /// What redrive policies and SNS subscriptions call it.
@@ -135,5 +139,15 @@ async fn describe(call: &Call) -> Result<Details, ApiError> {
     let retention_in_force_seconds = service.retentions_of(std::slice::from_ref(&entry)).await?[0];
     let removals = service.removal_counts(entry.id).await?;
     let created_by = view::created_by(&entry.labels);
-    Ok(Details { base, created_by, url, arn, asks_for_encryption, retention_in_force_seconds, removals })
+    let former_declarer = view::former_declarer(&entry);
+    Ok(Details {
+        base,
+        created_by,
+        former_declarer,
+        url,
+        arn,
+        asks_for_encryption,
+        retention_in_force_seconds,
+        removals,
+    })
 }

@@ -6,8 +6,8 @@ use cmq_admin::trace::TraceSwitch;
 use cmq_admin::trash::UndoRequest;
 use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
 use cmq_admin::{
-    AcknowledgeRequest, ApplyCall, DeclareRequest, MembersRequest, PublishRequest, ReceiveRequest,
-    RedriveRequest, RewindRequest, SendBatch, VisibilityRequest,
+    AcknowledgeRequest, ApplyCall, MembersRequest, PublishRequest, ReceiveRequest, RedriveRequest,
+    RewindRequest, SendBatch, VisibilityRequest,
 };
 
 use super::query::{CURSOR, LIMIT};
@@ -349,7 +349,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                   plan that has grown since. A dry run does not check limits and quotas.",
         ),
         Route::new("POST /declare", "declareQueues", Operate, declare::declare)
-            .large_body::<DeclareRequest<Spec>>()
+            .large_body::<cmq_admin::take_back::DeclareCall<Spec>>()
             .about(
                 "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one stops no other. Objects that \
                  the call does not name stay as they are. A call without a response, or with the problem `busy`, may still run \

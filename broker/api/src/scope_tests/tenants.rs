@@ -9,6 +9,7 @@ mod isolation;
 mod names;
 mod scaler;
 mod shares;
+mod take_back;
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -16,6 +16,8 @@ pub(super) const REDRIVE_STARTER: &str = "engine:redrive-starter";
 pub(super) const RETAINED_BY: &str = "engine:retained-by";
 /// Who created a queue or topic for a namespace: `NAMESPACE/NAME` of an identity, or `NAMESPACE` of a key. A declaration removes it. Since 5.
 pub(super) const CREATOR: &str = "engine:creator";
+/// `UID/NAME`: the UID of the namespace and the name of the object that declared the queue last. It outlasts that object. Since 5.
+pub(super) const DECLARER: &str = "engine:declarer";
 /// Empty: the trace is on. A declaration changes it since 3.
 pub(super) const TRACE: &str = "engine:trace";
 /// The queue may hold dead letters of subscriptions. Since 4, where it is empty; since 5, the stamp at which that was last announced.

@@ -3,8 +3,8 @@
 //! They are stored as labels whose names begin with `engine:`, which no protocol lets a client set. So rows, snapshots and backups carry
 //! them, and a queue without any pays nothing.
 
-use super::keys::{self, CREATOR, DETACHED, GRANTS, PINNED, REDRIVE_STARTER, RETAINED_BY, TRACE};
-use super::{Creator, LabelChange, Labels};
+use super::keys::{self, CREATOR, DECLARER, DETACHED, GRANTS, PINNED, REDRIVE_STARTER, RETAINED_BY, TRACE};
+use super::{Creator, Declarer, LabelChange, Labels};
 use crate::attributes::DeadLetterRule;
 use crate::limits::REDRIVES_MAX;
 
@@ -33,6 +33,18 @@ impl Labels {
     #[must_use]
     pub fn with_creator(&self, creator: Option<Creator>) -> Self {
         self.with(&[(CREATOR.into(), creator.map(|creator| creator.to_string().into()))])
+    }
+
+    /// The object that declares the queue, or did so last.
+    pub fn declarer(&self) -> Option<Declarer> {
+        self.get(DECLARER)?.split_once('/').map(|(uid, name)| Declarer::new(uid, name))
+    }
+
+    /// These labels with a declarer. None keeps the one that they have.
+    #[must_use]
+    pub fn with_declarer(&self, declarer: Option<&Declarer>) -> Self {
+        let Some(Declarer { namespace_uid, name }) = declarer else { return self.clone() };
+        self.with(&[(DECLARER.into(), Some(format!("{namespace_uid}/{name}").into()))])
     }
 
     /// The grants of the declaration or the creator, in the service's encoding.

@@ -136,3 +136,20 @@ impl std::fmt::Display for Creator<'_> {
         self.service_account.map_or(Ok(()), |name| write!(f, "/{name}"))
     }
 }
+
+/// An object of a cluster, told apart from its namesake in a namespace that was deleted and created again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Declarer {
+    /// The UID of its namespace, without a slash.
+    pub namespace_uid: Box<str>,
+    /// Its name.
+    pub name: Box<str>,
+}
+
+impl Declarer {
+    /// A declarer with these parts.
+    pub fn new(namespace_uid: &str, name: &str) -> Self {
+        Self { namespace_uid: namespace_uid.into(), name: name.into() }
+    }
+}

@@ -117,7 +117,7 @@ impl InMemory {
 
     fn carry_out(&mut self, step: &Step) -> Result<(), ServiceError> {
         match (step, self.queues_max) {
-            (Step::Put { change: Change::Created, .. }, Some(max))
+            (Step::Put { change: Some(Change::Created), .. }, Some(max))
                 if self.catalogue.queues().count() >= max =>
             {
                 Err(ServiceError::TooManyQueues(max))

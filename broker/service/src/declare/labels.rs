@@ -1,7 +1,7 @@
 //! The settings of a declared queue that the catalogue stores as labels: the codec between a [`QueueDeclaration`] and an entry.
 
 use cmq_admin::schedules::Schedule;
-use cmq_engine::catalogue::Labels;
+use cmq_engine::catalogue::{Declarer, Labels};
 use serde_json::{Value, json};
 
 use super::QueueDeclaration;
@@ -13,23 +13,42 @@ pub(crate) struct DeclaredLabels {
     grants: Option<String>,
     trace: bool,
     schedules: Option<String>,
+    declarer: Option<Declarer>,
     /// When new schedules start.
     start_ms: Option<u64>,
 }
 
 impl DeclaredLabels {
-    pub(crate) fn of(QueueDeclaration { base, trace, schedules }: &QueueDeclaration) -> Self {
+    pub(crate) fn of(QueueDeclaration { base, trace, schedules, declarer }: &QueueDeclaration) -> Self {
         let grants = grants::encode(&base.grants, &base.owner.object.namespace);
-        Self { grants, trace: *trace, schedules: schedules::encode(schedules), start_ms: None }
+        Self {
+            grants,
+            trace: *trace,
+            schedules: schedules::encode(schedules),
+            declarer: declarer.clone(),
+            start_ms: None,
+        }
     }
 
     pub(crate) fn in_force(labels: &Labels) -> Self {
         let [grants, schedules] = [labels.grants(), labels.schedules()].map(|text| text.map(Into::into));
-        Self { grants, trace: labels.is_traced(), schedules, start_ms: None }
+        Self { grants, trace: labels.is_traced(), schedules, declarer: labels.declarer(), start_ms: None }
+    }
+
+    /// Whether the `stored` labels have all that a user can set.
+    pub(super) fn has_settings_of(&self, stored: &Labels) -> bool {
+        Self { declarer: self.declarer.clone(), ..Self::in_force(stored) } == *self
+    }
+
+    pub(super) fn changes_declarer(&self, stored: &Labels) -> bool {
+        self.declarer.is_some() && self.declarer != stored.declarer()
     }
 
     pub(super) fn encode(&self) -> Labels {
-        let labels = Labels::default().with_grants(self.grants()).with_trace(self.trace);
+        let labels = Labels::default()
+            .with_grants(self.grants())
+            .with_trace(self.trace)
+            .with_declarer(self.declarer.as_ref());
         labels.with_schedules(self.schedules.as_deref()).declared_at(self.start_ms)
     }
 

@@ -165,9 +165,21 @@ pub(super) fn steps(
         };
         let entry = present.by_name.get(&*queue.name);
         let had = entry.and_then(|entry| present.bound(entry));
-        if entry.is_some_and(|entry| {
-            is_as_wanted(entry, queue, &had, &bound) && DeclaredLabels::in_force(&entry.labels) == labels
-        }) {
+        if let Some(entry) = entry
+            && is_as_wanted(entry, queue, &had, &bound)
+            && labels.has_settings_of(&entry.labels)
+        {
+            if labels.changes_declarer(&entry.labels) {
+                let (owner, attributes) = (queue.owner.clone(), queue.attributes.clone());
+                early.push(Step::Put {
+                    queue: queue.name.clone(),
+                    owner,
+                    attributes,
+                    labels,
+                    bound,
+                    change: None,
+                });
+            }
             continue;
         }
         let change = match entry {
@@ -181,7 +193,7 @@ pub(super) fn steps(
             attributes: queue.attributes.clone(),
             labels: labels.clone(),
             bound,
-            change,
+            change: Some(change),
         };
         let target = bound.as_ref().map(|(target, _)| target);
         // Otherwise it keeps the old one until it has the new one, which may be refused.

@@ -36,7 +36,7 @@ impl Service {
                 attributes: QueueAttributes { closed: true, ..queue.attributes.clone() },
                 labels: DeclaredLabels::in_force(&queue.labels).without_schedules(),
                 bound: policy.and_then(|it| Some((self.directory.find_id(it.queue)?.name.clone(), it.rule))),
-                change: Change::Updated,
+                change: Some(Change::Updated),
             })
         };
         let steps = queues.iter().filter_map(close).collect();

@@ -266,6 +266,14 @@ impl Findings {
         }
     }
 
+    pub(super) fn add_retained(&mut self, queue: &Subject, reading: &QueueReading) {
+        let held = stored(&reading.counts);
+        let summary = format!("{queue} has no Queue object any more, and holds {}.", count(held, "message"));
+        let remedy =
+            format!("Apply its manifest again, or have an administrator run `cmq queue delete {queue}`.");
+        self.add(ProblemKind::Retained, queue, held, summary, remedy);
+    }
+
     pub(super) fn check_deleted<'a>(&mut self, all: impl Iterator<Item = &'a Deleted>) {
         for Deleted { subject, messages, at_ms, can_be_undone } in all {
             if self.since(*at_ms) < LOSS_SHOWN_MS {

@@ -144,6 +144,9 @@ async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
             groups,
             dead_letter_queues.contains(&queue.id),
         );
+        if queue.is_retained() {
+            findings.add_retained(&Subject::queue(queue.tenant(), &queue.name), &reading);
+        }
         let holder = Holder::new(queue.id, subject, &queue.attributes_in_force(), &[reading], now_ms);
         holders.push(Holder { blocked_messages: groups.blocked_messages, ..holder });
     }

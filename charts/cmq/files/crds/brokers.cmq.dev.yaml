@@ -69,7 +69,7 @@ spec:
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
-          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a name that another namespace has given up.
+          cmq.dev/adopt ("true"): uses what has this name already: the volumes or the queue that another object has left, or what a client created; also takes a name that another namespace has given up.
 
           cmq.dev/may-adopt (namespaces with queue names, such as "team-a/orders,team-a/bills"): lets a Queue of that namespace take over the queue of that name on this Broker, with cmq.dev/adopt.
 
@@ -544,7 +544,8 @@ spec:
               memory:
                 description: "Memory for the broker's buffers and caches. Default: half of the memory limit, at most 512 MiB."
                 maxLength: 16
-                pattern: ^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                pattern: >-
+                  ^([1-9][0-9]{0,14}|[1-9][0-9]{0,8}\.[0-9]{1,3}|0\.[1-9][0-9]{0,2})(Ki|Mi|Gi|Ti|k|M|G|T)?$
                 type: string
               naming:
                 description: "Where the name of a queue or topic is unique. `Shared`, the default: on the whole Broker. `PerNamespace`: in its namespace, and others call it `NAMESPACE__NAME`. Setting it restarts the pods, renames nothing, and cannot be undone. Not in the `spec.broker` of a Queue."
@@ -1947,7 +1948,8 @@ spec:
                     backlog:
                       description: "Bytes of stored messages at which sends are refused. Default: unlimited."
                       maxLength: 16
-                      pattern: ^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                      pattern: >-
+                        ^([1-9][0-9]{0,14}|[1-9][0-9]{0,8}\.[0-9]{1,3}|0\.[1-9][0-9]{0,2})(Ki|Mi|Gi|Ti|k|M|G|T)?$
                       type: string
                     namespace:
                       description: >-
@@ -2345,7 +2347,7 @@ spec:
                 properties:
                   deletionPolicy:
                     default: Retain
-                    description: "What happens to the volumes when the Broker is deleted. `Retain`: they stay, and a later Broker can use them. `Delete`: they are deleted with all messages."
+                    description: "What happens to the volumes when the Broker is deleted. `Retain`: they stay, and the same Broker takes them back. `Delete`: they are deleted with all messages."
                     enum:
                     - Retain
                     - Delete
@@ -2363,7 +2365,8 @@ spec:
                       With 3 pods or more, each gets a new volume where it does not, or where the size
                       becomes smaller.
                     maxLength: 16
-                    pattern: ^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$
+                    pattern: >-
+                      ^([1-9][0-9]{0,14}|[1-9][0-9]{0,8}\.[0-9]{1,3}|0\.[1-9][0-9]{0,2})(Ki|Mi|Gi|Ti|k|M|G|T)?$
                     type: string
                   storageClassName:
                     description: "Storage class. Default: that of the cluster. When it changes, each pod gets a new volume, with the data of the others. That takes 3 pods or more."
@@ -2492,7 +2495,7 @@ spec:
                       rule: has(self.group) || self.kind in ['Issuer', 'ClusterIssuer']
                 type: object
               undoSeconds:
-                description: "Seconds for which `cmq undo` can bring back purged messages, deleted queues and the copies of deleted subscriptions. 0 erases them at once. Nothing brings back a deleted Broker. A change restarts the pods. Default: 86400."
+                description: "Seconds for which `cmq undo` can bring back purged messages, deleted queues and the copies of deleted subscriptions. 0 erases them at once. Nothing brings back deleted volumes. A change restarts the pods. Default: 86400."
                 format: int32
                 maximum: 1296000
                 minimum: 0

@@ -53,7 +53,7 @@ spec:
 
           cmq.dev/force-delete ("true"): deletes the object at once, even if a queue is not empty, a Broker has queues, or pods do not answer; what cannot be deleted stays.
 
-          cmq.dev/adopt ("true"): uses what has this name already: the volumes of an older Broker, or a queue or topic that a client created; also takes a name that another namespace has given up.
+          cmq.dev/adopt ("true"): uses what has this name already: the volumes or the queue that another object has left, or what a client created; also takes a name that another namespace has given up.
 
           cmq.dev/allow-removal (fields from the message of ConsentRequired, such as "access,tls.client"): lets a spec take effect at once that leaves out or lowers these fields; each consent counts once.
         properties:

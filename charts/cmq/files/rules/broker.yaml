@@ -381,6 +381,19 @@ groups:
             ({{ $labels.job }}) have expired, were corrupt, or were missed. `cmq status` says how many, and when.
           runbook_url: docs/runbooks.md#cmqmessageslost
 
+      - alert: CmqDeletedWithMessages
+        expr: >-
+          max by (namespace, job, tenant, queue, topic, subscription) (cmq_problems{kind="deleted_with_messages"}) > 0
+          unless max by (namespace, job, tenant, queue, topic, subscription) (cmq_problems{kind="deleted_with_messages"} offset 1d) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A deletion has dropped messages.
+          description: >-
+            Within the last day, {{ or $labels.queue $labels.topic "a queue without series" }}{{ with $labels.subscription }}/{{ . }}{{ end }}
+            ({{ $labels.job }}) was deleted with messages in it. `cmq trash` shows what can come back.
+          runbook_url: docs/runbooks.md#cmqdeletedwithmessages
+
       - alert: CmqDeadLettersWaiting
         expr: max by (namespace, job, tenant, queue) (cmq_problems{kind="dead_letters"}) > 0
         for: 15m

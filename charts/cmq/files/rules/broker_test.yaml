@@ -1275,6 +1275,14 @@ tests:
               description: Messages of orders (cmq) have expired, were corrupt, or were missed. `cmq status` says how many, and when.
               runbook_url: docs/runbooks.md#cmqmessageslost
       - eval_time: 30m
+        alertname: CmqDeletedWithMessages
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, queue: gone}
+            exp_annotations:
+              summary: A deletion has dropped messages.
+              description: Within the last day, gone (cmq) was deleted with messages in it. `cmq trash` shows what can come back.
+              runbook_url: docs/runbooks.md#cmqdeletedwithmessages
+      - eval_time: 30m
         alertname: CmqDeadLettersWaiting
         exp_alerts:
           - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: dead}

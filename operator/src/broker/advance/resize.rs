@@ -64,7 +64,7 @@ pub(super) async fn grow(
                 let metadata = json!({ "annotations": { ASKED_BYTES: wanted.bytes.to_string() } });
                 let body = json!({
                     "metadata": metadata,
-                    "spec": { "resources": { "requests": { "storage": size } } },
+                    "spec": { "resources": { "requests": { "storage": stateful_set::whole_size(size) } } },
                 });
                 let Err(error) = apply::merge(&api, name, body).await else { continue };
                 let refusal = Refusal::of_api(&error).ok_or(error)?;

@@ -81,10 +81,17 @@ fn strategy(form: &Form) -> StatefulSetUpdateStrategy {
     StatefulSetUpdateStrategy { type_: Some("RollingUpdate".into()), rolling_update: Some(none) }
 }
 
+/// A size without decimals. Brokers before 0.5.0 read none, and Kubernetes would keep the fraction of a byte in `1.1Gi`.
+pub(crate) fn whole_size(size: &str) -> String {
+    cmq_admin::byte_size(size)
+        .filter(|_| size.contains('.'))
+        .map_or_else(|| size.into(), |bytes| bytes.to_string())
+}
+
 /// The claim template of a new StatefulSet.
 pub(crate) fn claim(model: &Model<'_>) -> PersistentVolumeClaim {
     let storage = &model.spec.storage;
-    let (size, class) = (storage.size.clone(), storage.storage_class_name.clone());
+    let (size, class) = (whole_size(&storage.size), storage.storage_class_name.clone());
     let mut labels = labels::of_children(model.name);
     labels.insert(labels::BROKER_UID.into(), model.uid.into());
     let bytes = cmq_admin::byte_size(&size).unwrap_or_default();

@@ -88,7 +88,7 @@ impl Call {
         if parameters.contains_key("dryRun")
             && !matches!(
                 (&parts.method, kind.name),
-                (&Method::POST, "PersistentVolumeClaim") | (&Method::PATCH, "Service")
+                (&Method::POST, "PersistentVolumeClaim" | "Pod") | (&Method::PATCH, "Service")
             )
         {
             return Err(Refusal::bad_request("dryRun is not simulated"));

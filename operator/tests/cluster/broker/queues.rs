@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, HashMap};
 
 use cmq_admin::names::{DeclareReport, Naming};
+use cmq_admin::problems::{ListedProblem, ProblemKind, ProblemList, Subject};
 use cmq_admin::{
     DeclaredBy, GrantsRequest, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm,
+    Withdrawal,
 };
 use cmq_broker::api::admin::testing::declare_in_memory_with;
 use cmq_broker::service::declare::in_memory::InMemory;
 use cmq_broker::service::handover::queue_command;
 use cmq_broker::service::{grants, view};
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
-use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
+use cmq_engine::catalogue::{CatalogueCommand, Declarer, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
 use cmq_operator::admin::{QueuePage, QueueStock};
 
 #[derive(Clone, Default)]
@@ -43,12 +45,13 @@ impl Queues {
     /// `POST /api/v1/declare`. `lost` gets the queues that went with messages although they were not declared with `Delete`.
     pub(super) fn declare(
         &mut self,
-        request: &cmq_admin::DeclareRequest<impl serde::Serialize>,
+        request: &impl serde::Serialize,
         naming: Naming,
         lost: &mut Vec<String>,
     ) -> DeclareReport {
-        let is_explicit =
-            request.withdraw.iter().all(|it| it.revision.is_some() && it.deletion_policy.is_some());
+        let withdrawals: Vec<Withdrawal> =
+            serde_json::from_value(serde_json::json!(request)["withdraw"].take()).unwrap();
+        let is_explicit = withdrawals.iter().all(|it| it.revision.is_some() && it.deletion_policy.is_some());
         assert!(is_explicit, "the operator names revision and policy of each withdrawal");
         let with_messages =
             Vec::from_iter(self.0.catalogue.queues().filter(|queue| self.0.count(queue) > 0).cloned());
@@ -108,7 +111,10 @@ impl Queues {
             attributes: QueueAttributes { dead_letter: None, ..entry.attributes.clone() },
             dead_letter: entry.attributes.dead_letter.map(|policy| names[&policy.queue].to_string()),
             dead_letter_rule: entry.attributes.dead_letter.map(|policy| policy.rule),
-            labels: entry.labels.clone(),
+            // A UID differs from run to run.
+            labels: entry
+                .labels
+                .with_declarer(entry.labels.declarer().map(|it| Declarer::new("", &it.name)).as_ref()),
             messages: self.0.count(entry),
         };
         self.0.catalogue.queues().map(|entry| (entry.name.to_string(), view(entry))).collect()
@@ -118,11 +124,24 @@ impl Queues {
     pub(super) fn stock(&self, name: &str) -> Option<QueueStock> {
         let queue = self.0.find(name)?;
         let stock = serde_json::json!({
+            "name": name,
             "declaredBy": queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
+            "formerDeclarer": view::former_declarer(&queue),
             "attributes": view::attributes(&queue.attributes),
+            "deadLetter": queue.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, None)),
             "counts": MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
         });
         Some(serde_json::from_value(stock).unwrap())
+    }
+
+    /// `GET /api/v1/problems`, as far as the operator reads it.
+    pub(super) fn problems(&self) -> ProblemList {
+        let retained = self.0.catalogue.queues().filter(|queue| queue.is_retained());
+        let subjects = retained.map(|queue| Subject::queue(queue.tenant(), &queue.name));
+        let problems = Vec::from_iter(
+            subjects.map(|it| ListedProblem::new(ProblemKind::Retained, it, String::new(), "")),
+        );
+        ProblemList::new(&Vec::from_iter(&problems), 5)
     }
 
     /// `GET /api/v1/queues`.

@@ -151,11 +151,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 gone(world, "Broker", "orders");
                 orders(world);
             },
-            |world| {
-                assert_eq!(condition(world, "Queue", "orders", "Ready"), "False VolumesRetained");
-                annotate(world, "Queue", "orders", "cmq.dev/adopt", json!("true"));
-                annotate(world, "Queue", "dead", "cmq.dev/adopt", json!("true"));
-            },
         ],
         |world| super::ready(world, "Queue", &["orders", "dead"]),
     )

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    broker, condition, delete, edit, get, messages, orders, orders_are_placed, pod, ready, remember_pods,
-    same_pod, secret, set, shared, three,
+    broker, condition, delete, edit, get, orders, orders_are_placed, pod, ready, remember_pods, same_pod,
+    secret, set, shared, three,
 };
 use crate::cluster::api::admission::QUOTA;
 use crate::cluster::scenario::Scenario;
@@ -34,13 +34,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         "the only pod is refused after a change",
         &[|world| set(world, "Queue", "orders", "/spec/broker/placement", unknown_class())],
         |world| {
-            assert_eq!(condition(world, "Broker", "orders", "Ready"), "True RolloutStuck");
-            let said = message(world, "orders", "Ready");
-            assert!(said.contains("does not create orders-cmq-0"), "{said}");
-            assert_eq!(messages(world, "orders"), Some(7));
+            assert_eq!(condition(world, "Queue", "orders", "Stalled"), "True Refused");
+            super::says(world, "Queue", "orders", "no PriorityClass");
+            assert!(super::same_pod(world, "orders-cmq-0"));
         },
     )
-    .after(&[orders, orders_are_placed]),
+    .after(&[orders, orders_are_placed, super::remember_pods]),
     Scenario::new(
         "the pods of a new Broker of three are refused",
         &[

@@ -53,7 +53,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(OLD),
     Scenario::new(
-        "rename: a Topic waits until its Subscriptions follow",
+        "rename: the Subscriptions of a Topic follow later",
         &[
             |world| {
                 topic(world, "new-events", "events");
@@ -65,8 +65,29 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 delete(world, "Topic", "old-events");
             },
             |world| {
-                assert_eq!(condition(world, "Topic", "old-events", "DeletionBlocked"), "True RenameWaits");
+                assert!(get(world, "Topic", "old-events").is_null());
                 set(world, "Subscription", "old-billing", "/spec/topicRef/name", json!("new-events"));
+            },
+        ],
+        |world| keeps_backlog(world, "old-billing"),
+    )
+    .after(OLD),
+    Scenario::new(
+        "rename: the references to Queues follow in a later wave",
+        &[
+            |world| {
+                for name in ["dead", "orders"] {
+                    let mut spec = get(world, "Queue", &format!("old-{name}"))["spec"].take();
+                    if let Some(target) = spec.pointer_mut("/deadLetter/queueRef/name") {
+                        *target = json!("new-dead");
+                    }
+                    super::queue(world, &format!("new-{name}"), spec);
+                    delete(world, "Queue", &format!("old-{name}"));
+                }
+            },
+            |world| {
+                super::ready(world, "Queue", &["new-dead", "new-orders"]);
+                set(world, "Subscription", "old-billing", "/spec/queueRef/name", json!("new-orders"));
             },
         ],
         |world| keeps_backlog(world, "old-billing"),
@@ -123,7 +144,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         &[
             |world| own_queue(world, "renamed"),
             |world| {
-                assert_eq!(condition(world, "Queue", "renamed", "Reconciling"), "True OtherQueueDeclares");
+                assert_eq!(condition(world, "Queue", "renamed", "Reconciling"), "True Renaming");
                 assert!(get(world, "Broker", "renamed").is_null());
                 delete(world, "Queue", "orders");
             },

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    SHOP, annotate, apply_in, broker, condition, delete, get, messages, queue, ready, says, set, shared,
+    SHOP, annotate, apply_in, broker, condition, delete, events, get, messages, queue, ready, says, set,
+    shared,
 };
 use crate::cluster::api::kinds::named;
 use crate::cluster::scenario::Scenario;
@@ -175,10 +176,4 @@ fn shown(world: &World, queue: &str) -> Value {
 fn is_nightly(world: &World) {
     assert_eq!(shown(world, "work"), json!([{ "name": "nightly", "nextTick": "1970-01-01T01:00:00Z" }]));
     assert_eq!(shown(world, "dead"), Value::Null);
-}
-
-fn events(world: &World, reason: &str) -> Vec<Value> {
-    let store = world.server.read();
-    let events = store.list(named("Event"), Some(SHOP));
-    events.filter(|event| event["reason"] == reason).map(|event| json!(**event)).collect()
 }

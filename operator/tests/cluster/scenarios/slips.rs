@@ -120,7 +120,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             |world| queue(world, "new", json!({ "brokerRef": { "name": "bsu" }, "queueName": "work" })),
             |world| set(world, "Queue", "new", "/spec/brokerRef/name", json!("bus")),
             |world| {
-                assert_eq!(condition(world, "Queue", "new", "Ready"), "False OtherQueueDeclares");
+                assert_eq!(condition(world, "Queue", "new", "Ready"), "False Renaming");
                 set(world, "Queue", "new", "/spec/queueName", json!("word"));
             },
         ],

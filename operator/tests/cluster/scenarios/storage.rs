@@ -297,14 +297,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[orders, orders_are_placed])
     .losing(),
     Scenario::new(
-        "a broker comes back to its volumes",
+        "a broker comes back to its volumes, unless it wants a backup",
         &[
             |world| delete(world, "Broker", "bus"),
-            |world| broker(world, "bus", json!({})),
+            |world| broker(world, "bus", json!({ "restore": { "volumeClaimName": "backup", "name": "latest" } })),
             |world| {
                 assert!(condition(world, "Broker", "bus", "Ready").contains("VolumesRetained"));
                 assert_eq!(volume(world, "data-bus-cmq-0"), "kept");
-                annotate(world, "Broker", "bus", "cmq.dev/adopt", json!("true"));
+                broker(world, "bus", json!({}));
             },
         ],
         |world| {

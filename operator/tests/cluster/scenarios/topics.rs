@@ -59,7 +59,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         assert!(declared(world, "shipping").is_none());
     }),
     Scenario::new("topics: an upgrade is unfinished, and a name is taken", REFUSALS, |world| {
-        assert_eq!(condition(world, "Topic", "rival", "Reconciling"), "True OtherTopicDeclares");
+        assert_eq!(condition(world, "Topic", "rival", "Reconciling"), "True Renaming");
         ready(world, "Topic", &["events"]);
     })
     .after(&[bus]),

@@ -24,7 +24,8 @@ pub(in super::super) enum Step {
         attributes: QueueAttributes,
         labels: DeclaredLabels,
         bound: Option<Bound>,
-        change: Change,
+        /// None: only the declarer is noted, which is no news to users.
+        change: Option<Change>,
     },
     /// The queue is not declared any more, unless it changed after `revision`.
     Withdraw { entry: Arc<QueueEntry>, owner: Owner, revision: u64 },
@@ -71,7 +72,7 @@ impl Step {
         match self {
             Self::Put { queue, owner, attributes, labels, bound, change } => {
                 // Who creates a queue takes none that a client made a moment ago.
-                let mode = if *change == Change::Created { PutMode::Create } else { PutMode::Declare };
+                let mode = if *change == Some(Change::Created) { PutMode::Create } else { PutMode::Declare };
                 // The catalogue puts in the number that belongs to the name.
                 let dead_letter =
                     bound.as_ref().map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule: *rule });
@@ -97,7 +98,7 @@ impl Step {
     /// What it did, where that is worth telling.
     pub(in super::super) fn changed(&self) -> Option<Changed> {
         let Self::Put { queue, owner, change, .. } = self else { return None };
-        Some(Changed { queue: queue.clone(), owner: owner.object.clone(), change: *change })
+        Some(Changed { queue: queue.clone(), owner: owner.object.clone(), change: (*change)? })
     }
 
     /// What went wrong with it.
@@ -109,7 +110,8 @@ impl Step {
     pub(in super::super) fn log(&self) {
         let (queue, owner) = (self.queue(), tracing::field::display(&self.owner().object));
         match (self, self.owner().deletion) {
-            (Self::Put { change: Change::Adopted, .. }, _) => {
+            (Self::Put { change: None, .. }, _) => {}
+            (Self::Put { change: Some(Change::Adopted), .. }, _) => {
                 tracing::warn!(queue, owner, "queue was there without an owner, and is as declared now");
             }
             (Self::Put { .. }, _) => tracing::info!(queue, owner, "queue is in place"),

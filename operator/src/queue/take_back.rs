@@ -1,0 +1,76 @@
+//! A Queue that is applied again takes back the queue and the volumes that a Queue of its name has left in the same namespace.
+//!
+//! The broker decides that for the queue, and the Broker's controller for the volumes. Here the Queue finds its former Broker, and waits
+//! where the new spec would lose what the former one protected.
+
+use std::collections::BTreeSet;
+
+use cmq_crds::current::{Broker, Queue};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use kube::ResourceExt;
+use kube::api::ListParams;
+use serde_json::json;
+
+use crate::admin::QueueStock;
+use crate::broker::former::{self, Former};
+use crate::context::Context;
+use crate::labels::{self, INSTANCE, KEPT, VOLUME};
+use crate::queue_state::was_declared;
+use crate::reason::AnyReason;
+use crate::reconcile::is_deleting;
+use crate::succession::Renamable;
+use crate::verdict::Verdict;
+use crate::wakes::Key;
+use crate::{consent, finalizer};
+
+/// The name of the Broker with whose data a new Queue goes on. After a rename, that is not the Queue's own name.
+pub(super) async fn former_broker(context: &Context, queue: &Queue) -> kube::Result<Option<String>> {
+    if !queue.has_own_broker() || finalizer::is_set(queue) {
+        return Ok(None);
+    }
+    let key = Key::of(queue);
+    // A Broker marks its claims before it goes, so it must be looked for first.
+    let is_leaving = |broker: &Broker| {
+        broker.metadata.namespace == queue.metadata.namespace
+            && former::owning_queue(broker) == Some(&*key.name)
+            && former::has_served(broker)
+    };
+    if let Some(broker) = context.brokers().filter(is_leaving).pop() {
+        return Ok(Some(broker.name_any()));
+    }
+    let kept = ListParams::default().labels(&format!("{VOLUME}={KEPT}"));
+    let claims = context.api::<PersistentVolumeClaim>(&key.namespace).list(&kept).await?;
+    let is_left = |claim: &&PersistentVolumeClaim| {
+        !is_deleting(*claim)
+            && claim.spec.as_ref().is_some_and(|spec| spec.volume_name.is_some())
+            && Former::read(claim).is_some_and(|former| former.is_of(Some(&key.name)))
+    };
+    let brokers = claims.iter().filter(is_left).filter_map(|claim| claim.labels().get(INSTANCE));
+    Ok(brokers.min_by_key(|name| **name != queue.own_broker_name()).cloned())
+}
+
+/// Why a Queue does not take back the queue that its declaration would change.
+pub(super) fn hold(context: &Context, queue: &Queue, stock: &QueueStock) -> Option<Verdict> {
+    // A former Queue that went without a withdrawal is still the owner. A handover has checked its successor.
+    if was_declared(queue) || queue.is_renaming() || labels::is_on(queue, labels::ADOPT) {
+        return None;
+    }
+    let former = json!({
+        "retentionSeconds": stock.attributes.retention_seconds,
+        "rewindSeconds": stock.attributes.rewind_seconds,
+        "deadLetter": stock.dead_letter,
+    });
+    if let Err(held) =
+        consent::check_take_back("Queue", (&former, &BTreeSet::new()), &json!(queue.spec), queue)
+    {
+        let detail = format!("compared with the retained queue that it takes back, the spec {held}");
+        return Some(Verdict::user_error(AnyReason::ConsentRequired, detail));
+    }
+    // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
+    let rule = queue.spec.dead_letter.as_ref().filter(|_| stock.dead_letter.is_some())?;
+    let target = Key::new(Key::of(queue).namespace, &*rule.queue_ref.name);
+    let detail = format!("the retained queue is taken back when its dead-letter Queue {target} is ready");
+    let is_ready =
+        context.queues().get(&target).is_some_and(|target| was_declared(&target) && !is_deleting(&target));
+    (!is_ready).then(|| Verdict::waiting(AnyReason::DeadLetterQueueMissing, detail))
+}
