@@ -5,6 +5,7 @@
 //! you need.
 
 pub mod answers;
+pub mod cgroup;
 pub mod chains;
 pub mod checksum;
 pub mod file_watch;
