@@ -15,7 +15,7 @@ import json
 import os
 import time
 from typing import TYPE_CHECKING
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import boto3
 import psycopg
@@ -39,11 +39,11 @@ CREATE TABLE IF NOT EXISTS outbox (
 """
 
 
-def send_on_commit(db: psycopg.Connection, group_id: str, message: object) -> None:
+def send_on_commit(db: psycopg.Connection, group_id: str | int | UUID, message: object) -> None:
     """Adds `message` to the open transaction. Other transactions that send to this group wait until it ends."""
     # Positions are assigned at the insert, not at the commit. The lock makes the two orders agree within a group.
-    db.execute("SELECT pg_advisory_xact_lock(hashtextextended(%s, 0))", [group_id])
-    db.execute("INSERT INTO outbox (group_id, body) VALUES (%s, %s)", [group_id, json.dumps(message)])
+    db.execute("SELECT pg_advisory_xact_lock(hashtextextended(%s, 0))", [str(group_id)])
+    db.execute("INSERT INTO outbox (group_id, body) VALUES (%s, %s)", [str(group_id), json.dumps(message)])
 
 
 def relay(db: psycopg.Connection, destination: Queue) -> None:

@@ -1,5 +1,8 @@
 """The races between producers and the relay of examples/outbox.py, each in an enforced order."""
 
+from concurrent.futures import ThreadPoolExecutor
+from uuid import uuid4
+
 import psycopg
 import pytest
 from broker_process import until
@@ -57,6 +60,27 @@ def test_a_transaction_cannot_overtake_another_of_its_group(deployment):
     deployment.spawn(EXAMPLE, "relay")
     wait_until_relayed(deployment)
     assert [order["item"] for order in deployment.drain("orders.fifo")] == ["first", "second"]
+
+
+def test_two_groups_in_opposite_order_abort_one_transaction(deployment):
+    deployment.run(EXAMPLE, "setup")
+    transactions = {"alice": deployment.connect(), "bob": deployment.connect()}
+    for group_id, db in transactions.items():
+        db.execute("BEGIN")
+        send_on_commit(db, group_id, "first")
+    with ThreadPoolExecutor() as threads:
+        sends = [
+            threads.submit(send_on_commit, transactions[own], other, "second")
+            for own, other in [("alice", "bob"), ("bob", "alice")]
+        ]
+    assert {type(send.exception()) for send in sends} == {type(None), psycopg.errors.DeadlockDetected}
+
+
+def test_a_group_may_be_an_integer_or_a_uuid(deployment):
+    deployment.run(EXAMPLE, "setup")
+    for group_id in (7, customer := uuid4()):
+        send_on_commit(deployment.db, group_id, "order")
+    assert deployment.column("SELECT group_id FROM outbox ORDER BY position") == ["7", str(customer)]
 
 
 @pytest.mark.parametrize(("outage", "expected"), [("4m", ["first", "second"]), ("6m", ["first", "first", "second"])])
