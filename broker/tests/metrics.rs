@@ -321,7 +321,7 @@ fn check_names(place: &str, expression: &str) {
         let is_part =
             part.is_some_and(|name| documented.get(name).is_some_and(|(kind, _)| kind == "histogram"));
         let is_whole = documented.get(&name).is_some_and(|(kind, _)| kind != "histogram");
-        assert!(is_part || is_whole, "{place} asks for {name}, which neither broker nor operator has");
+        assert!(is_part || is_whole, "{place} asks for {name}, which no program has");
     }
 }
 

@@ -5,18 +5,21 @@ pub(crate) mod message;
 
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
 use cmq_base::text::escape;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle, WeakProgressBar};
+use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde::Serialize;
 use tabwriter::TabWriter;
 
 /// The latest status line, which makes way for notes.
 static PROGRESS: Mutex<Option<WeakProgressBar>> = Mutex::new(None);
+static NOTES_HAVE_TIME: AtomicBool = AtomicBool::new(false);
 
 /// How the user wants to be told and asked.
 #[derive(Args)]
@@ -101,8 +104,16 @@ pub(crate) fn write(bytes: &[u8]) -> Result<()> {
 
 /// Prints a line that is not part of the result.
 pub(crate) fn note(line: impl Display) {
+    let time = NOTES_HAVE_TIME.load(Ordering::Relaxed).then(|| format!("{:.3} ", Timestamp::now()));
+    // A note is one write, so that other output to the same file cannot split it.
+    let line = format!("{}{}\n", time.unwrap_or_default(), escape(line));
     let bar = PROGRESS.lock().as_ref().and_then(WeakProgressBar::upgrade);
-    bar.unwrap_or_else(ProgressBar::hidden).suspend(|| _ = writeln!(stderr(), "{}", escape(line)));
+    bar.unwrap_or_else(ProgressBar::hidden).suspend(|| _ = stderr().write_all(line.as_bytes()));
+}
+
+/// Begins each later note with its time, for a command whose notes are read as a log.
+pub(crate) fn add_time_to_notes() {
+    NOTES_HAVE_TIME.store(true, Ordering::Relaxed);
 }
 
 /// Prints an error with its causes.

@@ -1,4 +1,4 @@
-//! `docs/reference/metrics.md` is generated from the help texts of a running broker. A test of the operator writes its last section.
+//! `docs/reference/metrics.md` is generated from the help texts of a running broker. Tests of `cmq` and of the operator write its last sections.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use super::{Page, project};
 
 pub(super) const PATH: &str = "docs/reference/metrics.md";
 const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-broker --test main documented";
-const OPERATOR: &str = "\n## Operator\n";
+const WORKERS: &str = "\n## Workers\n";
 
 const INTRODUCTION: &str = "\
 # Metrics
@@ -60,7 +60,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
 /// Asserts that the reference lists exactly the metrics of `page`.
 pub(super) fn check(page: &Page) {
     let written = fs::read_to_string(project(PATH)).unwrap();
-    let (_, operator) = written.split_once(OPERATOR).expect("the reference has a section for the operator");
+    let (_, others) = written.split_once(WORKERS).expect("the reference has a section for workers");
     let mut wanted = format!("<!-- Written by `{COMMAND}`. -->\n{INTRODUCTION}");
     for (index, (heading, text, _)) in SECTIONS.iter().enumerate() {
         wanted +=
@@ -70,7 +70,7 @@ pub(super) fn check(page: &Page) {
             wanted += &format!("| `{name}` | {kind} | {labels} | {} |\n", page.helps[name]);
         }
     }
-    wanted.extend([OPERATOR, operator]);
+    wanted.extend([WORKERS, others]);
     if std::env::var_os("CMQ_UPDATE").is_some() {
         fs::write(project(PATH), wanted).unwrap();
     } else {

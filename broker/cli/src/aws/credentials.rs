@@ -37,6 +37,9 @@ pub(crate) struct Options {
     retry_for: Option<u32>,
     #[arg(skip)]
     prefix: &'static str,
+    /// Whether an outage before the first response is retried as long as any other.
+    #[arg(skip)]
+    pub(crate) awaits_server: bool,
 }
 
 impl Options {

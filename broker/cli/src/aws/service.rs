@@ -19,8 +19,8 @@ pub(super) struct Service {
     key: Key,
     transport: Transport,
     retry: Retry,
-    /// Until a call has succeeded, an outage is more likely a wrong URL.
-    has_served: Cell<bool>,
+    /// Until a call has succeeded, an outage is more likely a wrong URL, unless the command awaits its server.
+    trusts_url: Cell<bool>,
 }
 
 impl Service {
@@ -31,7 +31,7 @@ impl Service {
             key,
             url,
             retry: options.retry(),
-            has_served: false.into(),
+            trusts_url: options.awaits_server.into(),
         })
     }
 
@@ -60,7 +60,7 @@ impl Service {
         body: Bytes,
         start: Instant,
     ) -> Result<String, Failure> {
-        let outlasts_outage = || self.has_served.get() || start.elapsed() < retry::BRIEF;
+        let outlasts_outage = || self.trusts_url.get() || start.elapsed() < retry::BRIEF;
         let signer = self.key.signer().await.map_err(|failure| match failure {
             Failure::Transient(error) => Failure::transient_if(outlasts_outage(), error),
             permanent => permanent,
@@ -69,7 +69,7 @@ impl Service {
         let outlasts_outage = outlasts_outage();
         let (status, text) = response.map_err(|error| Failure::transient_if(outlasts_outage, error))?;
         if status.is_success() {
-            self.has_served.set(true);
+            self.trusts_url.set(true);
             return Ok(text);
         }
         let refusal = Refusal::of_response(status, &text);

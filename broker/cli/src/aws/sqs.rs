@@ -76,7 +76,11 @@ impl Sqs {
     }
 
     pub(crate) async fn attributes(&self, url: &str) -> Result<Attributes> {
-        let request = json!({ "QueueUrl": url, "AttributeNames": ["All"] });
+        self.named_attributes(url, &["All"]).await
+    }
+
+    pub(crate) async fn named_attributes(&self, url: &str, names: &[&str]) -> Result<Attributes> {
+        let request = json!({ "QueueUrl": url, "AttributeNames": names });
         field(&self.call("GetQueueAttributes", &request).await?, "Attributes")
     }
 
@@ -214,6 +218,11 @@ impl Sqs {
 }
 
 impl Message {
+    /// How often the message was received, including this time.
+    pub(crate) fn receive_count(&self) -> u64 {
+        self.attributes.number("ApproximateReceiveCount").ok().flatten().unwrap_or(1)
+    }
+
     /// Length of the body and the attribute values.
     pub(crate) fn bytes(&self) -> usize {
         self.body.len()

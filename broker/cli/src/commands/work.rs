@@ -1,19 +1,25 @@
 //! `cmq work`: an ordinary SQS consumer that gives its messages to somebody else's handler.
 //!
-//! [`worker`] has the loop, and [`queue`] its calls. The two kinds of [`handler`] are [`lambda`] and [`web`].
+//! A [`pool`] has the loop of each [`worker`], [`queue`] their calls, and [`breaker`] their pauses. The two kinds of [`handler`] are
+//! [`lambda`] and [`web`]. [`probes`] serves the [`metrics`].
 
+mod breaker;
 mod handler;
 mod lambda;
+mod metrics;
+mod pool;
+mod probes;
 mod queue;
 mod web;
 mod worker;
 
 use std::ffi::OsString;
+use std::iter::repeat_n;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{ArgGroup, Args, value_parser};
-use futures_util::future::join_all;
 use http::Uri;
 use jiff::SignedDuration;
 use serde_json::json;
@@ -21,26 +27,27 @@ use serde_json::json;
 use super::Outcome;
 use crate::aws::sqs::BATCH_MAX;
 use crate::terminal::format::count;
-use crate::terminal::{Terminal, note};
+use crate::terminal::{self, Terminal, note};
 use crate::transport::parse_url;
 use crate::{aws, input, signals};
-use handler::Handler;
-use lambda::{Lambda, Reaper};
+use lambda::{Function, Lambda, Reaper};
+use metrics::Metrics;
+use pool::Pool;
 use queue::Queue;
 use web::WebApplication;
-use worker::Pool;
 
 const HELP: &str = "\
 The queue and its key come from the variables of a binding, such as QUEUE_URL and AWS_ACCESS_KEY_ID.
-If CMQ_QUEUE_URL is set, all of them are read with the prefix CMQ_, and the plain ones are left to the handler.
-Calls are retried for an hour, unless you set --retry-for.";
+If CMQ_QUEUE_URL is set, all of them are read with the prefix CMQ_, and the plain ones are left to the handler.";
 const PREFIX: &str = "CMQ_";
 /// Long, because a restart gains nothing. Finite, because an expired certificate looks like an outage.
-const RETRY_SECONDS: u32 = 3_600;
+const RETRY_SECONDS: &str = "3600";
+const RETRY_HELP: &str = "Retry a call for this long after throttling or an outage, also at the start";
 const TIMEOUT_MAX: Duration = Duration::from_secs(11 * 3_600);
 
 #[derive(Args)]
 #[command(after_help = HELP, group(ArgGroup::new("handler").required(true).args(["lambda", "http"])))]
+#[command(mut_arg("retry_for", |flag| flag.help(RETRY_HELP).default_value(RETRY_SECONDS)))]
 pub(crate) struct Work {
     /// Run COMMAND as a Lambda runtime, and invoke it with batches
     #[arg(long, requires = "command")]
@@ -61,6 +68,9 @@ pub(crate) struct Work {
     /// Fail a batch that takes longer than this
     #[arg(long, value_name = "DURATION", default_value = "15m", value_parser = parse_timeout)]
     timeout: Duration,
+    /// Serve /metrics, /readyz and /livez at this address, such as 0.0.0.0:9328
+    #[arg(long, value_name = "ADDRESS")]
+    metrics_addr: Option<SocketAddr>,
     #[command(flatten)]
     aws: aws::Options,
     /// The runtime of --lambda, with its arguments
@@ -72,38 +82,39 @@ impl Work {
     pub(super) async fn run(mut self, terminal: &Terminal) -> Result<Outcome> {
         let prefix = if input::variable(&format!("{PREFIX}QUEUE_URL")).is_some() { PREFIX } else { "" };
         self.aws.read_variables_with(prefix);
-        self.aws.retry_by_default_for(RETRY_SECONDS);
+        self.aws.awaits_server = true;
         let url = self.queue_url.take().map_or_else(|| url_of_binding(prefix), Ok)?;
-        let queue = Queue::open(&url, &self.aws).await?;
-        note(format_args!("Working on {url}"));
+        let queue = Queue::new(&url, &self.aws)?;
+        let metrics = Metrics::new(queue.name());
+        let batch_size = if self.lambda { self.batch_size } else { 1 };
+        let pool = Pool::new(&queue, &metrics, batch_size, self.timeout);
 
-        if let Some(url) = &self.http {
-            let application = WebApplication::new(url.clone(), queue.name())?;
-            self.work(&queue, 1, || application.clone(), terminal).await
-        } else {
-            let reaper = Reaper::start()?;
-            self.work(&queue, self.batch_size, || Lambda::new(&self.command, queue.arn(), &reaper), terminal)
-                .await
-        }
-    }
-
-    async fn work<H: Handler>(
-        &self,
-        queue: &Queue,
-        batch_size: u16,
-        handler: impl Fn() -> H,
-        terminal: &Terminal,
-    ) -> Result<Outcome> {
-        let pool = Pool::new(queue, batch_size, self.timeout);
-        let workers = join_all((0..self.concurrency).map(|_| pool.run_worker(handler())));
-        let Some(results) = signals::run_until_aborted(workers, || pool.stop()).await? else {
-            return Ok(Outcome::Negative);
+        terminal::add_time_to_notes();
+        let ended = tokio::select! {
+            biased;
+            Err(error) = probes::serve(self.metrics_addr, &metrics) => return Err(error),
+            ended = signals::run_until_aborted(self.work(&queue, &pool), || pool.stop()) => ended?,
         };
-        results.into_iter().collect::<Result<()>>()?;
-        let (handled, failed) = pool.counts();
+        if ended.transpose()?.is_none() {
+            return Ok(Outcome::Negative);
+        }
+        let (handled, failed) = (metrics.handled.get(), metrics.failed.get());
         let summary = format!("Handled {}, with {}.", count(handled, "message"), count(failed, "failure"));
         terminal.show(&json!({ "handled": handled, "failed": failed }), [summary])?;
         Ok(Outcome::Success)
+    }
+
+    async fn work(&self, queue: &Queue, pool: &Pool<'_>) -> Result<()> {
+        let Some(queue_arn) = pool.unless_stopped(queue.open()).await.transpose()? else { return Ok(()) };
+        note(format_args!("Working on {}", queue.url()));
+        if let Some(url) = &self.http {
+            let application = WebApplication::new(url.clone(), queue.name())?;
+            pool.run(repeat_n(application, self.concurrency.into())).await
+        } else {
+            let function = Function::new(&self.command, &queue_arn, self.concurrency, self.timeout)?;
+            let reaper = Reaper::start()?;
+            pool.run((0..self.concurrency).map(|_| Lambda::new(&function, &reaper))).await
+        }
     }
 }
 

@@ -1,114 +1,58 @@
-//! The loop of a worker: wait for the handler, receive one batch, hold its lease, and delete what has clearly succeeded.
+//! The loop of a worker: wait for the handler, receive one batch, hold its lease, and delete what has succeeded.
 //!
 //! Each receive counts towards the queue's dead-letter rule, so nothing is received for a handler that is not ready.
 
-use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::future::pending;
+use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::Result;
-use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::handler::{Handler, Verdict};
-use super::queue::Queue;
+use super::handler::{Handler, Verdict, new_id};
+use super::metrics::Readiness;
+use super::pool::Pool;
+use super::queue::Batch;
 use crate::aws::sqs::Message;
-use crate::retry::Failure;
+use crate::terminal::format::count;
 use crate::terminal::note;
 
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A handler stays ready for this long after a batch, so that a probe does not fail between two batches.
+const READINESS_GRACE: Duration = Duration::from_secs(2);
+/// The pause before a batch is offered again to a handler that had ended during the poll.
+const REDELIVERY_PAUSE: Duration = Duration::from_secs(1);
 
-/// What the workers of one command share.
-pub(super) struct Pool<'a> {
-    queue: &'a Queue,
-    batch_size: u16,
-    timeout: Duration,
-    is_stopping: watch::Sender<bool>,
-    handled: Cell<u64>,
-    failed: Cell<u64>,
+pub(super) struct Worker<'a, H> {
+    pool: &'a Pool<'a>,
+    handler: H,
+    readiness: Readiness<'a>,
 }
 
-impl<'a> Pool<'a> {
-    pub(super) fn new(queue: &'a Queue, batch_size: u16, timeout: Duration) -> Self {
-        let is_stopping = watch::Sender::new(false);
-        Self { queue, batch_size, timeout, is_stopping, handled: 0.into(), failed: 0.into() }
+impl<'a, H: Handler> Worker<'a, H> {
+    pub(super) fn new(pool: &'a Pool<'a>, handler: H) -> Self {
+        Self { pool, handler, readiness: pool.metrics.readiness() }
     }
 
-    /// Works until the pool stops. An error stops the other workers too.
-    pub(super) async fn run_worker(&self, handler: impl Handler) -> Result<()> {
-        let mut worker = Worker { pool: self, handler, backoff: Backoff::new() };
-        let result = worker.run().await.inspect_err(|_| self.stop());
-        worker.handler.stop().await;
+    /// Works until the pool stops, or stops the pool with an error.
+    pub(super) async fn run(mut self) -> Result<()> {
+        let result = self.work().await.inspect_err(|_| self.pool.stop());
+        self.readiness.set(false);
+        self.handler.stop().await;
         result
     }
 
-    /// Lets each worker finish its poll and its batch.
-    pub(super) fn stop(&self) {
-        self.is_stopping.send_replace(true);
-        self.queue.shorten_retries();
-    }
-
-    /// How many deliveries have succeeded, and how many have failed.
-    pub(super) fn counts(&self) -> (u64, u64) {
-        (self.handled.get(), self.failed.get())
-    }
-
-    /// Leaves a message to the queue, which delivers it again after its lease and backoff.
-    fn fail(&self, message: &Message, reason: &str) {
-        self.failed.update(|failed| failed + 1);
-        note(format_args!("Message {} failed: {reason}", message.message_id));
-    }
-
-    /// Deletes what a handler has finished. Messages behind a failed one of their FIFO group stay, so that they follow it again.
-    async fn acknowledge(&self, batch: &[Message], failed_ids: &[String]) -> Result<()> {
-        let (mut finished, mut blocked_groups) = (Vec::new(), BTreeSet::new());
-        for message in batch {
-            let group = message.attributes.get("MessageGroupId").filter(|_| self.queue.is_fifo());
-            if failed_ids.contains(&message.message_id) {
-                blocked_groups.extend(group);
-                self.fail(message, "the handler lists it in batchItemFailures");
-            } else if group.is_some_and(|group| blocked_groups.contains(group)) {
-                self.fail(message, "an earlier message of its group has failed");
-            } else {
-                finished.push(message);
-            }
-        }
-        self.queue.delete(&finished).await?;
-        self.handled.update(|handled| handled + finished.len() as u64);
-        Ok(())
-    }
-}
-
-struct Worker<'a, H> {
-    pool: &'a Pool<'a>,
-    handler: H,
-    backoff: Backoff,
-}
-
-impl<H: Handler> Worker<'_, H> {
-    async fn run(&mut self) -> Result<()> {
+    async fn work(&mut self) -> Result<()> {
         let pool = self.pool;
         while self.wait_for_handler().await? {
             let batch = pool.queue.receive(pool.batch_size).await?;
-            if batch.is_empty() {
+            if batch.messages.is_empty() {
                 continue;
             }
-            match self.handle_under_lease(&batch).await? {
-                Verdict::Handled { failed_ids } => {
-                    self.backoff.reset();
-                    pool.acknowledge(&batch, &failed_ids).await?;
-                }
-                Verdict::Failed(reason) => {
-                    self.backoff.reset();
-                    batch.iter().for_each(|message| pool.fail(message, &reason));
-                }
-                Verdict::Unhealthy(reason) => {
-                    batch.iter().for_each(|message| pool.fail(message, &reason));
-                    self.backoff.pause();
-                }
-                Verdict::NotDelivered => pool.queue.release(&batch).await,
+            let verdict = self.invoke(&batch).await?;
+            if let Some(pause) = pool.breaker.record(&batch.messages, &verdict) {
+                note(format_args!("Pausing for {pause:?}, because all new messages fail."));
+                self.readiness.set(false);
+                pool.unless_stopped(pool.breaker.pause(pause)).await;
             }
         }
         Ok(())
@@ -116,90 +60,101 @@ impl<H: Handler> Worker<'_, H> {
 
     /// False if the pool stops first.
     async fn wait_for_handler(&mut self) -> Result<bool> {
-        let mut is_stopping = self.pool.is_stopping.subscribe();
-        let ready = async {
-            loop {
-                self.backoff.wait().await;
-                match self.handler.ready().await {
-                    Ok(()) => return Ok(true),
-                    Err(Failure::Permanent(error)) => return Err(error),
-                    Err(Failure::Transient(error)) => {
-                        note(format_args!("The handler is not ready: {error:#}"))
-                    }
-                }
-                self.backoff.pause();
+        let mut ready = pin!(self.pool.unless_stopped(self.handler.ready()));
+        let ready = match timeout(READINESS_GRACE, &mut ready).await {
+            Ok(ready) => ready,
+            Err(_) => {
+                self.readiness.set(false);
+                ready.await
             }
         };
-        tokio::select! {
-            biased;
-            _ = is_stopping.wait_for(|is_stopping| *is_stopping) => Ok(false),
-            ready = ready => ready,
-        }
+        let is_ready = ready.transpose()?.is_some();
+        self.readiness.set(is_ready);
+        Ok(is_ready)
     }
 
-    async fn handle_under_lease(&mut self, batch: &[Message]) -> Result<Verdict> {
-        let (queue, timeout) = (self.pool.queue, self.pool.timeout);
-        let deadline = Instant::now() + timeout;
+    /// Has a batch handled, and deletes what has succeeded. The queue delivers the rest again after its lease and backoff.
+    async fn invoke(&mut self, batch: &Batch) -> Result<Verdict> {
+        let (pool, messages) = (self.pool, batch.messages.as_slice());
+        let request_id = new_id();
+        let ids = Vec::from_iter(messages.iter().map(|message| message.message_id.as_str())).join(",");
+        let counts =
+            Vec::from_iter(messages.iter().map(|message| message.receive_count().to_string())).join(",");
+        note(format_args!("Started request_id={request_id} message_id={ids} receive_count={counts}"));
+
+        let start = Instant::now();
+        let verdict = self.handle_under_lease(&request_id, batch).await?;
+        let duration = start.elapsed();
+        let (result, reason) = match &verdict {
+            Verdict::Handled { failed_ids } if failed_ids.is_empty() => ("ok", String::new()),
+            Verdict::Handled { .. } => ("partial", "the handler lists it in batchItemFailures".into()),
+            Verdict::Failed(reason) | Verdict::Unhealthy(reason) => ("error", reason.clone()),
+            Verdict::TimedOut => {
+                ("timeout", format!("its batch took longer than --timeout {:?}", pool.timeout))
+            }
+            Verdict::NotDelivered => {
+                pool.queue.release(messages).await;
+                note(format_args!(
+                    "Released {} request_id={request_id}",
+                    count(messages.len() as u64, "message")
+                ));
+                return Ok(verdict);
+            }
+        };
+        let (finished, failed): (Vec<&Message>, Vec<&Message>) = messages.iter().partition(
+            |message| matches!(&verdict, Verdict::Handled { failed_ids } if !failed_ids.contains(&message.message_id)),
+        );
+        for message in &failed {
+            let (id, count) = (&message.message_id, message.receive_count());
+            note(format_args!("Message {id} failed: {reason} request_id={request_id} receive_count={count}"));
+        }
+        pool.metrics.failed.inc_by(failed.len() as u64);
+        pool.metrics.record_invocation(result, duration);
+        pool.queue.delete(&finished).await?;
+        pool.metrics.handled.inc_by(finished.len() as u64);
+        note(format_args!(
+            "Ended request_id={request_id} result={result} duration_ms={}",
+            duration.as_millis()
+        ));
+        Ok(verdict)
+    }
+
+    async fn handle_under_lease(&mut self, request_id: &str, batch: &Batch) -> Result<Verdict> {
+        let queue = self.pool.queue;
+        let deadline = Instant::now() + self.pool.timeout;
         let lease_lost = async {
             let reason = format!("its lease was lost: {:#}", queue.extend_lease(batch).await);
             // In a FIFO queue the group has moved on. In any other, finishing can only save work.
             if !queue.is_fifo() {
-                note(format_args!("warning: a batch may be handled twice, because {reason}"));
+                note(format_args!(
+                    "warning: a batch may be handled twice, because {reason} request_id={request_id}"
+                ));
                 pending::<()>().await;
             }
             reason
         };
         let verdict = tokio::select! {
             biased;
-            verdict = self.deliver(batch, deadline) => return verdict,
+            verdict = self.deliver(request_id, &batch.messages, deadline) => return verdict,
             reason = lease_lost => Verdict::Failed(reason),
-            () = sleep_until(deadline) => {
-                Verdict::Unhealthy(format!("its batch took longer than --timeout {timeout:?}"))
-            }
+            () = sleep_until(deadline) => Verdict::TimedOut,
         };
         self.handler.abort();
         Ok(verdict)
     }
 
     /// The handler may have ended during the poll. The batch then waits for the next one, unless the pool stops.
-    async fn deliver(&mut self, batch: &[Message], deadline: Instant) -> Result<Verdict> {
+    async fn deliver(&mut self, request_id: &str, batch: &[Message], deadline: Instant) -> Result<Verdict> {
         loop {
-            let verdict =
-                self.handler.handle(batch, deadline.saturating_duration_since(Instant::now())).await;
+            let time_left = deadline.saturating_duration_since(Instant::now());
+            let verdict = self.handler.handle(request_id, batch, time_left).await;
             if !matches!(verdict, Verdict::NotDelivered) {
                 return Ok(verdict);
             }
-            self.backoff.pause();
+            sleep(REDELIVERY_PAUSE).await;
             if !self.wait_for_handler().await? {
                 return Ok(verdict);
             }
-        }
-    }
-}
-
-/// Pauses that double while a handler stays unhealthy.
-struct Backoff {
-    next: Duration,
-    paused_until: Option<Instant>,
-}
-
-impl Backoff {
-    fn new() -> Self {
-        Self { next: PAUSE_MIN, paused_until: None }
-    }
-
-    fn reset(&mut self) {
-        *self = Self::new();
-    }
-
-    fn pause(&mut self) {
-        note(format_args!("Pausing for {:?}.", self.next));
-        *self = Self { next: PAUSE_MAX.min(self.next * 2), paused_until: Some(Instant::now() + self.next) };
-    }
-
-    async fn wait(&self) {
-        if let Some(until) = self.paused_until {
-            sleep_until(until).await;
         }
     }
 }
