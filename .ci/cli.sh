@@ -3,21 +3,7 @@
 
 step_cli() {
     test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_old_broker.py \
-        --ignore e2e/cli/test_room.py --ignore e2e/cli/test_work.py
-}
-
-# `cmq work`, with Amazon's runtime clients for Python and Go.
-step_work() {
-    need_venv
-    .venv/bin/pip install --quiet --requirement e2e/cli/handlers/requirements.txt
-    command -v pkill >/dev/null || install_packages procps
-    if command -v go >/dev/null; then
-        local -x GO_HANDLER="$SCRATCH/go-handler"
-        go -C e2e/cli/handlers/go build -buildvcs=false -o "$GO_HANDLER" .
-    else
-        leave_out "the handler for Go, for there is no go"
-    fi
-    test_cli e2e/cli/test_work.py
+        --ignore e2e/cli/test_room.py --ignore-glob 'e2e/cli/test_work*.py'
 }
 
 # `cmq import` and `cmq move`, killed halfway.

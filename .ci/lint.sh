@@ -27,6 +27,8 @@ step_lint() {
 step_packages_lint() {
     need_package_tools packages
     npm --prefix packages run --silent check
+    # ESLint ignores files outside its folder.
+    (cd packages && node_modules/.bin/eslint --max-warnings 0 --stdin --stdin-filename jobs.mjs) <e2e/cli/handlers/node/jobs.mjs
     if command -v gofmt >/dev/null; then
         ! gofmt -d examples 2>&1 | grep '' || fail "run: gofmt -w examples"
     else

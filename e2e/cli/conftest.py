@@ -10,6 +10,7 @@ import pytest
 from api_server import ADMIN_PORT, CONSOLE_KEY, ApiServer
 from kube import Cluster
 from support import Broker, aws_client, free_address, until
+from workers import Worker
 
 
 @pytest.fixture(autouse=True)
@@ -38,6 +39,15 @@ def start():
 @pytest.fixture
 def broker(start):
     return start().ready()
+
+
+@pytest.fixture
+def work():
+    """Starts `cmq work` on a queue; all end with the test."""
+    with contextlib.ExitStack() as workers:
+        yield lambda queue, *arguments, **variables: workers.enter_context(
+            Worker(*arguments, **{"QUEUE_URL": queue.url, **variables})
+        )
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""`cmq work` with Amazon's runtime clients and with web applications."""
+"""`cmq work` deletes what has succeeded and nothing else, also when its handler, its broker or it itself is stopped."""
 
 import contextlib
 import datetime
@@ -6,10 +6,7 @@ import os
 import re
 import shutil
 import signal
-import socket
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 import urllib.request
@@ -19,93 +16,8 @@ from pathlib import Path
 import pytest
 from api_server import ApiServer
 from botocore.exceptions import BotoCoreError, ClientError
-from support import CMQ, ROOT, aws_client, free_address, manifest, serve, until
-
-HANDLERS = Path(__file__).parent / "handlers"
-JOBS = ["--lambda", "--", sys.executable, "-B", "-m", "awslambdaric", "jobs.handler"]
-# The shortest lease that the command takes.
-LEASE = 3
-
-
-def lines(name):
-    return Path(name).read_text().split() if Path(name).exists() else []
-
-
-def is_running(pid):
-    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    return False
-
-
-class Queue:
-    """A queue with a dead-letter queue."""
-
-    def __init__(self, broker, name="jobs", receives=100, **spec):
-        self.broker, self.name, self.dead = broker, name, f"dead-{name}"
-        kind = {"fifo": {}} if name.endswith(".fifo") else {}
-        policy = {"queueRef": {"name": self.dead}, "maxReceiveCount": receives}
-        spec = {"visibilityTimeoutSeconds": LEASE, "deadLetter": policy, **kind, **spec}
-        queues = [manifest("Queue", self.dead, **kind), manifest("Queue", name, **spec)]
-        broker.cmq("apply", "-f", "-", stdin="\n".join(queues))
-        self.sqs, self.url = aws_client("sqs", broker.client_url), f"{broker.client_url}/000000000000/{name}"
-
-    def send(self, *bodies, group=None, **parameters):
-        for body in map(str, bodies):
-            fifo = {"MessageGroupId": group, "MessageDeduplicationId": body.replace(" ", "-")} if group else {}
-            self.sqs.send_message(QueueUrl=self.url, MessageBody=body, **fifo, **parameters)
-
-    def receive_counts(self):
-        return [message["receiveCount"] for message in self.broker.json("peek", self.name, "--all")]
-
-    def wait_empty(self):
-        until(lambda: self.broker.backlog(self.name) == 0)
-
-
-class Worker(subprocess.Popen):
-    def __init__(self, *arguments, wrapper=(), **variables):
-        self.log_file = Path(tempfile.mkdtemp(dir="."), "log")
-        environment = {**os.environ, "PYTHONPATH": str(HANDLERS), **variables}
-        with self.log_file.open("w") as log:
-            command = [*wrapper, CMQ, "work", *arguments]
-            super().__init__(command, env=environment, stdout=log, stderr=log, start_new_session=True)
-
-    def log(self):
-        return self.log_file.read_text()
-
-    def wait_for(self, text, times=1):
-        until(lambda: self.log().count(text) >= times or self.poll() is not None)
-        assert text in self.log()
-
-    def stop(self):
-        self.terminate()
-        assert self.wait(60) == 0
-        return self.log()
-
-    def kill_session(self):
-        """Ends the command with its children, as the end of a container does."""
-        self.kill()
-        self.wait()
-        subprocess.run(["pkill", "-KILL", "--session", str(self.pid)], check=False)
-
-    def __exit__(self, *_):
-        self.kill_session()
-        print(self.log())
-
-
-@pytest.fixture
-def work():
-    with contextlib.ExitStack() as workers:
-        yield lambda queue, *arguments, **variables: workers.enter_context(
-            Worker(*arguments, **{"QUEUE_URL": queue.url, **variables})
-        )
-
-
-@pytest.fixture(params=["python", "go"])
-def runtime(request):
-    if request.param == "python":
-        return [sys.executable, "-B", "-m", "awslambdaric", "powertools.handler"]
-    program = os.environ.get("GO_HANDLER") or pytest.skip("`.ci/run work` builds the handler for Go")
-    return [program]
+from support import CMQ, ROOT, free_address, serve, until
+from workers import ATTRIBUTES, JOBS, LEASE, Queue, Worker, is_running, lines, wait_for_poll
 
 
 def test_the_example_of_the_manual(broker):
@@ -121,11 +33,10 @@ def test_the_example_of_the_manual(broker):
         assert "Handled 1 message" in worker.stop()
 
 
-def test_unchanged_handlers_finish_some_messages_and_fail_others(broker, work, runtime):
+def test_powertools_finishes_some_messages_and_fails_others(broker, work):
     queue = Queue(broker, receives=2)
-    text, binary = {"DataType": "String", "StringValue": "größer"}, {"DataType": "Binary", "BinaryValue": b"\0\xff"}
-    queue.send(*range(1, 51), MessageAttributes={"text": text, "bytes": binary})
-    worker = work(queue, "--concurrency=2", "--lambda", "--", *runtime)
+    queue.send(*range(1, 51), MessageAttributes=ATTRIBUTES)
+    worker = work(queue, "--concurrency=2", *JOBS[:-1], "powertools.handler")
     queue.wait_empty()
     assert "Handled 45 messages, with 10 failures." in worker.stop()
     assert sorted(map(int, lines("handled"))) == [number for number in range(1, 51) if number % 10]
@@ -159,16 +70,16 @@ def test_a_batch_without_a_clear_success_is_delivered_again(broker, work, action
     assert not any(map(is_running, lines("descendants")))
     log = worker.stop()
     assert reason in log
-    assert ("Pausing for" in log) == (action in ("exit", "hang"))
+    assert "Pausing for" not in log
 
 
-def test_messages_behind_a_failed_one_of_their_group_follow_it_again(broker, work):
+def test_only_the_listed_messages_of_a_fifo_group_return(broker, work):
     queue = Queue(broker, "jobs.fifo")
-    queue.send("a1", "a2 report", "a3", group="a")
+    queue.send("a1", "a2 report", "a3", "a4 report", group="a")
     queue.send("b1", group="b")
     work(queue, *JOBS)
     queue.wait_empty()
-    assert [name for name in lines("handled") if name != "b1"] == ["a1", "a2", "a3", "a2", "a3"]
+    assert [name for name in lines("handled") if name != "b1"] == ["a1", "a2", "a3", "a4", "a2", "a4"]
     assert lines("handled").count("b1") == 1
 
 
@@ -193,31 +104,10 @@ def test_a_fifo_handler_outlives_its_message(broker, work):
     assert "Handled 1 message, with 0 failures." in worker.stop()
 
 
-def test_nothing_is_received_for_a_handler_that_is_not_ready(broker, work):
-    queue = Queue(broker, receives=1)
-    queue.send("job")
-    Path("broken").touch()
-    crashing, closed = work(queue, *JOBS), work(queue, f"--http=http://{free_address()}/jobs")
-    for command, reason in [
-        ([*JOBS[:-1], "missing.handler"], "No module named 'missing'"),
-        (["--lambda", "--", "./missing"], "cannot start ./missing"),
-    ]:
-        failing = work(queue, *command)
-        assert failing.wait(60) == 1
-        assert reason in failing.log()
-    crashing.wait_for("exited with code 7", times=2)
-    closed.wait_for("Waiting for http://")
-    assert queue.receive_counts() == [0]
-    Path("broken").unlink()
-    queue.wait_empty()
-    assert lines("handled") == ["job"]
-    assert "Handled 0 messages" in closed.stop()
-
-
 def test_a_batch_waits_for_a_runtime_that_ended_during_the_poll(broker, work):
     queue = Queue(broker, receives=1)
     worker = work(queue, *JOBS)
-    until(lambda: b"cmq_waiting_receives 1" in broker.request("admin", "GET", "/metrics")[1])
+    wait_for_poll(broker)
     [pid] = lines("runtimes")
     os.kill(int(pid), signal.SIGKILL)
     until(lambda: not is_running(pid))
@@ -238,12 +128,11 @@ def test_a_web_application_gets_the_headers_of_beanstalk(broker, work):
         queue.wait_empty()
         log = worker.stop()
     assert sorted(broker.bodies(queue.dead)) == ["302", "500", "503"]
-    assert sorted(re.findall(r"with (\d+) .*\nPausing", log)) == ["302", "503"]
     request = dict(requests)[b"200"]
     headers = {name.lower().removeprefix("x-aws-sqsd-"): value for name, value in request.headers.items()}
     assert (request.path, headers["queue"], headers["receive-count"]) == ("/jobs", "jobs", "1")
     assert re.fullmatch(r"[\d-]{10}T[\d:]{8}Z", headers["first-received-at"])
-    assert headers["msgid"]
+    assert f"request_id={headers['x-request-id']} message_id={headers['msgid']} receive_count=1" in log
     assert {name: value for name, value in headers.items() if name.startswith("attr-")} == {"attr-kind": "mail"}
 
 
@@ -265,10 +154,9 @@ def test_a_response_that_breaks_off_deletes_nothing(broker, work):
 
 def test_a_message_waits_for_an_application_that_ended_during_the_poll(broker, work):
     queue = Queue(broker, receives=1)
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        address = listener.getsockname()
-        worker = work(queue, f"--http=http://127.0.0.1:{address[1]}")
-        until(lambda: b"cmq_waiting_receives 1" in broker.request("admin", "GET", "/metrics")[1])
+    with serve(lambda *_: (200, "")) as url:
+        worker = work(queue, f"--http={url}")
+        wait_for_poll(broker)
     queue.send("first", "second")
     worker.wait_for("Waiting for http://")
     time.sleep(2 * LEASE)
@@ -408,6 +296,7 @@ def test_a_token_is_exchanged_again_for_each_key(start, work):
         (["--lambda"], 2, "<COMMAND>"),
         (["--timeout=900", *JOBS], 2, "with a unit"),
         (["--timeout=12h", *JOBS], 2, "1s to 11h"),
+        (["--metrics-addr=9328", *JOBS], 2, "socket address"),
         (JOBS, 1, "set QUEUE_URL"),
     ],
 )
