@@ -1,4 +1,4 @@
-# A configuration for a Prometheus in the cluster, without the Prometheus Operator: it finds the pods of all Brokers, and the operator.
+# A configuration for a Prometheus in the cluster, without the Prometheus Operator: it finds the pods of all Brokers, the operator and `cmq work`.
 # Its ServiceAccount needs the right to get, list and watch pods.
 scrape_configs:
   - job_name: cmq
@@ -25,5 +25,14 @@ scrape_configs:
         selectors: [{ role: pod, label: app.kubernetes.io/name=cmq-operator }]
     relabel_configs:
       - { action: keep, source_labels: [__meta_kubernetes_pod_container_port_name], regex: http }
+      - { source_labels: [__meta_kubernetes_namespace], target_label: namespace }
+      - { source_labels: [__meta_kubernetes_pod_name], target_label: instance }
+
+  - job_name: cmq-work
+    kubernetes_sd_configs:
+      - role: pod
+        selectors: [{ role: pod, label: app.kubernetes.io/component=cmq-work }]
+    relabel_configs:
+      - { action: keep, source_labels: [__meta_kubernetes_pod_container_port_name], regex: metrics }
       - { source_labels: [__meta_kubernetes_namespace], target_label: namespace }
       - { source_labels: [__meta_kubernetes_pod_name], target_label: instance }

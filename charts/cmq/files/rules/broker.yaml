@@ -739,6 +739,21 @@ groups:
           description: Restore its Secret, or rotate with overlap by the annotation cmq.dev/rotate-certificates. Until then no change reaches its queues.
           runbook_url: docs/runbooks.md#cmqauthoritymissing
 
+      # These series come from `cmq work`, whose pods are in the namespace of their team.
+      - alert: CmqWorkerFailing
+        expr: >-
+          sum by (namespace, queue) (rate(cmq_work_messages_total{result="failed"}[5m]))
+          > sum by (namespace, queue) (rate(cmq_work_messages_total{result="handled"}[5m]))
+          or max by (namespace, queue) (cmq_work_ready_handlers) == 0
+        for: 15m
+        labels:
+          severity: warning
+          tenant: "{{ $labels.namespace }}"
+        annotations:
+          summary: The workers of queue {{ $labels.queue }} fail.
+          description: For 15 minutes, most deliveries have failed, or no handler has been ready. The log of `cmq work` says why.
+          runbook_url: docs/runbooks.md#cmqworkerfailing
+
       - alert: CmqOperatorWithoutLeader
         expr: >-
           count by (namespace, job) (max_over_time(cmq_operator_leader[1d]))

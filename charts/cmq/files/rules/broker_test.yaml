@@ -1208,6 +1208,33 @@ tests:
           - {labels: '{job="cmq", schedule="nightly", tenant="shop"}', value: 1}
           - {labels: '{job="without-series"}', value: 1}
 
+  - name: workers that fail most messages or are not ready, beside those with a few bad messages
+    interval: 1m
+    input_series:
+      - {series: 'cmq_work_messages_total{namespace="shop", queue="mails", result="handled"}', values: 0+95x30}
+      - {series: 'cmq_work_messages_total{namespace="shop", queue="mails", result="failed"}', values: 0+5x30}
+      - {series: 'cmq_work_ready_handlers{namespace="shop", queue="mails", pod="old"}', values: 1x30}
+      - {series: 'cmq_work_ready_handlers{namespace="shop", queue="mails", pod="new"}', values: 0x30}
+      - {series: 'cmq_work_messages_total{namespace="shop", queue="orders", result="handled"}', values: 0x30}
+      - {series: 'cmq_work_messages_total{namespace="shop", queue="orders", result="failed"}', values: 0+1x30}
+      - {series: 'cmq_work_ready_handlers{namespace="shop", queue="photos"}', values: 0x30}
+    alert_rule_test:
+      - eval_time: 14m
+        alertname: CmqWorkerFailing
+      - eval_time: 20m
+        alertname: CmqWorkerFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: shop, tenant: shop, queue: orders}
+            exp_annotations:
+              summary: The workers of queue orders fail.
+              description: For 15 minutes, most deliveries have failed, or no handler has been ready. The log of `cmq work` says why.
+              runbook_url: docs/runbooks.md#cmqworkerfailing
+          - exp_labels: {severity: warning, namespace: shop, tenant: shop, queue: photos}
+            exp_annotations:
+              summary: The workers of queue photos fail.
+              description: For 15 minutes, most deliveries have failed, or no handler has been ready. The log of `cmq work` says why.
+              runbook_url: docs/runbooks.md#cmqworkerfailing
+
   - name: each problem of the list alerts its owner once, and a note alerts nobody
     interval: 1m
     input_series:
