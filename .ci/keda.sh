@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# KEDA's operator and metrics server, built from its Go module, scale the workers of examples/keda.yaml on a real cluster.
+# KEDA's operator and metrics server, built from its Go module, scale examples/keda.yaml and examples/lambda.yaml on a real cluster.
 
 KEDA_VERSION=2.21.0
 KEDA_BUILT="target/tools/keda-$KEDA_VERSION"
@@ -11,7 +11,7 @@ step_keda() {
     fi
     build_tests
     need_ledger
-    .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION"
+    .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION" --requirement e2e/cli/handlers/requirements.txt
     build_keda
     with_cluster keda_on_cluster
 }
@@ -46,6 +46,16 @@ keda_on_cluster() {
     "$cluster" image keda-operator:e2e "$KEDA_BUILT/bin/operator"
     "$cluster" image keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
     .venv/bin/python e2e/clients/python/load_image.py cmq-e2e-client:e2e "$cluster" image
+    load_function_image "$cluster" image
     helm install cmq charts/cmq --namespace cmq-system --create-namespace --wait --timeout 180s >/dev/null
     "$cluster" exec .venv/bin/python -B e2e/keda/scale.py "$KEDA_BUILT/config/minimal"
+}
+
+# load_function_image COMMAND...: Python with `cmq`, Lambda's runtime client and a handler. The command is that of load_image.py.
+load_function_image() {
+    local packages=(.venv/lib/python*/site-packages) files=(/usr/local/bin/cmq=target/debug/cmq /var/task/jobs.py=e2e/cli/handlers/jobs.py) file
+    while read -r file; do
+        files+=("/var/task/${file#"${packages[0]}"/}=$file")
+    done < <(find "${packages[0]}"/{awslambdaric,simplejson,runtime_client.*} -name '*.py' -o -name '*.so')
+    .venv/bin/python e2e/clients/python/load_image.py resize:e2e bash -c "exec \"\$@\" ${files[*]@Q}" bash "$@"
 }

@@ -1,4 +1,4 @@
-"""Installs KEDA and examples/keda.yaml on a cluster that has the images of .ci/keda.sh and can pull no others."""
+"""Installs KEDA, examples/keda.yaml and examples/lambda.yaml on a cluster that has the images of .ci/keda.sh and can pull no others."""
 
 import re
 import subprocess
@@ -7,6 +7,7 @@ from pathlib import Path
 import yaml
 
 EXAMPLE = (Path(__file__).parents[2] / "examples/keda.yaml").read_text()
+FUNCTION = (Path(__file__).parents[2] / "examples/lambda.yaml").read_text()
 NO_METADATA = {"name": "AWS_EC2_METADATA_DISABLED", "value": "true"}
 
 
@@ -53,8 +54,23 @@ def install_example() -> None:
     pod["containers"][0]["image"] = "cmq-cli:e2e"
     pod["containers"][0]["args"][-1] = "--timeout=1h"
 
-    autoscaler = {"horizontalPodAutoscalerConfig": {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}}}}
-    by_kind["ScaledObject"]["spec"].update(pollingInterval=2, cooldownPeriod=5, advanced=autoscaler)
+    apply_with_short_waits(objects)
 
+
+def install_function() -> None:
+    """With the handler of the tests, whose queue the account `default` may send to."""
+    objects = list(yaml.safe_load_all(FUNCTION))
+    objects[0]["spec"]["grants"].append({"serviceAccount": "default", "rights": ["send", "receive"]})
+    [deployment] = (each for each in objects if each["kind"] == "Deployment")
+    [container] = deployment["spec"]["template"]["spec"]["containers"]
+    container.update(image="resize:e2e", args=["python", "-m", "awslambdaric", "jobs.handler"], workingDir="/tmp")
+    container["env"] += [{"name": "PYTHONPATH", "value": "/var/task"}, NO_METADATA]
+    apply_with_short_waits(objects)
+
+
+def apply_with_short_waits(objects: list[dict]) -> None:
+    [scaled] = (each for each in objects if each["kind"] == "ScaledObject")
+    autoscaler = {"horizontalPodAutoscalerConfig": {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 0}}}}
+    scaled["spec"].update(pollingInterval=2, cooldownPeriod=5, advanced=autoscaler)
     apply(objects)
     kubectl("wait", "queues,brokers,scaledobjects", "--all", "--for=condition=Ready", "--timeout=400s")

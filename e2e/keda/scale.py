@@ -1,4 +1,4 @@
-"""scale.py KUSTOMIZATION: KEDA, installed from that folder, scales the workers of examples/keda.yaml.
+"""scale.py KUSTOMIZATION: KEDA, installed from that folder, scales examples/lambda.yaml and examples/keda.yaml.
 
 Runs in the network of the cluster of KUBECONFIG, which has the chart. A body says for how many seconds its job works.
 """
@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
 import uuid
 from collections.abc import Callable
 from pathlib import Path
@@ -16,7 +17,7 @@ from typing import Any
 
 import boto3
 from botocore.config import Config
-from install import install_example, install_keda, kubectl
+from install import install_example, install_function, install_keda, kubectl
 
 HOST = "jobs-cmq.default.svc"
 # Two periods of the HorizontalPodAutoscaler, and some slack.
@@ -76,16 +77,16 @@ def until(expected: object, read: Callable[[], object]) -> None:
         time.sleep(2)
 
 
-def replicas() -> int:
-    return int(field("deployment/worker", ".spec.replicas"))
+def replicas(app: str = "worker") -> int:
+    return int(field(f"deployment/{app}", ".spec.replicas"))
 
 
-def pods() -> list[str]:
-    return kubectl("get", "pods", "--selector=app=worker", "--output=name").split()
+def pods(app: str = "worker") -> list[str]:
+    return kubectl("get", "pods", f"--selector=app={app}", "--output=name").split()
 
 
-def reaches(workers: int) -> None:
-    until((workers, workers), lambda: (replicas(), len(pods())))
+def reaches(workers: int, app: str = "worker") -> None:
+    until((workers, workers), lambda: (replicas(app), len(pods(app))))
 
 
 def stays_at(workers: int, claim: str, ready: str = "True") -> None:
@@ -148,11 +149,43 @@ def counts_groups(queue: Queue) -> None:
     stays_at(2, "without its grant, KEDA reports an error and stops no worker", ready="False")
 
 
+def runs_a_function(queue: Queue) -> None:
+    reaches(0, "resize")
+    queue.send(10, "photo")
+    until([0, 0], queue.ready_and_in_flight)
+    reaches(0, "resize")
+    print("ok: a function starts from zero, handles its messages, and is stopped", flush=True)
+
+
+def keeps_the_function_that_works(queue: Queue) -> None:
+    kubectl("patch", "scaledobject/resize", "--type=merge", "--patch", '{"spec": {"minReplicaCount": 1}}')
+    reaches(1, "resize")
+    kubectl("rollout", "status", "deployment/resize", "--timeout=400s")
+    [working] = pods("resize")
+    patch = [{"op": "replace", "path": "/spec/template/spec/containers/0/args/3", "value": "missing.handler"}]
+    kubectl("patch", "deployment/resize", "--type=json", "--patch", json.dumps(patch))
+    until(2, lambda: len(pods("resize")))
+    [broken] = set(pods("resize")) - {working}
+    until("1", lambda: field(broken, ".status.containerStatuses[*].lastState.terminated.exitCode"))
+    time.sleep(STEADY_SECONDS)
+    assert [field(pod, ".status.containerStatuses[*].ready") for pod in (working, broken)] == ["true", "false"]
+
+    queue.send(5, "photo")
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    url = f"http://{field(working, '.status.podIP')}:9328/metrics"
+    until(True, lambda: b'cmq_work_messages_total{queue="photos",result="handled"} 5\n' in opener.open(url).read())
+    print("ok: a function that cannot start fails its rollout, and the old pod handles all messages", flush=True)
+    kubectl("delete", "scaledobject/resize", "deployment/resize")
+
+
 def main(kustomization: str) -> None:
     install_keda(kustomization)
     install_example()
+    install_function()
     with tempfile.TemporaryDirectory() as folder:
         sqs = connect(Path(folder, "ca.crt"))
+        runs_a_function(Queue(sqs, "photos"))
+        keeps_the_function_that_works(Queue(sqs, "photos"))
         reaches(0)
         for scenario in (returns_to_zero, scales_by_age, scales_by_backlog_unless_paused):
             scenario(Queue(sqs, "jobs"))

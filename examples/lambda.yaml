@@ -1,0 +1,88 @@
+# One Lambda function with its queue, scaled from zero by KEDA. Copy this file for each function. docs/workers.md explains it.
+# It uses the Broker, the ServiceAccount `scaler` and the TriggerAuthentication of keda.yaml, and the function's image with `cmq` in it.
+#
+#   kubectl apply -n default -f examples/keda.yaml -f examples/lambda.yaml
+#   kubectl cmq -n default send photos 'resize photo 7'
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: photos}
+spec:
+  brokerRef: {name: jobs}
+  bindingSecretName: photos
+  visibilityTimeoutSeconds: 60
+  deadLetter: {queueRef: {name: photos-dead}, maxReceiveCount: 5}
+  grants:
+    - {serviceAccount: resize, rights: [receive]}
+    - {serviceAccount: scaler, rights: [view]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: photos-dead}
+spec:
+  brokerRef: {name: jobs}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: resize}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: resize}
+spec:
+  # A new pod that fails all its messages stops being ready within this time, and the old pods stay.
+  minReadySeconds: 30
+  strategy: {rollingUpdate: {maxUnavailable: 0}}
+  selector:
+    matchLabels: {app: resize}
+  template:
+    metadata:
+      labels: {app: resize, app.kubernetes.io/component: cmq-work}
+    spec:
+      serviceAccountName: resize
+      # This covers a poll and --timeout.
+      terminationGracePeriodSeconds: 45
+      containers:
+        - name: function
+          image: registry.example/resize:1
+          command: [cmq, work, --lambda, --timeout=30s, --batch-size=10, "--metrics-addr=0.0.0.0:9328", --]
+          args: [/lambda-entrypoint.sh, app.handler]
+          env: [{name: AWS_LAMBDA_FUNCTION_NAME, value: resize}]
+          # With the prefix, the function keeps its own AWS keys and endpoints.
+          envFrom: [{secretRef: {name: photos}, prefix: CMQ_}]
+          resources:
+            requests: {cpu: 100m, memory: 512Mi}
+            limits: {memory: 512Mi}
+          ports: [{name: metrics, containerPort: 9328}]
+          readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2}
+          livenessProbe: {httpGet: {path: /livez, port: metrics}, timeoutSeconds: 5, failureThreshold: 6}
+          # As on Lambda, the function is not root, and can write only to /tmp.
+          securityContext: {runAsUser: 65532, readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+            - {name: cmq, mountPath: /var/run/secrets/cmq.dev}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - name: cmq
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, audience: jobs-cmq.default.svc, expirationSeconds: 86400}
+              - secret: {name: photos, items: [{key: ca.crt, path: ca.crt}]}
+---
+apiVersion: keda.sh/v1alpha1
+kind: ScaledObject
+metadata: {name: resize}
+spec:
+  scaleTargetRef: {name: resize}
+  # A rollout at zero pods tests nothing. With `minReplicaCount: 1`, a version that cannot start never replaces one that works.
+  maxReplicaCount: 10
+  advanced: {horizontalPodAutoscalerConfig: {behavior: {scaleUp: {tolerance: 0}}}}
+  triggers:
+    - type: prometheus
+      authenticationRef: {name: cmq}
+      metadata:
+        serverAddress: https://jobs-cmq.default.svc:9324/scaler
+        query: photos
+        # Here, `concurrency` is --batch-size times --concurrency.
+        queryParameters: messagesPerWorker=100,targetAgeSeconds=30,concurrency=10
+        threshold: "1"
+        authModes: bearer
