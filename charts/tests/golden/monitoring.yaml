@@ -247,6 +247,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - delete
 - apiGroups:
   - ''
@@ -567,20 +568,6 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
----
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata:
-  name: cmq-operator
-  namespace: cmq-system
-  labels:
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/instance: cmq
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -212,20 +212,6 @@ spec:
             - ALL
           readOnlyRootFilesystem: true
 ---
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata:
-  name: cmq-operator
-  namespace: cmq-system
-  labels:
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/instance: cmq
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: cmq-operator
-    app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
----
 apiVersion: v1
 kind: Pod
 metadata:
@@ -559,6 +545,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - delete
 - apiGroups:
   - ''
@@ -912,6 +899,7 @@ rules:
   - get
   - list
   - watch
+  - create
   - delete
 - apiGroups:
   - ''
