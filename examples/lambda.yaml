@@ -29,7 +29,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: resize}
 spec:
-  # A new pod that fails all its messages stops being ready within this time, and the old pods stay.
+  # A new pod that crashes on one batch after the other stops being ready within this time, and the old pods stay.
   minReadySeconds: 30
   strategy: {rollingUpdate: {maxUnavailable: 0}}
   selector:

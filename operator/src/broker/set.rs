@@ -207,11 +207,9 @@ impl Roller<'_> {
         // One more that restarts could leave no majority, and nobody asked for it.
         let is_broken = is_upgrade && !(0..self.pods).all(|ordinal| self.serves(ordinal));
         let (mut turn, mut waits) = (None, None);
-        let refusal = match self.staying.iter().find(|pod| pod.ready) {
-            Some(pod) if step == Step::Begin && self.may_start => {
-                trial::refusal(context, model, self.set, &self.template, pod).await?
-            }
-            _ => None,
+        let refusal = match step == Step::Begin && self.may_start {
+            true => trial::refusal(context, model, self.set, &self.template).await?,
+            false => None,
         };
         let is_refused = refusal.is_some();
         if is_refused {

@@ -1,4 +1,4 @@
-//! A dry run of a pod before the first one that serves is ended for it. It meets quotas, LimitRanges and policies.
+//! A dry run of a pod before the StatefulSet gets its template. It meets quotas, LimitRanges and policies.
 
 use cmq_admin::byte_size;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -9,7 +9,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt;
 use kube::api::PostParams;
 
-use super::pods::PodView;
 use super::refusal::Refusal;
 use super::render::Model;
 use crate::context::Context;
@@ -17,25 +16,25 @@ use crate::labels::FIELD_MANAGER;
 use crate::reason::Reason;
 use crate::{apply, names};
 
-/// Why the cluster would refuse the pod of this `template` that is to replace the `old` one.
+/// Why the cluster would refuse the pod of this `template` that is to replace the first one.
 pub(super) async fn refusal(
     context: &Context,
     model: &Model<'_>,
     set: &StatefulSet,
     template: &PodTemplateSpec,
-    old: &PodView,
 ) -> kube::Result<Option<Refusal>> {
     let pods = context.api::<Pod>(model.namespace);
     let try_pod = async |template| {
         let dry_run = PostParams { dry_run: true, field_manager: Some(FIELD_MANAGER.into()) };
         // Admission comes before the check of the name. Without a verdict of it, the rollout has to find out.
-        Refusal::of_api(&pods.create(&dry_run, &pod(model, set, template, old)).await.err()?)
+        Refusal::of_api(&pods.create(&dry_run, &pod(model, set, template)).await.err()?)
     };
     let Some(refusal) = try_pod(template).await else { return Ok(None) };
     let is_refused = match (refusal.reason, &set.spec) {
-        (Reason::QuotaExceeded, _) => {
-            pods.get_opt(&old.name).await?.is_some_and(|old| exceeds_without(&refusal.message, &old))
-        }
+        (Reason::QuotaExceeded, _) => pods
+            .get_opt(&names::pod(model.name, 0))
+            .await?
+            .is_none_or(|old| exceeds_without(&refusal.message, &old)),
         // What refuses the template that runs too is about the operator as the creator, and must not block every rollout.
         (Reason::Refused, Some(running)) => {
             try_pod(&running.template).await.is_none_or(|it| it.reason != Reason::Refused)
@@ -47,21 +46,19 @@ pub(super) async fn refusal(
     Ok(is_refused.then_some(Refusal { message, ..refusal }))
 }
 
-/// The pod that a StatefulSet would make of a template in place of the `old` one.
-fn pod(model: &Model<'_>, set: &StatefulSet, template: &PodTemplateSpec, old: &PodView) -> Pod {
+/// The first pod that a StatefulSet would make of a template.
+fn pod(model: &Model<'_>, set: &StatefulSet, template: &PodTemplateSpec) -> Pod {
     let mut pod = Pod {
         metadata: template.metadata.clone().unwrap_or_default(),
         spec: template.spec.clone(),
         status: None,
     };
-    pod.metadata.name = Some(old.name.clone());
+    pod.metadata.name = Some(names::pod(model.name, 0));
     // Policies refuse pods without a controller.
     pod.owner_references_mut()
         .push(OwnerReference { block_owner_deletion: None, ..apply::owner_reference(set) });
-    let claim = PersistentVolumeClaimVolumeSource {
-        claim_name: names::claim(model.name, old.ordinal),
-        read_only: None,
-    };
+    let claim =
+        PersistentVolumeClaimVolumeSource { claim_name: names::claim(model.name, 0), read_only: None };
     let data =
         Volume { name: names::DATA_VOLUME.into(), persistent_volume_claim: Some(claim), ..Volume::default() };
     pod.spec.get_or_insert_default().volumes.get_or_insert_default().push(data);

@@ -1,6 +1,7 @@
 //! How a Subscription is declared.
 
 use cmq_admin::HandoverKind;
+use cmq_admin::names::qualify;
 use cmq_admin::topics::{
     self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
     SubscriptionDeclaration, SubscriptionDeletion, Target, Withdrawal,
@@ -173,7 +174,13 @@ fn check_same_topic(context: &Context, subscription: &Subscription, topic: &Topi
         return Ok(());
     };
     // A Topic that was deleted, and created again elsewhere, leaves nothing to stay with.
-    if !context.pubsub.topics.view().any(|other| is_subscribed(subscription, other)) {
+    let is_taking_over = |other: &Topic| {
+        let names = [other.wire_name(), &qualify(&Key::of(other).namespace, other.wire_name())]
+            .map(|name| name == subscribed);
+        other.renaming() && names.contains(&true) && subscription.bound_broker() == Some(broker_key(other))
+    };
+    if !context.pubsub.topics.view().any(|other| is_subscribed(subscription, other) || is_taking_over(other))
+    {
         return Ok(());
     }
     let detail =

@@ -13,7 +13,7 @@ pub(crate) struct DeclaredLabels {
     grants: Option<String>,
     trace: bool,
     schedules: Option<String>,
-    declarer: Option<Declarer>,
+    declarer: Option<Box<Declarer>>,
     /// When new schedules start.
     start_ms: Option<u64>,
 }
@@ -25,14 +25,20 @@ impl DeclaredLabels {
             grants,
             trace: *trace,
             schedules: schedules::encode(schedules),
-            declarer: declarer.clone(),
+            declarer: declarer.clone().map(Box::new),
             start_ms: None,
         }
     }
 
     pub(crate) fn in_force(labels: &Labels) -> Self {
         let [grants, schedules] = [labels.grants(), labels.schedules()].map(|text| text.map(Into::into));
-        Self { grants, trace: labels.is_traced(), schedules, declarer: labels.declarer(), start_ms: None }
+        Self {
+            grants,
+            trace: labels.is_traced(),
+            schedules,
+            declarer: labels.declarer().map(Box::new),
+            start_ms: None,
+        }
     }
 
     /// Whether the `stored` labels have all that a user can set.
@@ -41,14 +47,14 @@ impl DeclaredLabels {
     }
 
     pub(super) fn changes_declarer(&self, stored: &Labels) -> bool {
-        self.declarer.is_some() && self.declarer != stored.declarer()
+        self.declarer.as_deref().is_some_and(|new| Some(new) != stored.declarer().as_ref())
     }
 
     pub(super) fn encode(&self) -> Labels {
         let labels = Labels::default()
             .with_grants(self.grants())
             .with_trace(self.trace)
-            .with_declarer(self.declarer.as_ref());
+            .with_declarer(self.declarer.as_deref());
         labels.with_schedules(self.schedules.as_deref()).declared_at(self.start_ms)
     }
 

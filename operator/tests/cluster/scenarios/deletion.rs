@@ -531,6 +531,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         assert_eq!(messages(world, "orders"), Some(7));
     })
     .after(&[
+        // Such a broker does not record who has left the queue.
+        |world| world.brokers().engine.version = 4,
         |world| own(world, "Retain", "Retain"),
         orders_are_placed,
         delete_orders,

@@ -276,7 +276,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a change that was taken back is not tried again by an upgrade or a stop",
         &[
-            |world| set(world, "Broker", SINGLE[0], "/spec/placement", json!({ "priorityClassName": "missing" })),
+            |world| {
+                let containers = json!([{ "name": "prepare", "image": "registry.test/tools:bad" }]);
+                set(world, "Broker", SINGLE[0], "/spec/podTemplate", json!({ "spec": { "initContainers": containers } }));
+            },
             |world| set(world, "Broker", SINGLE[0], "/spec/shards", json!(2)),
             remember_pods,
             |world| world.upgrade("registry.test/cmq-broker:2"),
@@ -288,6 +291,24 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ],
         |world| {
             assert_eq!(condition(world, "Broker", SINGLE[0], "Ready"), "True RolloutStuck");
+        },
+    )
+    .after(&[single]),
+    Scenario::new(
+        "a change whose pod is refused is not made by an upgrade or a stop",
+        &[
+            |world| set(world, "Broker", SINGLE[0], "/spec/placement", json!({ "priorityClassName": "missing" })),
+            |world| set(world, "Broker", SINGLE[0], "/spec/shards", json!(2)),
+            remember_pods,
+            |world| world.upgrade("registry.test/cmq-broker:2"),
+            |world| {
+                assert!(same_pod(world, "a-cmq-0") && !same_pod(world, "b-cmq-0") && !same_pod(world, "c-cmq-0"));
+                set(world, "Broker", SINGLE[0], "/spec/stopped", json!(true));
+            },
+            |world| set(world, "Broker", SINGLE[0], "/spec/stopped", json!(false)),
+        ],
+        |world| {
+            assert_eq!(condition(world, "Broker", SINGLE[0], "Ready"), "True Refused");
         },
     )
     .after(&[single]),

@@ -13,6 +13,8 @@ use crate::aws::sqs::Message;
 
 /// This many batches may fail in a row before a worker pauses.
 const FAILURES_TOLERATED: u32 = 5;
+/// The same before the pause grows for failures that the handler reports.
+const REPORTS_TOLERATED: u32 = 60;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
@@ -23,7 +25,7 @@ pub(super) struct Breaker(watch::Sender<u32>);
 impl Breaker {
     /// Takes note of a verdict, and says how long its worker must pause.
     pub(super) fn record(&self, batch: &[Message], verdict: &Verdict) -> Option<Duration> {
-        let pause_max = match verdict {
+        let grows_after = match verdict {
             Verdict::NotDelivered => return None,
             Verdict::Handled { failed_ids }
                 if batch.iter().any(|it| !failed_ids.contains(&it.message_id)) =>
@@ -32,16 +34,16 @@ impl Breaker {
                 return None;
             }
             // A handler also reports a long run of bad messages in this way, and the good ones are behind them.
-            Verdict::Handled { .. } | Verdict::Failed(_) => PAUSE_MIN,
-            Verdict::Unhealthy(_) | Verdict::TimedOut => PAUSE_MAX,
+            Verdict::Handled { .. } | Verdict::Failed(_) => REPORTS_TOLERATED,
+            Verdict::Unhealthy(_) | Verdict::TimedOut => FAILURES_TOLERATED,
         };
         if batch.iter().all(|message| message.receive_count() > 1) {
             return None;
         }
         let earlier = *self.0.borrow();
         self.0.send_replace(earlier.saturating_add(1));
-        let doublings = earlier.checked_sub(FAILURES_TOLERATED)?;
-        Some(pause_max.min(PAUSE_MIN * 2_u32.saturating_pow(doublings)))
+        let doublings = earlier.saturating_sub(grows_after);
+        (earlier >= FAILURES_TOLERATED).then(|| PAUSE_MAX.min(PAUSE_MIN * 2_u32.saturating_pow(doublings)))
     }
 
     /// Waits for this long, or until another worker has a success.
@@ -75,9 +77,10 @@ mod tests {
     }
 
     #[test]
-    fn failures_that_the_handler_reports_only_slow_it_down() {
+    fn failures_that_the_handler_reports_slow_it_down_first() {
         for verdict in [Verdict::Failed("500".into()), Verdict::Handled { failed_ids: vec!["a".into()] }] {
             assert_eq!(pauses(&Breaker::default(), 8, 1, &verdict), [0, 0, 0, 0, 0, 1, 1, 1]);
+            assert_eq!(pauses(&Breaker::default(), 67, 1, &verdict)[59..], [1, 1, 2, 4, 8, 16, 32, 60]);
         }
     }
 

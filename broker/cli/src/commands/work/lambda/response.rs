@@ -43,23 +43,36 @@ pub(super) fn verdict(response: &[u8], batch: &[Message]) -> Verdict {
     }
 }
 
-/// Only an object with the key `batchItemFailures` reports failures. Any other response is a success, and need not be JSON.
+/// Only an object with the key `batchItemFailures` reports failures. Another response is a success, unless it is a report that went wrong.
 fn failed_ids(response: &str, batch: &[Message]) -> Result<Vec<String>> {
     let has_key = ["\"batchItemFailures\"", "\"BatchItemFailures\""].iter().any(|key| response.contains(key));
-    if !response.starts_with('{') || !has_key {
-        return Ok(Vec::new());
-    }
     // Python writes these numbers, which JSON lacks. No message id contains them.
-    let response = response.replace("NaN", "0").replace("Infinity", "0");
-    let response: BatchResponse = serde_json::from_str(&response)
-        .context("the handler's response with batchItemFailures is malformed")?;
-    let ids =
-        Vec::from_iter(response.batch_item_failures.into_iter().flatten().map(|item| item.item_identifier));
+    let json =
+        (has_key && response.starts_with('{')).then(|| response.replace("NaN", "0").replace("Infinity", "0"));
+    let report = json.as_deref().map(serde_json::from_str::<BatchResponse>).transpose();
+    let report = report.context("the handler's response with batchItemFailures is malformed")?;
+    let Some(failures) = report.and_then(|report| report.batch_item_failures) else {
+        ensure!(
+            !is_misshapen_report(response, batch),
+            "the handler's response names failures, but is no JSON object with batchItemFailures"
+        );
+        return Ok(Vec::new());
+    };
+    let ids = Vec::from_iter(failures.into_iter().map(|item| item.item_identifier));
     for id in &ids {
         let is_known = batch.iter().any(|message| message.message_id == *id);
         ensure!(is_known, "batchItemFailures lists {id:?}, which is no messageId of its batch");
     }
     Ok(ids)
+}
+
+/// Whether a response names a message of its batch as failed, in another spelling, encoded twice or nested. Deleting it would lose it.
+/// An echo of the event may have the same words in a body, but has the receipt handles too.
+fn is_misshapen_report(response: &str, batch: &[Message]) -> bool {
+    let letters = response.to_lowercase().replace(['_', '-'], "");
+    ["itemfailures", "itemidentifier"].iter().any(|key| letters.contains(key))
+        && batch.iter().any(|message| response.contains(&message.message_id))
+        && !letters.contains("receipthandle")
 }
 
 impl FunctionError {
@@ -125,8 +138,7 @@ mod tests {
             r#"{"batchItemFailures":[]}"#,
             r#"{"mean":NaN}"#,
             r#"{"mean":NaN,"batchItemFailures":[],"least":-Infinity}"#,
-            r#"{"Records":[{"messageId":"id-a","body":"{\"item_identifier\":7,\"batchItemFailures\":1}"}]}"#,
-            r#"{"result":{"batchItemFailures":[{"itemIdentifier":"id-b"}]}}"#,
+            r#"{"Records":[{"messageId":"id-a","receiptHandle":"h","body":"{\"item_identifier\":7,\"batchItemFailures\":1}"}]}"#,
         ] {
             assert_eq!(failed(response), Some(vec![]), "{response}");
         }
@@ -157,6 +169,20 @@ mod tests {
             "[",
         ] {
             assert_eq!(failed(&format!(r#"{{"batchItemFailures":{list}}}"#)), None, "{list}");
+        }
+    }
+
+    #[test]
+    fn a_report_in_another_form_deletes_nothing() {
+        let report = r#"{"batchItemFailures":[{"itemIdentifier":"id-b"}]}"#;
+        for response in [
+            json!(report).to_string(),
+            json!({ "statusCode": 200, "body": report }).to_string(),
+            format!(r#"{{"result":{report}}}"#),
+            report.replace('"', "'"),
+            report.replace("batchItemFailures", "batch_item_failures"),
+        ] {
+            assert_eq!(failed(&response), None, "{response}");
         }
     }
 

@@ -96,7 +96,7 @@ impl<'a> Runtime<'a> {
             match self.next_call().await? {
                 Call::Next(next) => self.next = Some(next),
                 Call::InitError(error) => return Err(Fault::InitError(error.to_string())),
-                Call::Response(_) | Call::Error(_) => {}
+                Call::Finished(..) => {}
             }
         }
         Ok(())
@@ -121,9 +121,14 @@ impl<'a> Runtime<'a> {
             return Verdict::NotDelivered;
         }
         self.stage = Stage::Invoked;
-        match self.next_call().await {
-            Ok(Call::Response(body)) => response::verdict(&body, batch),
-            Ok(Call::Error(error) | Call::InitError(error)) => {
+        let mut call = self.next_call().await;
+        // A runtime with two open requests may finish an earlier invocation only now.
+        while matches!(&call, Ok(Call::Finished(id, _)) if id != request_id) {
+            call = self.next_call().await;
+        }
+        match call {
+            Ok(Call::Finished(_, Ok(body))) => response::verdict(&body, batch),
+            Ok(Call::Finished(_, Err(error)) | Call::InitError(error)) => {
                 if error.is_out_of_memory() {
                     self.stage = Stage::OutOfMemory;
                 }

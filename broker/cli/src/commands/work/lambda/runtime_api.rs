@@ -51,8 +51,8 @@ pub(super) struct RuntimeApi {
 pub(super) enum Call {
     /// The runtime waits for an invocation. The channel closes if it disconnects.
     Next(oneshot::Sender<Invocation>),
-    Response(Bytes),
-    Error(FunctionError),
+    /// The response or the error of the invocation with this id.
+    Finished(String, Result<Bytes, FunctionError>),
     InitError(FunctionError),
 }
 
@@ -200,7 +200,7 @@ impl Server {
             }
             None => (error.or_else(|| error_in(&body.trailers)), accepted()),
         };
-        _ = self.calls.send(error.map_or(Call::Response(body.bytes.into()), Call::Error)).await;
+        _ = self.calls.send(Call::Finished(id.to_owned(), error.map_or(Ok(body.bytes.into()), Err))).await;
         reply
     }
 
