@@ -126,7 +126,7 @@ impl Queues {
         let stock = serde_json::json!({
             "name": name,
             "declaredBy": queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
-            "formerDeclarer": view::former_declarer(&queue),
+            "formerDeclarer": view::former_declarer(queue),
             "attributes": view::attributes(&queue.attributes),
             "deadLetter": queue.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, None)),
             "counts": MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
