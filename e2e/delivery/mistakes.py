@@ -183,7 +183,6 @@ def rename(delivery):
 
 
 def consent(delivery):
-    delivery.change("billing/invoices.yaml", invoices(retentionSeconds=7 * DAY))
     delivery.repository.write("billing/invoices.yaml", invoices())
     delivery.commit()
     until(

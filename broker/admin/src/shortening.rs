@@ -4,9 +4,6 @@ use std::fmt;
 
 use crate::{MessageCounts, QueueDetails};
 
-/// Messages count as dropped if they expire within this time after a change, which is the default grace period.
-const SOON_MS: u64 = 600_000;
-
 /// A change that makes a queue keep messages for a shorter time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -26,10 +23,8 @@ pub struct Shortening {
 impl Shortening {
     /// A change of `retentionSeconds`, if it lowers the value.
     pub fn of_retention(from: u32, to: u32, counts: &MessageCounts) -> Option<Self> {
-        let held = counts.ready.saturating_add(counts.in_flight).saturating_add(counts.delayed);
-        // The age in sight is sure only of a single message, because an old dead letter or an undone one may be behind a young one.
-        let is_young = |age_ms: u64| age_ms.saturating_add(SOON_MS) < u64::from(to) * 1_000;
-        let messages = if held == 1 && counts.oldest_age_ms.is_some_and(is_young) { 0 } else { held };
+        // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
+        let messages = counts.ready.saturating_add(counts.in_flight).saturating_add(counts.delayed);
         (to < from).then_some(Self { field: "retentionSeconds", from, to, messages, in_force: None })
     }
 
@@ -66,26 +61,5 @@ impl QueueDetails {
         ready + in_flight + delayed > 1
             && (!self.dead_letter_sources.is_empty()
                 || retention_in_force_seconds > self.attributes.settings.retention_seconds)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_messages_that_are_surely_young_are_spared() {
-        const DAY: u32 = 86_400;
-        for (ready, age_seconds, dropped) in
-            [(1, Some(3), 0), (1, Some(7 * DAY - 300), 1), (1, None, 1), (5, Some(3), 5)]
-        {
-            let oldest_age_ms = age_seconds.map(|seconds| u64::from(seconds) * 1_000);
-            let counts = MessageCounts { ready, oldest_age_ms, ..MessageCounts::default() };
-            assert_eq!(
-                Shortening::of_retention(14 * DAY, 7 * DAY, &counts).unwrap().messages,
-                dropped,
-                "{counts:?}"
-            );
-        }
     }
 }

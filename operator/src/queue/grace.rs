@@ -81,8 +81,16 @@ fn losses(queue: &Queue, QueueStock { attributes, counts, .. }: &QueueStock) -> 
     let spec = &queue.spec;
     let retention =
         Shortening::of_retention(attributes.retention_seconds, spec.retention_seconds.unsigned_abs(), counts);
+    let retention = retention.filter(|change| !is_harmless(change, counts.oldest_age_ms));
     let rewind = Shortening::of_rewind(attributes.rewind_seconds, spec.rewind_seconds.unsigned_abs(), counts);
     retention.into_iter().chain(rewind).filter(|loss| loss.messages > 0).collect()
+}
+
+/// Whether a shorter retention would drop nothing, even after the grace period. The age in sight is sure only of a single message,
+/// because an old dead letter or an undone one may be behind a young one.
+fn is_harmless(change: &Shortening, oldest_age_ms: Option<u64>) -> bool {
+    let is_young = |age_ms| Duration::from_millis(age_ms) + PERIOD < Duration::from_secs(change.to.into());
+    change.messages == 1 && oldest_age_ms.is_some_and(is_young)
 }
 
 /// Puts the old time back into the spec. A rewind window must fit into the retention, and excludes limits for message groups.
@@ -96,6 +104,25 @@ fn undo(queue: &mut Queue, loss: &Shortening) {
 
 #[cfg(test)]
 mod tests {
+    use cmq_admin::{MessageCounts, Shortening};
+
+    #[test]
+    fn only_a_message_that_is_surely_young_waits_for_nothing() {
+        const WEEK: u32 = 604_800;
+        for (ready, age_seconds, is_harmless) in
+            [(1, Some(3), true), (1, Some(WEEK - 300), false), (1, None, false), (5, Some(3), false)]
+        {
+            let change = Shortening::of_retention(
+                2 * WEEK,
+                WEEK,
+                &MessageCounts { ready, ..MessageCounts::default() },
+            )
+            .unwrap();
+            let age_ms = age_seconds.map(|seconds| u64::from(seconds) * 1_000);
+            assert_eq!(super::is_harmless(&change, age_ms), is_harmless, "{ready} {age_seconds:?}");
+        }
+    }
+
     #[test]
     fn the_period_is_that_of_a_broker_with_manifests() {
         assert_eq!(super::PERIOD, cmq_broker::declare::GRACE_DEFAULT);

@@ -21,8 +21,6 @@ pub struct Present {
     pub(super) counts: HashMap<QueueId, Counts>,
     /// The retention in force for the same queues, in seconds.
     pub(super) retentions: HashMap<QueueId, u32>,
-    /// The time by which the age of their messages is told.
-    pub(super) now_ms: u64,
     pub(super) topics: Vec<Arc<Topic>>,
     pub(super) subscriptions: Vec<Arc<Subscription>>,
     /// What waits or is parked, for each subscription.
@@ -74,7 +72,6 @@ impl Service {
             queues,
             counts,
             retentions,
-            now_ms: self.core.clock().0,
             topics,
             subscriptions,
             copies,

@@ -77,7 +77,7 @@ impl Planner<'_> {
     fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueAttributes) {
         let in_force = self.present.retentions.get(&old.id).copied().unwrap_or_default();
         let (counts, old) = (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes);
-        let counts = view::counts(&counts, self.present.now_ms);
+        let counts = view::counts(&counts, 0);
         let mut is_held = |change: Option<Shortening>| {
             change.is_some_and(|change| !self.may_drop(step, change.to_string(), change.messages))
         };
