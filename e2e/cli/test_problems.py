@@ -10,7 +10,7 @@ from urllib.request import urlopen
 import pytest
 from support import NEGATIVE, ROOT, manifest, until
 
-NOTES = {"paused", "filter_matches_nothing", "deleted_with_messages"}
+NOTES = {"paused", "filter_matches_nothing", "retained"}
 # The kinds whose alerts read other metrics than `cmq_problems`.
 OTHER_ALERTS = {
     "no_leader": "CmqShardWithoutLeader",
@@ -113,7 +113,7 @@ def test_a_team_is_told_only_its_own_problems(cluster):
         assert re.findall(r"(\w+) is paused", cluster.cmq(user, line)) == ["prod__jobs"]
 
 
-def test_each_kind_but_the_notes_has_an_alert():
+def test_each_kind_but_the_harmless_notes_has_an_alert():
     schemas = json.loads((ROOT / "docs/reference/openapi.json").read_text())["components"]["schemas"]
     known = {variant["const"] for variant in schemas["ProblemKind"]["oneOf"]} - {"other"}
     rules = (ROOT / "charts/cmq/files/rules/broker.yaml").read_text()
