@@ -1371,8 +1371,9 @@ tests:
         eval_time: 12m
         exp_samples:
           - {labels: '{alertname="CmqMessagesLost"}', value: 1}
+          - {labels: '{alertname="CmqDeletedWithMessages"}', value: 1}
       - expr: count(ALERTS)
         eval_time: 30m
         exp_samples:
-          - {labels: '{}', value: 11}
+          - {labels: '{}', value: 12}
       - {expr: ALERTS, eval_time: 42m, exp_samples: []}
