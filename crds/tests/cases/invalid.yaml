@@ -371,11 +371,11 @@ kind: Queue
 metadata: {name: small-volume}
 spec: {broker: {storage: {size: 1023Mi}}}
 ---
-# spec.broker.storage.size: a size without a fraction
+# spec.broker.storage.size: a size, such as
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: odd-volume}
-spec: {broker: {storage: {size: 1.5Gi}}}
+spec: {broker: {storage: {size: 10GB}}}
 ---
 # spec.broker.image: a version or a digest
 apiVersion: cmq.dev/v1alpha1

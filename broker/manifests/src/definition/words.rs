@@ -31,7 +31,10 @@ const PATTERNS: &[(&str, &str)] = &[
     ("^[-0-9A-Z_a-z]+$", "letters, digits, '-' and '_'"),
     ("^[-.0-9A-Z_a-z]+$", "letters, digits, '-', '_' and '.'"),
     ("^[-._a-zA-Z0-9]+$", "letters, digits, '-', '_' and '.'"),
-    ("^[1-9][0-9]{0,14}(Ki|Mi|Gi|Ti|k|M|G|T)?$", "a size without a fraction, such as 10Gi or 1536Mi"),
+    (
+        r"^([1-9][0-9]{0,14}|[1-9][0-9]{0,8}\.[0-9]{1,3}|0\.[1-9][0-9]{0,2})(Ki|Mi|Gi|Ti|k|M|G|T)?$",
+        "a size, such as 10Gi or 1.5Gi",
+    ),
     (
         r"^([0-9]+(\.[0-9]*)?|\.[0-9]+)(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei|[eE][+-]?[0-9]+)?$",
         "a Kubernetes quantity, such as 500m or 1.5Gi",

@@ -84,9 +84,7 @@ impl Entry {
             |rate| NonZeroU32::new(rate).ok_or("sendsPerSecond is at least 1; leave it out for no limit");
         let bytes = |size: &Value| {
             let bytes = size.as_u64().or_else(|| byte_size(size.as_str()?));
-            bytes
-                .filter(|bytes| *bytes > 0)
-                .ok_or("backlog is a size above 0 without a fraction, such as 5Gi or 1536Mi")
+            bytes.filter(|bytes| *bytes > 0).ok_or("backlog is a size above 0, such as 5Gi or 1.5Gi")
         };
         Ok(Limits {
             queues: self.queues,
