@@ -156,11 +156,21 @@ fn a_failed_change_is_taken_back_while_the_next_waits_for_a_secret() {
     after(
         |world| broker(world, "bus", json!({})),
         async |world, _, _| {
-            set(world, "Broker", "bus", "/spec/placement", json!({ "priorityClassName": "missing" }));
-            while get(world, "Pod", "bus-cmq-0").is_object() {
-                sleep(Duration::from_secs(1)).await;
-            }
-            set(world, "Broker", "bus", "/spec/placement", json!({}));
+            let containers = json!([{ "name": "prepare", "image": "registry.test/tools:bad" }]);
+            set(
+                world,
+                "Broker",
+                "bus",
+                "/spec/podTemplate",
+                json!({ "spec": { "initContainers": containers } }),
+            );
+            let has_failing_pod = async {
+                while get(world, "Pod", "bus-cmq-0")["spec"]["initContainers"].is_null() {
+                    sleep(Duration::from_secs(1)).await;
+                }
+            };
+            timeout(10 * MINUTE, has_failing_pod).await.unwrap();
+            set(world, "Broker", "bus", "/spec/podTemplate", json!(null));
             set(world, "Broker", "bus", "/spec/tls/client", json!({ "secretRef": { "name": "later" } }));
             sleep(30 * MINUTE).await;
             assert_eq!(get(world, "StatefulSet", "bus-cmq")["status"]["readyReplicas"], 1);
