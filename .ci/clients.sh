@@ -200,7 +200,7 @@ run_clients() {
     local -x AWS_ENDPOINT_URL=$url AWS_ENDPOINT_URL_STS=$url AWS_DEFAULT_REGION=us-east-1
     # Only a command that fails shows what it has printed.
     printf '%s\n' "${commands[@]/"$CLIENT"/$url}" | xargs -P 0 -I {} bash -c \
-        'said=$(timeout 600 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
+        'said=$(timeout 120 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
     for port in "${balanced[@]}"; do
         curl -fsS "http://127.0.0.1:$port/metrics" | awk -v port="$port" '/^cmq_api_requests_total.*code="0"/ { calls += $2 }
             END { print calls + 0, "calls succeeded at the broker with admin port", port; exit !calls }'

@@ -13,7 +13,7 @@ LOAD = Path(__file__).parents[1] / "clients/python/load.py"
 
 class Ledger:
     def __init__(self, endpoint, queue, *flags, runner=()):
-        command = [*runner, sys.executable, LOAD, endpoint, queue, "--rate=20", "--senders=2", "--drain=600", *flags]
+        command = [*runner, sys.executable, LOAD, endpoint, queue, "--rate=20", "--senders=2", *flags]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.queue, self.report = queue, {"sent": 0}
         self.reader = threading.Thread(target=self.follow, daemon=True)
