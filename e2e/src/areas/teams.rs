@@ -241,6 +241,9 @@ fn curl(arguments: &[&str]) -> Result<String> {
 }
 
 fn a_grant_ends_on_a_draining_queue(team: &mut Team<'_>) -> Result<()> {
+    // With the example's `Retain`, the Queue would go at once.
+    team.scene.kubectl.patch("queue", "jobs", &json!({ "spec": { "deletionPolicy": "DeleteIfEmpty" } }))?;
+    team.scene.settle("queue", "jobs", WAIT_SECONDS)?;
     team.scene.kubectl.run(&["delete", "queue", "jobs", "--wait=false"])?;
     team.scene.wait_for_reason("queue", "jobs", "NotEmpty", WAIT_SECONDS)?;
     team.worker.receive(5)?.is("Ok")?;
