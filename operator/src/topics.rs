@@ -25,7 +25,7 @@ use crate::wakes::Key;
 use crate::watch::{Scope, Watchable};
 use controller::Tracked;
 use deliveries::Deliveries;
-pub(crate) use subscription::draining_into;
+pub(crate) use subscription::{await_renames, delivers_to, draining_into};
 pub(crate) use topic::topics_on;
 
 mod binding;

@@ -7,13 +7,13 @@ use cmq_crds::current::Queue;
 use super::inheritance;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::finalizer;
 use crate::queue_state::{broker_of, was_declared};
 use crate::reason::AnyReason;
 use crate::reconcile::is_deleting;
 use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
+use crate::{finalizer, topics};
 
 impl Renamable for Queue {
     fn is_declared(&self) -> bool {
@@ -99,6 +99,8 @@ pub(super) async fn hand_over(
     // A successor that is deleted already waits for the end of its handover, and its spec never takes effect.
     if !is_deleting(successor) {
         check_dead_letter_queue(context, successor)?;
+        let key = Key::of(queue);
+        topics::await_renames(context, |found| topics::delivers_to(found, &key))?;
     }
     succession::hand_over(context, &broker_of(queue), HandoverKind::Queue, queue, successor).await
 }

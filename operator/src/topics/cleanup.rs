@@ -9,7 +9,7 @@
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::SubscriptionDeletion;
 
-use super::{PubSubKind, calls, is_deleting, references};
+use super::{PubSubKind, await_renames, calls, is_deleting, references};
 use crate::broker_state::is_stopped;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -47,6 +47,9 @@ pub(super) async fn withdraw<K: PubSubKind>(
     let may_be_renamed = is_deleting(object) && !namespace_ends;
     match may_be_renamed.then(|| succession::successor::<K>(object, context)).flatten() {
         Some(successor) => {
+            if !is_deleting(&successor) {
+                await_renames(context, |found| dependents.contains(&Key::of(found)))?;
+            }
             references::check_serving(&broker)?;
             let note = succession::hand_over(context, &key, K::KIND, object, &successor).await?;
             K::hand_over_binding(object, &successor, context).await?;

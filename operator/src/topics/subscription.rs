@@ -199,6 +199,32 @@ fn subscribed_topic(subscription: &Subscription) -> Option<&str> {
     subscription.status.as_ref()?.arn.as_deref()?.rsplit(':').nth(1)
 }
 
+/// Holds up the handover of a Queue or Topic while a Subscription that `refers` to it is renamed too. That one is matched with its
+/// successor by the names on the wire, which only the objects that it refers to can tell.
+pub(crate) fn await_renames(
+    context: &Context,
+    refers: impl Fn(&Subscription) -> bool,
+) -> Result<(), Verdict> {
+    let is_renamed = |found: &Subscription| {
+        found.renaming()
+            || succession::rest_of_sync(found, context.clock.now()).is_some()
+            || succession::successor(found, context).is_some()
+    };
+    let users = context.pubsub.subscriptions.view().filter(|found| finalizer::is_set(found) && refers(found));
+    match users.iter().filter(|found| is_renamed(found)).map(|found| Key::of(&**found)).min() {
+        Some(key) => Err(Verdict::waiting(
+            AnyReason::Deleting,
+            format!("Subscription {key} first completes its own rename"),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Whether this Queue is the target of a Subscription.
+pub(crate) fn delivers_to(subscription: &Subscription, queue: &Key) -> bool {
+    subscription.spec.queue_ref.is_some() && subscription.queues().first() == Some(queue)
+}
+
 /// A Subscription that is being deleted, and needs this Queue to drain.
 pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Result<Option<Key>> {
     let needs = |found: &Subscription| {

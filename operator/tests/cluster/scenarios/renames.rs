@@ -38,6 +38,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(OLD),
     Scenario::new(
+        "rename: all objects, and the old Subscription is pruned last",
+        &[
+            |world| {
+                create(world, "new");
+                OBJECTS[..3].iter().for_each(|(kind, name)| delete(world, kind, &format!("old-{name}")));
+            },
+            |world| {
+                says(world, "Queue", "old-orders", "old-billing first completes its own rename");
+                delete(world, "Subscription", "old-billing");
+            },
+        ],
+        is_renamed,
+    )
+    .after(OLD),
+    Scenario::new(
         "rename: a Subscription gets no copy twice",
         &[
             |world| subscribe(world, "new-billing", "old"),
