@@ -25,11 +25,12 @@ step_containers() {
 # Installs the tools, gives them a store of their own, and sets BASE_IMAGE.
 need_containers() {
     local store="$SCRATCH/containers"
+    # Each step has a shell of its own, so a second one finds the store without these variables.
+    export CONTAINERS_STORAGE_CONF="$store/storage.conf" CONTAINERS_CONF="$store/containers.conf" BASE_IMAGE=localhost/stand-in-base
     [[ ! -d $store ]] || return 0
     hash buildah podman runc iptables ip 2>/dev/null ||
         install_packages buildah podman runc iptables iproute2 containernetworking-plugins
     mkdir "$store"
-    export CONTAINERS_STORAGE_CONF="$store/storage.conf" CONTAINERS_CONF="$store/containers.conf" BASE_IMAGE=localhost/stand-in-base
     cat >"$CONTAINERS_STORAGE_CONF" <<END
 [storage]
 driver = "vfs"
