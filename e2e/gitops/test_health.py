@@ -75,7 +75,10 @@ def test_both_tools_agree(observed):
 
 
 def test_only_a_ready_and_settled_object_passes(observed):
-    passing = [it for it in observed if it.argo == "Healthy" or it.flux == "Current"]
+    # In Argo CD, an object that rests on request must not block the sync that resumes it.
+    resting = [it for it in observed if it.holds("Paused") or it.reason("Ready") in ("Stopped", "BrokerStopped")]
+    assert [it for it in resting if it.argo == "Healthy" and it.holds("Stalled")] == []
+    passing = [it for it in observed if it.flux == "Current" or (it.argo == "Healthy" and it not in resting)]
     assert {it.kind for it in passing} == KINDS
     assert [it for it in passing if not it.holds("Ready") or it.holds("Reconciling") or it.holds("Stalled")] == []
 

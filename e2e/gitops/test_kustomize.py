@@ -33,6 +33,7 @@ def assert_self_contained(built, overlay):
     assert built[f"Queue/{overlay}-jobs"]["spec"] == {
         "brokerRef": broker,
         "bindingSecretName": f"{overlay}-jobs-binding",
+        "deletionPolicy": "Retain",
         "deadLetter": {"queueRef": {"name": f"{overlay}-jobs-dead"}, "maxReceiveCount": 5},
         "grants": [{"serviceAccount": f"{overlay}-worker", "rights": ["receive"]}],
     }
