@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# `cmq` against real brokers, with the commands of docs/on-call.md.
+# `cmq` against real brokers, with the commands of docs/cli.md and docs/on-call.md.
 
 step_cli() {
     test_cli e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_old_broker.py \

@@ -11,7 +11,12 @@ from support import CMQ, NEGATIVE, ROOT, at_terminal, manifest, until
 
 
 def test_the_manual_works_as_printed(broker, tmp_path):
-    blocks = re.findall(r"<!-- ci: .*? -->\s*```sh\n(.*?)```", (ROOT / "docs/on-call.md").read_text(), re.DOTALL)
+    def blocks_of(page):
+        return re.findall(r"<!-- ci: .*? -->\s*```sh\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
+
+    # The first block creates the queues, and the last one purges them.
+    first, *others = blocks_of("cli.md")
+    blocks = [first, *blocks_of("on-call.md"), *others]
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     environment = {**os.environ, "CMQ_URL": broker.url, "PATH": f"{CMQ.parent}:{os.environ['PATH']}"}
     output = subprocess.check_output(["bash", "-euxo", "pipefail", "-c", "".join(blocks)], env=environment, text=True)
