@@ -47,7 +47,7 @@ step_access() {
         [minio]="$python $ACCESS_TESTS/beside.py"
         [npm]="node $SDKS_BUILT/node/beside.mjs"
         [go]="$SDKS_BUILT/go-beside"
-        [mvn]="java -cp $SDKS_BUILT/java/* $ACCESS_TESTS/java/Beside.java"
+        [mvn]="java -cp $SDKS_BUILT/java/* examples/Beside.java"
     )
     need_broker
     build_access

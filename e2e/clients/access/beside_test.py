@@ -16,12 +16,11 @@ from fixture import ISOLATED, ROLE, Site
 from manual import block
 from servers import MINIO_KEY, start_minio
 
-# The ends of commands, with their sources and the starts of their examples in the manual.
+# The ends of commands, with their sources and the starts of their examples in the manual. The Java program is an example itself.
 EXAMPLES = {
     ".py": ("beside.py", "session ="),
     ".mjs": ("beside.mjs", "import { fromTokenFile }"),
     "go-beside": ("go/beside/main.go", "cmq, err :="),
-    ".java": ("java/Beside.java", "var cmq ="),
 }
 READER = {"AccessKeyId": "AKIDshop", "SecretAccessKey": "s"}
 
@@ -72,10 +71,10 @@ def take(site):
 
 
 def check_manual(command):
-    [(source, first)] = [example for end, example in EXAMPLES.items() if command.endswith(end)]
-    tested = {line.strip() for line in (Path(__file__).parent / source).read_text().splitlines()}
-    untested = {line.strip() for line in block(first).splitlines() if line} - tested
-    assert not untested, f"docs/connect.md has lines that {source} lacks: {untested}"
+    for source, first in (example for end, example in EXAMPLES.items() if command.endswith(end)):
+        tested = {line.strip() for line in (Path(__file__).parent / source).read_text().splitlines()}
+        untested = {line.strip() for line in block(first).splitlines() if line} - tested
+        assert not untested, f"docs/connect.md has lines that {source} lacks: {untested}"
 
 
 def check(command, site, other, s3):

@@ -11,7 +11,7 @@ import software.amazon.awssdk.services.sqs.SqsClient;
 import software.amazon.awssdk.services.sts.StsClient;
 import software.amazon.awssdk.services.sts.auth.StsWebIdentityTokenFileCredentialsProvider;
 
-/** The Java program of beside_test.py. */
+/** Sends with one client that has the profile of a binding, and with one that has the default settings. The argument is the path of aws.config. */
 public class Beside {
     public static void main(String[] arguments) throws Exception {
         var path = arguments[0];
