@@ -110,13 +110,13 @@ need_default_ports() {
 }
 
 # The README's command. Its own debug build would compile the dependencies again, without the features of the tests. So `full` adds the
-# `--release` that the README offers, and the gate passes the README's flags to the broker that is built.
+# `--release` that the README offers, and the gate passes the README's flags to the broker that is built. CMQ_DATA_DIR names the directory.
 readme_serve() {
     if [[ $BROKER_PROGRAM == "$RELEASE_BROKER" ]]; then
         readme_block serve | sed 's/^cargo run/& --release/'
     else
         readme_block serve | sed "s|^cargo run -p cmq-broker --|$BROKER_PROGRAM|"
-    fi
+    fi | sed 's/ --data-dir quickstart-data//'
 }
 
 # start_broker COMMAND...: starts what the command prints, and waits until it is ready. Sets BROKER.

@@ -14,9 +14,10 @@ def test_the_manual_works_as_printed(broker, tmp_path):
     def blocks_of(page):
         return re.findall(r"<!-- ci: .*? -->\s*```sh\n(.*?)```", (ROOT / "docs" / page).read_text(), re.DOTALL)
 
-    # The first block creates the queues, and the last one purges them.
+    # The first block creates the queues, and the last one purges them. On call, there is a dead letter already.
     first, *others = blocks_of("cli.md")
-    blocks = [first, *blocks_of("on-call.md"), *others]
+    fail = "cmq send orders 42\nuntil cmq peek orders-dead; do cmq receive orders --visibility-timeout 0 || sleep 1; done\n"
+    blocks = [first, fail, *blocks_of("on-call.md"), *others]
     (tmp_path / "examples").symlink_to(ROOT / "examples")
     environment = {**os.environ, "CMQ_URL": broker.url, "PATH": f"{CMQ.parent}:{os.environ['PATH']}"}
     output = subprocess.check_output(["bash", "-euxo", "pipefail", "-c", "".join(blocks)], env=environment, text=True)
