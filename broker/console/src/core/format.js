@@ -43,6 +43,21 @@ export function duration(ms) {
   return minutes >= 2 ? `${minutes} min` : `${seconds} s`;
 }
 
+/**
+ * A setting in words, such as "2 minutes 30 seconds". Unlike `duration`, it rounds nothing.
+ * @param {number} seconds
+ */
+export function period(seconds) {
+  const counts = {
+    day: Math.floor(seconds / 86_400),
+    hour: Math.floor(seconds / 3600) % 24,
+    minute: Math.floor(seconds / 60) % 60,
+    second: seconds % 60,
+  };
+  const parts = Object.entries(counts).flatMap(([unit, count]) => (count ? plural(count, unit) : []));
+  return parts.join(" ") || "0 seconds";
+}
+
 /** @param {number} ms */
 function offsetMs(ms) {
   return preference("zone") === "utc" ? 0 : -new Date(ms).getTimezoneOffset() * MINUTE_MS;

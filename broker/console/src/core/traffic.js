@@ -1,20 +1,23 @@
 /** @import { Activity, Counts, History } from "../types.js" */
 /** @typedef {{ atMs: number, backlog: number, ageMs: number, sent?: number, received?: number }} Point */
+/** @typedef {{ sent: number, received: number }} Counters */
 
 /** A broker with a shorter history than this is charted from the console's own polls. */
 const LIVE_WINDOW_MS = 5 * 60_000;
 /** A rate is averaged over at least this time, if there are polls that old. */
 const RATE_WINDOW_MS = 5000;
 const MIN_RATE_WINDOW_MS = 1000;
+/** A hidden tab does not poll, and an average since its last poll would not be the present rate. */
+const MAX_RATE_WINDOW_MS = 30_000;
 
 /** @param {Counts} counts */
 export function backlog({ ready, inFlight, delayed }) {
   return ready + inFlight + delayed;
 }
 
-/** Backlog, age and rates per second over time, of one queue or of all. */
+/** Backlog, age and rates per second over time, of one queue or topic, or of all queues. */
 export class Traffic {
-  /** @type {(Point & Pick<Activity, "counters">)[]} */
+  /** @type {(Point & { counters: Counters })[]} */
   #polls = [];
   /** @type {Point[]} */
   #history = [];
@@ -25,6 +28,17 @@ export class Traffic {
    * @param {History | null} [history]
    */
   record({ counts, counters }, atMs, history) {
+    return this.add({ atMs, backlog: backlog(counts), ageMs: counts.oldestAgeMs ?? 0 }, counters, history);
+  }
+
+  /**
+   * Takes one poll. The first has no rates: those of the history's last minute may be long over.
+   * @param {Point} levels
+   * @param {Counters} counters
+   * @param {History | null} [history]
+   */
+  add(levels, counters, history) {
+    const { atMs } = levels;
     if (history) this.#history = historyPoints(history);
     // Counters start at zero when the broker restarts, so higher ones are not comparable.
     this.#polls = this.#polls.filter(
@@ -33,20 +47,13 @@ export class Traffic {
         poll.counters.sent <= counters.sent &&
         poll.counters.received <= counters.received,
     );
+    const recent = this.#polls.filter((poll) => atMs - poll.atMs <= MAX_RATE_WINDOW_MS);
     const base =
-      this.#polls.findLast((poll) => atMs - poll.atMs >= RATE_WINDOW_MS) ??
-      this.#polls.find((poll) => atMs - poll.atMs >= MIN_RATE_WINDOW_MS);
-    /** @param {"sent" | "received"} name */
-    const rate = (name) =>
-      base ? ((counters[name] - base.counters[name]) * 1000) / (atMs - base.atMs) : this.#history.at(-1)?.[name];
-    this.#polls.push({
-      atMs,
-      counters,
-      backlog: backlog(counts),
-      ageMs: counts.oldestAgeMs ?? 0,
-      sent: rate("sent"),
-      received: rate("received"),
-    });
+      recent.findLast((poll) => atMs - poll.atMs >= RATE_WINDOW_MS) ??
+      recent.find((poll) => atMs - poll.atMs >= MIN_RATE_WINDOW_MS);
+    /** @param {keyof Counters} name */
+    const rate = (name) => base && ((counters[name] - base.counters[name]) * 1000) / (atMs - base.atMs);
+    this.#polls.push({ ...levels, counters, sent: rate("sent"), received: rate("received") });
     return this;
   }
 

@@ -1,11 +1,11 @@
 // Shows the broker's list of problems. What counts as one is decided there.
 
-/** @import { Problem, ProblemList } from "../types.js" */
+/** @import { Broker, Problem, ProblemList } from "../types.js" */
 import { number } from "../core/format.js";
-import { parkedHref, queueHref, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { icon } from "../ui/icons.js";
 import { card, notice, when, withCommands } from "../ui/widgets.js";
+import { remedyFor } from "./remedies.js";
 
 const SHOWN_PER_KIND = 3;
 /** @type {Record<Problem["severity"], "bad" | "warning" | "info">} */
@@ -22,12 +22,13 @@ export function isOfCluster({ kind, subject }) {
 /**
  * The card of the home page, without the problems of the cluster.
  * @param {ProblemList} list
+ * @param {Broker} broker
  */
-export function attention({ problems, omitted }) {
+export function attention({ problems, omitted }, broker) {
   const kinds = new Set(problems.filter((problem) => !isOfCluster(problem)).map(({ kind }) => kind));
   if (!kinds.size) return nothing;
   const rows = [...kinds].map((kind) => {
-    const listed = problems.filter((problem) => problem.kind === kind).map(row);
+    const listed = problems.filter((problem) => problem.kind === kind).map((problem) => row(problem, broker));
     const [shown, folded] = [listed.slice(0, SHOWN_PER_KIND), listed.slice(SHOWN_PER_KIND)];
     const unlisted = omitted.find((entry) => entry.kind === kind)?.count ?? 0;
     const rest = () =>
@@ -40,26 +41,25 @@ export function attention({ problems, omitted }) {
   return card("Needs attention", rows);
 }
 
-/** @param {Problem} problem */
-export function problemNotice({ severity, summary, remedy }) {
-  return notice(TONES[severity], html`${summary} ${withCommands(remedy)}`);
-}
-
-/** @param {Problem} problem */
-function row(problem) {
-  const tone = TONES[problem.severity];
-  const content = html`${icon(tone)}<strong>${problem.summary}</strong><span>${withCommands(problem.remedy)}</span>`;
-  return html`<a class="finding ${tone}" href=${href(problem) ?? nothing}>${content}</a>`;
+/**
+ * @param {Problem} problem
+ * @param {Broker} broker
+ */
+export function problemNotice(problem, broker) {
+  const { advice, href, label } = remedyFor(problem, broker);
+  const link = when(href && href !== location.hash, () => html`<a href=${href}>${label}</a>`);
+  return notice(TONES[problem.severity], html`${problem.summary} ${withCommands(advice)} ${link}`);
 }
 
 /**
- * The page on which to act, if there is one.
  * @param {Problem} problem
+ * @param {Broker} broker
  */
-function href({ kind, subject: { queue, topic, subscription } }) {
-  if (kind === "deleted_with_messages") return undefined;
-  if (kind === "quota_exceeded") return "#/access";
-  if (kind === "parked" && topic && subscription) return parkedHref({ topic, name: subscription });
-  if (queue) return queueHref(queue);
-  return topic ? topicHref(topic) : "#/topics";
+function row(problem, broker) {
+  const tone = TONES[problem.severity];
+  const { advice, href, label } = remedyFor(problem, broker);
+  const remedy = html`<span>${withCommands(advice)} ${when(label, () => html`<u>${label}</u>`)}</span>`;
+  return html`<a class="finding ${tone}" href=${href ?? nothing}
+    >${icon(tone)}<strong>${problem.summary}</strong>${remedy}</a
+  >`;
 }

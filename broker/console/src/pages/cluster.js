@@ -22,6 +22,10 @@ const COLUMNS = [
   { title: "Disk used", cell: disk },
 ];
 
+const TERMS = html`<footer class="muted">
+  The catalogue is the list of queues, topics and members. Each shard holds a part of every queue's messages.
+</footer>`;
+
 /** The members of the cluster. Every poll loads them, so this page loads nothing itself. */
 export const clusterPage = {
   title: "Cluster",
@@ -37,10 +41,7 @@ export const clusterPage = {
       : `${reachable} of ${plural(members.length, "broker")} reachable · replication factor ${replicationFactor}`;
     return html`${pageHeader("Cluster", `${summary} · ${plural(shards, "shard")}`)}
     ${when(!settled, () => notice("info", "A change of members is in progress."))}
-    ${card(
-      "Members",
-      table(members, (member) => members.indexOf(member), COLUMNS),
-    )}
+    ${card("Members", [table(members, (member) => members.indexOf(member), COLUMNS), TERMS])}
     ${card("This broker", about(broker))}`;
   },
 };
@@ -61,7 +62,7 @@ function state({ reachable, silentMs, health, fills }) {
 
 /** @param {Member} member */
 function leads({ leadsCatalogue, leadsShards }) {
-  const groups = [leadsCatalogue && "catalogue", leadsShards.length && shardList(leadsShards)];
+  const groups = [leadsCatalogue && "the catalogue", leadsShards.length && shardList(leadsShards)];
   return groups.filter(Boolean).join(" and ") || NONE;
 }
 

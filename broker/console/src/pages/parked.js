@@ -16,6 +16,8 @@ import { button, empty, iconButton, notice, pageHeader, when } from "../ui/widge
 
 /** The parked messages of one subscription, as a snapshot: rows never move while somebody reads them. */
 export class ParkedPage {
+  /** @readonly */
+  role = "read";
   /** @type {Subscription | undefined} */
   #subscription;
   /** @type {{ search?: string, results: Results } | undefined} */
@@ -58,7 +60,7 @@ export class ParkedPage {
     const { messages, isSearching } = results;
     const selection = { broker, subscription: this.#subscription, query: { search }, onChange: this.#reload };
     const summary = html`Subscription of <a href=${topicHref(topic)}>${topic}</a> · ${number(parked)} parked ·
-      ${number(backlog)} waiting`;
+      backlog of ${number(backlog)}`;
     const extent = search ? "found" : `of ${plural(Math.max(parked, messages.length), "parked message")}`;
     const open = messages.find(({ id }) => id === route().params.message);
     return html`${pageHeader(

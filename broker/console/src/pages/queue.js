@@ -17,6 +17,7 @@ import { queueManifest } from "../queue/manifest.js";
 import { RedriveBar } from "../queue/redrive.js";
 import { removalsCard } from "../queue/removals.js";
 import { schedulesView } from "../queue/schedules.js";
+import { settingsInWords } from "../queue/settings.js";
 import { LatestEvents } from "../trace/events.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
@@ -81,11 +82,15 @@ export class QueuePage {
     if (!this.#data) return nothing;
     const { queue, history, blocked, consumers, scheduled } = this.#data;
     const scope = { broker, queue, onChange: this.#onChange };
-    const title = [queue.name, when(queue.kind === "fifo", () => badge("FIFO"))];
+    const title = [
+      queue.name,
+      when(queue.kind === "fifo", () => badge("FIFO")),
+      when(queue.closed, () => badge("Closed", "warning")),
+    ];
     return [
       pageHeader(title, summary(this.#data), this.#actions(broker, queue)),
       address(queue),
-      warnings(this.#data),
+      warnings(this.#data, broker),
       blocked && when(route().params.tab !== "groups", () => stuckGroupsCard(scope, blocked, consumers)),
       this.#guide.view(broker, queue),
       this.#redrive.view(broker, queue),
@@ -168,7 +173,7 @@ async function loadData(name, tab) {
   const resource = path`queues/${name}`;
   const [queue, history, problems] = await Promise.all([
     get(resource),
-    loadHistory(name),
+    loadHistory({ queue: name }),
     get("problems", { queue: name }),
   ]);
   /** @type {Data} */
@@ -206,14 +211,17 @@ function address({ url, arn }) {
   return html`<p class="address muted">${parts}</p>`;
 }
 
-/** @param {Data} data */
-function warnings({ queue, problems: { problems } }) {
+/**
+ * @param {Data} data
+ * @param {Broker} broker
+ */
+function warnings({ queue, problems: { problems } }, broker) {
   // Stuck groups and dead letters have cards of their own.
   const own = problems.filter(
     ({ kind, subject }) => subject.queue && kind !== "stuck_groups" && kind !== "dead_letters",
   );
   return [
-    own.map(problemNotice),
+    own.map((problem) => problemNotice(problem, broker)),
     when(queue.retentionInForceSeconds > queue.attributes.retentionSeconds, () =>
       notice(
         "info",
@@ -239,12 +247,19 @@ function settings({ queue, deadLetterQueue, tracing, scheduled }, actions) {
     : "A client";
   const advice = queue.declaredBy
     ? "To change a setting, edit the manifest that declares this queue."
-    : `${creator} created this queue. You can declare it with this manifest.`;
+    : `${creator} created this queue. You can declare it with the manifest below.`;
   return card(
     "Settings",
     html`<div class="stack padded">
-      <p class="muted">${advice} Placement and deletion policy are not shown. ${hidden}</p>
-      ${codeBlock("Manifest", queueManifest(queue, tracing?.trace ?? false, schedules, deadLetterQueue))}
+      ${settingsInWords(queue)}
+      <p class="muted">${advice}</p>
+      <details>
+        <summary>Manifest</summary>
+        <div class="stack">
+          <p class="muted">Placement and deletion policy are not shown. ${hidden}</p>
+          ${codeBlock("YAML", queueManifest(queue, tracing?.trace ?? false, schedules, deadLetterQueue))}
+        </div>
+      </details>
     </div>`,
     actions,
   );

@@ -35,6 +35,7 @@ const COLUMNS = [
   { title: "In flight", style: "numeric", cell: ({ counts }) => number(counts.inFlight) },
   { title: "Delayed", style: "numeric wide", cell: ({ counts }) => number(counts.delayed) },
   { title: "Oldest", style: "numeric", sort: "age", cell: ({ counts }) => duration(counts.oldestAgeMs) },
+  { title: "Consumers", style: "numeric", cell: ({ consumers }) => number(consumers) },
   { title: "Sent", style: "numeric wide", cell: ({ traffic }) => rate(traffic.latest.sent) },
   { title: "Received", style: "numeric wide", cell: ({ traffic }) => rate(traffic.latest.received) },
   { title: "Backlog", style: "numeric wide", cell: ({ traffic }) => sparkline(traffic) },
@@ -75,12 +76,12 @@ export class QueuesPage {
     if (!this.#data) return nothing;
     const { totals, history, rows, cursor } = this.#data;
     const mayCreate = broker.allowsChanges && broker.createsQueues;
-    if (!totals.queues) return [attention(problems), noQueues(mayCreate)];
+    if (!totals.queues) return [attention(problems, broker), noQueues(mayCreate)];
     const create = when(mayCreate, () => button([icon("plus"), "Create queue"], openCreate));
     const isUnused = broker.allowsChanges && !totals.counters.sent && !backlog(totals.counts);
     return html`${pageHeader("Queues", `${plural(totals.queues, "queue")} at ${broker.clientUrl}`, create)}
       ${when(isUnused, () => welcome(rows))} ${historyPanel(this.#traffic, history, broker.nowMs)}
-      ${attention(problems)}
+      ${attention(problems, broker)}
       <section class="card" aria-label="Queues">
         <header>${searchBox("Find a queue")}${kindFilter()}</header>
         ${
@@ -94,12 +95,13 @@ export class QueuesPage {
 }
 
 /** @param {Row} queue */
-function nameCell({ name, kind, paused, isDeadLetterQueue, counts }) {
+function nameCell({ name, kind, paused, closed, isDeadLetterQueue, counts }) {
   return [
     rowLink(queueHref(name), name),
     when(kind === "fifo", () => badge("FIFO")),
     when(isDeadLetterQueue, () => badge("Dead letters", backlog(counts) ? "bad" : undefined)),
     when(paused, () => badge("Paused", "warning")),
+    when(closed, () => badge("Closed", "warning")),
   ];
 }
 

@@ -1,9 +1,10 @@
-/** @import { Access, Broker, MessagePage, Subscription, SubscriptionPage, Topic } from "../types.js" */
+/** @import { Access, Broker, MarkedHistory, MessagePage, Subscription, SubscriptionPage, Topic, TopicDetails } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
 import { get, getCached, mayManage, path } from "../core/api.js";
 import { duration, number, plural, timestamp } from "../core/format.js";
 import { parkedHref, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
+import { Traffic } from "../core/traffic.js";
 import { preview } from "../messages/body.js";
 import { openPublish } from "../messages/compose.js";
 import { manifest } from "../queue/manifest.js";
@@ -11,17 +12,20 @@ import { isUrl, openDeleteTopic, openSubscribe, subscriptionActions } from "../t
 import { filterView } from "../topic/filter.js";
 import { openTester } from "../topic/tester.js";
 import { LatestEvents } from "../trace/events.js";
+import { TOPIC_RATES } from "../ui/chart.js";
 import { openDialog } from "../ui/dialog.js";
+import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { table } from "../ui/table.js";
 import { attempt } from "../ui/toast.js";
 import { badge, button, card, codeBlock, empty, pageHeader, pager, queueLink, tabs, when } from "../ui/widgets.js";
 import { grantsCard } from "./grants.js";
 
-/** One topic, with the state of each subscription. */
+/** One topic, with its traffic and the state of each subscription. */
 export class TopicPage {
-  /** @type {[Topic, SubscriptionPage, Access] | undefined} */
+  /** @type {[TopicDetails, SubscriptionPage, Access, MarkedHistory] | undefined} */
   #data;
+  #traffic = new Traffic();
   #events;
 
   /** @param {string} name */
@@ -35,7 +39,11 @@ export class TopicPage {
       get(path`topics/${this.title}`),
       get(path`topics/${this.title}/subscriptions`, { cursor: route().params.cursor, limit: 50 }),
       getCached(10, "access"),
+      loadHistory({ topic: this.title }),
     ]);
+    const [{ traffic }, , , history] = this.#data;
+    const { atMs, backlog, oldestAgeMs, published, delivered } = traffic;
+    this.#traffic.add({ atMs, backlog, ageMs: oldestAgeMs ?? 0 }, { sent: published, received: delivered }, history);
     if (showsTrace()) await this.#events.load();
     else this.#events.invalidate();
   }
@@ -43,7 +51,7 @@ export class TopicPage {
   /** @param {Broker} broker */
   view(broker) {
     if (!this.#data) return nothing;
-    const [topic, { subscriptions, cursor }, access] = this.#data;
+    const [topic, { subscriptions, cursor }, access, history] = this.#data;
     const shown = columns(broker, topic);
     if (subscriptions.some((row) => mayManage(broker, row))) {
       shown.push({
@@ -55,8 +63,14 @@ export class TopicPage {
     const list = subscriptions.length
       ? html`<div class="dense">${table(subscriptions, ({ name }) => name, shown)}</div>`
       : noSubscriptions(topic);
+    const title = [
+      topic.name,
+      when(topic.fifo, () => badge("FIFO")),
+      when(topic.closed, () => badge("Closed", "warning")),
+    ];
     return [
-      pageHeader([topic.name, when(topic.fifo, () => badge("FIFO"))], topic.arn, this.#actions(broker, topic)),
+      pageHeader(title, topic.arn, this.#actions(broker, topic)),
+      historyPanel(this.#traffic, history, broker.nowMs, TOPIC_RATES),
       tabs("Topic", { "": "Subscriptions and grants", trace: "Trace" }),
       showsTrace()
         ? this.#events.view(broker, topic)
@@ -106,7 +120,7 @@ function columns(broker, topic) {
     },
     { title: "Filtered out", style: "numeric", cell: ({ filtered }) => number(filtered) },
     {
-      title: "Waiting",
+      title: "Backlog",
       style: "numeric",
       cell: (row) =>
         row.backlog
@@ -185,7 +199,7 @@ async function openOutbox(broker, { topic, name, alias, backlog }) {
     { title: "Published", style: "numeric", cell: ({ sentMs }) => timestamp(sentMs) },
   ]);
   openDialog(
-    `Waiting for ${alias ?? name}`,
+    `Backlog of ${alias ?? name}`,
     () => card(`${messages.length} of ${plural(backlog, "message")}`, list),
     "drawer",
   );

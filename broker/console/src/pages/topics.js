@@ -37,7 +37,11 @@ export class TopicsPage {
       {
         title: "Name",
         style: "lead",
-        cell: ({ name, fifo }) => [rowLink(topicHref(name), name), when(fifo, () => badge("FIFO"))],
+        cell: ({ name, fifo, closed }) => [
+          rowLink(topicHref(name), name),
+          when(fifo, () => badge("FIFO")),
+          when(closed, () => badge("Closed", "warning")),
+        ],
       },
       {
         title: "Namespace",

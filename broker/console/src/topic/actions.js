@@ -1,7 +1,7 @@
 // Changes of the topics and subscriptions that no object declares.
 
 /** @import { Broker, Subscription, Topic } from "../types.js" */
-import { change, path, withQuery } from "../core/api.js";
+import { change, mayManage, path, withQuery } from "../core/api.js";
 import { number, plural } from "../core/format.js";
 import { topicHref } from "../core/route.js";
 import { html } from "../core/screen.js";
@@ -42,8 +42,8 @@ export function openDeleteTopic(broker, { name, subscriptions }) {
     destructive: true,
     view: () =>
       html`<p>
-          This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their waiting and
-          parked messages. Subscribed queues still get what waits for them.
+          This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their backlogs
+          and parked messages. Subscribed queues still get what waits for them.
         </p>
         ${prospect(broker, subscriptions > 0)} ${confirmationField(name)}`,
     async run(values) {
@@ -97,7 +97,7 @@ export function subscriptionActions(broker, subscription) {
   const toggle = () => attempt(() => change("POST", path`topics/${topic}/subscriptions/${name}/${verb.toLowerCase()}`));
   return html`<div class="row-actions">
     ${when(!pausedByBroker, () => button(verb, toggle, "link"))}
-    ${button("Delete", () => openUnsubscribe(broker, subscription), "link danger")}
+    ${when(mayManage(broker, subscription), () => button("Delete", () => openUnsubscribe(broker, subscription), "link danger"))}
   </div>`;
 }
 
@@ -116,7 +116,7 @@ function openUnsubscribe(broker, { topic, name, alias, backlog, parked }) {
     view: () =>
       html`<p>
           This deletes the subscription, with
-          <strong>${number(backlog)} waiting and ${plural(parked, "parked message")}</strong>.
+          <strong>a backlog of ${number(backlog)} and ${plural(parked, "parked message")}</strong>.
         </p>
         ${prospect(broker, force)} ${when(force, () => confirmationField(shown))}`,
     async run(values) {

@@ -2,18 +2,36 @@
 
 /** @import { Point, Traffic } from "../core/traffic.js" */
 /** @import { Mark } from "../types.js" */
-/** @typedef {Exclude<keyof Point, "atMs">} Metric */
 import { dateTime, duration, NONE, number, plural, rate, timestamp } from "../core/format.js";
 import { html, nothing, svg } from "../core/screen.js";
 
-/** @type {Record<Metric, { label: string, format: (value: number) => string, ceiling: (peak: number) => number }>} */
-const METRICS = {
-  backlog: { label: "Backlog", format: number, ceiling: (peak) => roundUp(Math.max(peak, 2)) },
-  sent: { label: "Sent", format: rate, ceiling: roundRateUp },
-  received: { label: "Received", format: rate, ceiling: roundRateUp },
-  ageMs: { label: "Oldest message", format: duration, ceiling: roundAgeUp },
-};
+/**
+ * @typedef {object} Metric One line of a chart.
+ * @property {Exclude<keyof Point, "atMs">} key Also its CSS class.
+ * @property {string} label
+ * @property {(value: number) => string} format
+ * @property {(peak: number) => number} ceiling The top of its axis.
+ */
+
+/** @type {Metric} */
+const BACKLOG = { key: "backlog", label: "Backlog", format: number, ceiling: (peak) => roundUp(Math.max(peak, 2)) };
+/** @type {Metric} */
+const AGE = { key: "ageMs", label: "Oldest message", format: duration, ceiling: roundAgeUp };
+export const QUEUE_RATES = ratesNamed("Sent", "Received");
+export const TOPIC_RATES = ratesNamed("Published", "Delivered");
 const SECONDS_SHOWN_BELOW_MS = 5 * 60_000;
+
+/**
+ * @param {string} incoming
+ * @param {string} outgoing
+ * @returns {Metric[]}
+ */
+function ratesNamed(incoming, outgoing) {
+  return [
+    { key: "sent", label: incoming, format: rate, ceiling: roundRateUp },
+    { key: "received", label: outgoing, format: rate, ceiling: roundRateUp },
+  ];
+}
 
 /**
  * The top of an axis: a round number whose half is round too.
@@ -50,11 +68,12 @@ export function markText({ kind, count }) {
 
 /**
  * @param {Traffic} traffic
+ * @param {Metric[]} rates
  * @param {Mark[]} marks
  */
-export function trafficCharts({ points }, marks) {
+export function trafficCharts({ points }, rates, marks) {
   return html`<div class="charts">
-    ${chart(points, ["backlog"], marks)}${chart(points, ["sent", "received"], marks)}${chart(points, ["ageMs"], marks)}
+    ${chart(points, [BACKLOG], marks)}${chart(points, rates, marks)}${chart(points, [AGE], marks)}
   </div>`;
 }
 
@@ -65,9 +84,9 @@ export function sparkline({ points }) {
     viewBox="0 0 100 100"
     preserveAspectRatio="none"
     role="img"
-    aria-label=${sentence(points, "backlog")}
+    aria-label=${sentence(points, BACKLOG)}
   >
-    ${series(points, "backlog", peak(points, ["backlog"]))}
+    ${series(points, BACKLOG, peak(points, [BACKLOG]))}
   </svg>`;
 }
 
@@ -78,7 +97,7 @@ export function sparkline({ points }) {
  */
 function chart(points, metrics, marks) {
   const highest = peak(points, metrics);
-  const { format, ceiling } = METRICS[metrics[0]];
+  const { format, ceiling } = metrics[0];
   const top = ceiling(highest);
   const latest = points[points.length - 1];
   return html`<figure class="card chart">
@@ -86,7 +105,7 @@ function chart(points, metrics, marks) {
       ${metrics.map(
         (metric) =>
           html`<div>
-            <span class="legend ${metric}">${METRICS[metric].label}</span><strong>${reading(latest, metric)}</strong>
+            <span class="legend ${metric.key}">${metric.label}</span><strong>${reading(latest, metric)}</strong>
           </div>`,
       )}
     </div>
@@ -137,12 +156,12 @@ function pin(points, mark) {
  */
 function series(points, metric, top) {
   const vertices = points.flatMap((point) => {
-    const value = point[metric];
+    const value = point[metric.key];
     return value === undefined ? [] : [[position(points, point), 100 - (100 * value) / (top || 1)]];
   });
   if (vertices.length < 2) return nothing;
   const line = `M${vertices.join("L")}`;
-  return svg`<g class=${metric}>
+  return svg`<g class=${metric.key}>
     <path class="area" d="${line}V100H${vertices[0][0]}Z" /><path class="line" d=${line} />
   </g>`;
 }
@@ -154,7 +173,7 @@ function series(points, metric, top) {
 function tooltips(points, metrics) {
   return points.slice(1).map((point, previous) => {
     const left = position(points, points[previous]);
-    const readings = metrics.map((metric) => `${METRICS[metric].label}: ${reading(point, metric)}`);
+    const readings = metrics.map((metric) => `${metric.label}: ${reading(point, metric)}`);
     return svg`<rect x=${left} width=${Math.max(0, position(points, point) - left)} height="100">
       <title>${[timestamp(point.atMs), ...readings].join("\n")}</title>
     </rect>`;
@@ -166,7 +185,7 @@ function tooltips(points, metrics) {
  * @param {Metric} metric
  */
 function sentence(points, metric) {
-  const { label, format } = METRICS[metric];
+  const { label, format } = metric;
   const now = reading(points[points.length - 1], metric);
   return `${label}: ${now} now, at most ${format(peak(points, [metric]))} in the last ${duration(spanMs(points))}.`;
 }
@@ -176,8 +195,8 @@ function sentence(points, metric) {
  * @param {Metric} metric
  */
 function reading(point, metric) {
-  const value = point[metric];
-  return value === undefined ? NONE : METRICS[metric].format(value);
+  const value = point[metric.key];
+  return value === undefined ? NONE : metric.format(value);
 }
 
 /**
@@ -185,7 +204,7 @@ function reading(point, metric) {
  * @param {Metric[]} metrics
  */
 function peak(points, metrics) {
-  return Math.max(...points.flatMap((point) => metrics.map((metric) => point[metric] ?? 0)));
+  return Math.max(...points.flatMap((point) => metrics.map((metric) => point[metric.key] ?? 0)));
 }
 
 /** @param {Point[]} points */

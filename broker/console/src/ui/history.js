@@ -2,11 +2,12 @@
 
 /** @import { Traffic } from "../core/traffic.js" */
 /** @import { Mark, MarkedHistory } from "../types.js" */
+/** @import { Metric } from "./chart.js" */
 import { getCached } from "../core/api.js";
 import { shortTime } from "../core/format.js";
 import { route, setParams } from "../core/route.js";
 import { html } from "../core/screen.js";
-import { MARKS, markText, trafficCharts } from "./chart.js";
+import { MARKS, markText, QUEUE_RATES, trafficCharts } from "./chart.js";
 import { queueLink, segments, when } from "./widgets.js";
 
 const [HOUR, DAY] = ["1 hour", "24 hours"];
@@ -16,19 +17,20 @@ function showsDay() {
 }
 
 /**
- * @param {string} [queue] Default: all queues.
+ * @param {{ queue?: string, topic?: string }} [subject] Default: all queues.
  * @returns {Promise<MarkedHistory>}
  */
-export function loadHistory(queue) {
-  return getCached(10, "history", { queue, range: showsDay() ? "day" : null });
+export function loadHistory(subject) {
+  return getCached(10, "history", { ...subject, range: showsDay() ? "day" : null });
 }
 
 /**
  * @param {Traffic} traffic
  * @param {MarkedHistory} history
  * @param {number} nowMs
+ * @param {Metric[]} [rates]
  */
-export function historyPanel(traffic, { marks = [], sinceMs }, nowMs) {
+export function historyPanel(traffic, { marks = [], sinceMs }, nowMs, rates = QUEUE_RATES) {
   const isDay = showsDay();
   const isShort = sinceMs && nowMs - sinceMs < (isDay ? 24 : 1) * 3_600_000;
   const since = isShort ? `This broker records since ${shortTime(sinceMs, nowMs)}` : "";
@@ -43,7 +45,7 @@ export function historyPanel(traffic, { marks = [], sinceMs }, nowMs) {
       ${segments([HOUR, DAY], isDay ? DAY : HOUR, (choice) => setParams({ range: choice === DAY ? "day" : null }))}
       <span class="muted">${since}</span>
     </div>
-    ${trafficCharts(traffic, marks)} ${when(marks.length, () => events)}
+    ${trafficCharts(traffic, rates, marks)} ${when(marks.length, () => events)}
   </section>`;
 }
 
