@@ -5,6 +5,7 @@ import { askOtherTabs, takeKeyFromAddress } from "./core/key.js";
 import { preference } from "./core/preferences.js";
 import { route } from "./core/route.js";
 import { redraw, refresh, render, requests } from "./core/screen.js";
+import { resumeSession } from "./core/session.js";
 import { AccessPage } from "./pages/access.js";
 import { clusterPage } from "./pages/cluster.js";
 import { ParkedPage } from "./pages/parked.js";
@@ -60,10 +61,11 @@ function draw() {
 }
 
 takeKeyFromAddress();
+const resumed = resumeSession();
 let shown = route();
 let visit = new Visit(pageFor(shown));
 draw();
-await askOtherTabs();
+await Promise.all([resumed, askOtherTabs()]);
 
 requests.addEventListener("redraw", draw);
 requests.addEventListener("refresh", () => visit.poll());

@@ -3,9 +3,13 @@
 /** @import { Broker, Declared, ErrorDetail } from "../types.js" */
 /** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
 import { currentKey } from "./key.js";
+import { chosenNamespace, hasRole } from "./person.js";
+import { idToken, keepTokenFresh } from "./session.js";
 
 const READ_TIMEOUT_MS = 10_000;
 const CHANGE_TIMEOUT_MS = 60_000;
+/** The code of an error if a proxy wants a sign-in before it passes the call on. */
+export const PROXY_REFUSED = "proxy_refused";
 
 /** @type {Map<string, { value: unknown, expiresMs: number }>} */
 const cache = new Map();
@@ -30,6 +34,14 @@ export function hasStatus(error, ...statuses) {
   return error instanceof ApiError && statuses.some((status) => status === error.status);
 }
 
+/**
+ * @param {unknown} error
+ * @param {...string} codes
+ */
+export function hasCode(error, ...codes) {
+  return error instanceof ApiError && codes.includes(error.code);
+}
+
 /** @param {unknown} error */
 export function errorText(error) {
   return error instanceof Error ? error.message : String(error);
@@ -38,10 +50,27 @@ export function errorText(error) {
 /**
  * Whether the console may change the settings of a queue, topic or subscription.
  * @param {Broker} broker
- * @param {Declared} subject
+ * @param {Pick<Declared, "declaredBy">} subject
  */
-export function mayManage({ allowsChanges, namespace }, { declaredBy }) {
+export function mayManage(broker, subject) {
+  return mayPause(broker, subject) && hasRole(broker, "admin");
+}
+
+/**
+ * Whether the console may pause and resume a subscription.
+ * @param {Broker} broker
+ * @param {Pick<Declared, "declaredBy">} subject
+ */
+export function mayPause({ allowsChanges, namespace }, { declaredBy }) {
   return allowsChanges && !namespace && !declaredBy;
+}
+
+/**
+ * Whether the console may create queues and topics.
+ * @param {Broker} broker
+ */
+export function mayCreate(broker) {
+  return broker.allowsChanges && broker.createsQueues && hasRole(broker, "admin");
 }
 
 /**
@@ -115,15 +144,23 @@ export async function change(method, resource, body) {
  */
 async function call(method, url, body) {
   const isRead = method === "GET";
-  const headers = new Headers({ "X-Requested-By": "console" });
-  if (currentKey()) headers.set("Authorization", `Bearer ${currentKey()}`);
+  await keepTokenFresh();
+  const bearer = idToken() || currentKey();
+  // Without a session, a proxy responds to a call that accepts only JSON with 401, or else with a redirect.
+  const headers = new Headers({ "X-Requested-By": "console", Accept: "application/json" });
+  const redirect = bearer ? "follow" : "manual";
+  if (bearer) headers.set("Authorization", `Bearer ${bearer}`);
+  if (chosenNamespace()) headers.set("X-Cmq-Namespace", chosenNamespace());
   if (body) headers.set("Content-Type", "application/json");
   const signal = AbortSignal.timeout(isRead ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   try {
-    const response = await fetch(`api/v1/${url}`, { method, headers, signal, body: JSON.stringify(body) });
-    const json = await response.json();
-    if (response.ok) return json;
-    throw new ApiError(json.error, response.status);
+    const response = await fetch(`api/v1/${url}`, { method, headers, signal, redirect, body: JSON.stringify(body) });
+    if (response.ok) return await response.json();
+    const { error } = await response.json().catch(() => ({}));
+    if (!bearer && !error?.code && (response.status === 401 || response.type === "opaqueredirect")) {
+      throw new ApiError({ code: PROXY_REFUSED, message: "Your session has ended" }, 401);
+    }
+    throw new ApiError(error, response.status);
   } catch (cause) {
     if (cause instanceof ApiError) throw cause;
     const advice = isRead ? "" : ". The change may have been made: check before you repeat it.";

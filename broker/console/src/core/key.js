@@ -4,7 +4,7 @@ import { refresh } from "./screen.js";
 
 // Brokers below different paths of one proxy have different keys.
 const SCOPE = `cmq-key:${location.pathname}`;
-const OTHER_TABS_WAIT_MS = 100;
+export const OTHER_TABS_WAIT_MS = 100;
 const tabs = new BroadcastChannel(SCOPE);
 
 tabs.onmessage = ({ data }) => {

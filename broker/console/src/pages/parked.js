@@ -59,8 +59,8 @@ export class ParkedPage {
     const { search, results } = this.#snapshot;
     const { messages, isSearching } = results;
     const selection = { broker, subscription: this.#subscription, query: { search }, onChange: this.#reload };
-    const summary = html`Subscription of <a href=${topicHref(topic)}>${topic}</a> · ${number(parked)} parked ·
-      backlog of ${number(backlog)}`;
+    const summary = html`Subscription of <a href=${topicHref(topic)}>${topic}</a> · ${number(parked)} parked · backlog
+      of ${number(backlog)}`;
     const extent = search ? "found" : `of ${plural(Math.max(parked, messages.length), "parked message")}`;
     const open = messages.find(({ id }) => id === route().params.message);
     return html`${pageHeader(

@@ -1,6 +1,7 @@
 /** @import { Access, BlockedGroups, Broker, Consumers, MarkedHistory, ProblemList, Queue, QueueSchedules, TraceSwitch } from "../types.js" */
 import { get, getCached, mayManage, path } from "../core/api.js";
 import { duration, number, plural } from "../core/format.js";
+import { hasRole } from "../core/person.js";
 import { hrefWith, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { backlog, Traffic } from "../core/traffic.js";
@@ -22,7 +23,18 @@ import { LatestEvents } from "../trace/events.js";
 import { historyPanel, loadHistory } from "../ui/history.js";
 import { icon } from "../ui/icons.js";
 import { copy } from "../ui/save.js";
-import { badge, button, card, codeBlock, notice, pageHeader, queueLink, tabs, when } from "../ui/widgets.js";
+import {
+  badge,
+  button,
+  card,
+  codeBlock,
+  notice,
+  pageHeader,
+  queueLink,
+  roleNeeded,
+  tabs,
+  when,
+} from "../ui/widgets.js";
 import { problemNotice } from "./attention.js";
 import { grantsCard } from "./grants.js";
 
@@ -69,6 +81,7 @@ export class QueuePage {
     const { queue, history, blocked } = this.#data;
     this.#traffic.record(queue, queue.atMs, history);
     await Promise.all([this.#redrive.load(queue), this.#guide.load(queue)]);
+    if (!hasRole(broker, "read")) return;
     await Promise.all([
       this.#detail.load(queue),
       this.#redrive.isShown && this.#causes.load(queue),
@@ -82,6 +95,7 @@ export class QueuePage {
     if (!this.#data) return nothing;
     const { queue, history, blocked, consumers, scheduled } = this.#data;
     const scope = { broker, queue, onChange: this.#onChange };
+    const mayRead = hasRole(broker, "read");
     const title = [
       queue.name,
       when(queue.kind === "fifo", () => badge("FIFO")),
@@ -94,7 +108,7 @@ export class QueuePage {
       blocked && when(route().params.tab !== "groups", () => stuckGroupsCard(scope, blocked, consumers)),
       this.#guide.view(broker, queue),
       this.#redrive.view(broker, queue),
-      when(this.#redrive.isShown, () => this.#causes.view(scope)),
+      when(mayRead && this.#redrive.isShown, () => this.#causes.view(scope)),
       historyPanel(this.#traffic, history, broker.nowMs),
       scheduled?.schedules.length ? schedulesView(scheduled.schedules, broker.nowMs) : nothing,
       removalsCard(queue.removals, broker.nowMs),
@@ -102,11 +116,11 @@ export class QueuePage {
         "": "Messages",
         ...(blocked && { groups: "Blocked groups" }),
         consumers: "Consumers",
-        trace: "Trace",
+        ...(mayRead && { trace: "Trace" }),
         settings: "Settings and grants",
       }),
       this.#tab(broker, this.#data),
-      this.#detail.view(broker, queue, blocked),
+      when(mayRead, () => this.#detail.view(broker, queue, blocked)),
     ];
   }
 
@@ -116,13 +130,14 @@ export class QueuePage {
    */
   #tab(broker, data) {
     const { queue, blocked, consumers, access } = data;
+    const mayRead = hasRole(broker, "read");
     switch (route().params.tab) {
       case "groups":
         return blocked && blockedGroupsCard({ broker, queue, onChange: this.#onChange }, blocked, consumers);
       case "consumers":
-        return consumers && consumersCard(consumers);
+        return consumers && consumersCard(consumers, mayRead);
       case "trace":
-        return this.#events.view(broker, queue);
+        return mayRead ? this.#events.view(broker, queue) : roleNeeded(broker, "read");
       case "settings":
         return (
           access &&
@@ -131,7 +146,7 @@ export class QueuePage {
           </div>`
         );
       default:
-        return this.#list.view(broker, queue);
+        return mayRead ? this.#list.view(broker, queue) : roleNeeded(broker, "read");
     }
   }
 
@@ -180,7 +195,8 @@ async function loadData(name, tab) {
   const data = { queue, history, problems };
   const target = data.queue.deadLetter?.queue;
   if (target) data.deadLetterQueue = await getCached(10, path`queues/${target}`);
-  if (data.queue.declaredBy) data.scheduled = await get(`${resource}/schedules`);
+  // Schedules have bodies, so each call for them is a line in the audit log.
+  if (data.queue.declaredBy) data.scheduled = await getCached(30, `${resource}/schedules`);
   if (data.queue.kind === "fifo") data.blocked = await get(`${resource}/blocked-groups`, { limit: 100 });
   if (tab === "consumers" || tab === "groups" || data.blocked?.stuckGroups)
     data.consumers = await get(`${resource}/consumers`);
@@ -240,7 +256,7 @@ function warnings({ queue, problems: { problems } }, broker) {
  */
 function settings({ queue, deadLetterQueue, tracing, scheduled }, actions) {
   const schedules = scheduled?.schedules ?? [];
-  const hidden = schedules.some(({ body }) => !body) ? "This broker hides the bodies of schedules." : "";
+  const hidden = schedules.some(({ body }) => !body) ? "The bodies of schedules are hidden." : "";
   const { namespace, serviceAccount } = queue.createdBy ?? {};
   const creator = namespace
     ? `${serviceAccount ? `ServiceAccount ${serviceAccount}` : "A key"} of namespace ${namespace}`

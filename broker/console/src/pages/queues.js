@@ -1,7 +1,7 @@
 /** @import { Broker, Cluster, MarkedHistory, ProblemList, QueueList, QueueSummary, Totals } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
 /** @typedef {QueueSummary & { traffic: Traffic }} Row */
-import { get, getCached } from "../core/api.js";
+import { get, getCached, mayCreate } from "../core/api.js";
 import { duration, number, plural, rate } from "../core/format.js";
 import { queueHref, route, setParams } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
@@ -75,9 +75,8 @@ export class QueuesPage {
   view(broker, _cluster, problems) {
     if (!this.#data) return nothing;
     const { totals, history, rows, cursor } = this.#data;
-    const mayCreate = broker.allowsChanges && broker.createsQueues;
-    if (!totals.queues) return [attention(problems, broker), noQueues(mayCreate)];
-    const create = when(mayCreate, () => button([icon("plus"), "Create queue"], openCreate));
+    if (!totals.queues) return [attention(problems, broker), noQueues(broker)];
+    const create = when(mayCreate(broker), () => button([icon("plus"), "Create queue"], openCreate));
     const isUnused = broker.allowsChanges && !totals.counters.sent && !backlog(totals.counts);
     return html`${pageHeader("Queues", `${plural(totals.queues, "queue")} at ${broker.clientUrl}`, create)}
       ${when(isUnused, () => welcome(rows))} ${historyPanel(this.#traffic, history, broker.nowMs)}
@@ -120,12 +119,12 @@ function welcome(rows) {
   );
 }
 
-/** @param {boolean} mayCreate */
-function noQueues(mayCreate) {
+/** @param {Broker} broker */
+function noQueues(broker) {
   const advice = html`A queue keeps messages until a consumer deletes them. To declare one, give this file to
     <code>cmq apply -f</code> or <code>--manifests</code>.`;
   return empty("No queues yet", advice, [
     codeBlock("orders.yaml", manifest("Queue", { name: "orders" }, { visibilityTimeoutSeconds: 30 })),
-    when(mayCreate, () => button("Create orders", () => openCreate("orders"), "primary")),
+    when(mayCreate(broker), () => button("Create orders", () => openCreate("orders"), "primary")),
   ]);
 }

@@ -9,6 +9,7 @@
  */
 import { errorText, get, getCached, path, withQuery } from "../core/api.js";
 import { number, plural, shortTime, zone } from "../core/format.js";
+import { hasRole } from "../core/person.js";
 import { messageHref, queueHref, route, topicHref, traceHref } from "../core/route.js";
 import { html, nothing, refresh } from "../core/screen.js";
 import { Snapshot } from "../core/snapshot.js";
@@ -17,7 +18,7 @@ import { preview } from "../messages/body.js";
 import { stateBadge } from "../messages/detail.js";
 import { decodingWarning, Results, SEARCH_SCOPE, searchProgress } from "../messages/results.js";
 import { rowLink, table } from "../ui/table.js";
-import { badge, button, card, empty, notice, pageHeader, when } from "../ui/widgets.js";
+import { badge, button, card, empty, notice, pageHeader, roleNeeded, when } from "../ui/widgets.js";
 
 const MAX_QUEUES = 100;
 const MATCHES_PER_QUEUE = 10;
@@ -51,15 +52,23 @@ export class SearchPage {
   }
 
   /** @param {Broker} broker */
-  view({ showsBodies, nowMs }) {
+  view(broker) {
+    const { showsBodies, nowMs } = broker;
     const { text } = route().params;
     if (!text) return pageHeader(this.title, "Enter text in the box above.");
+    const names = this.#names?.text === text ? namesCard(text, ...this.#names.lists) : nothing;
+    if (!hasRole(broker, "read")) {
+      return [
+        pageHeader(`Search for “${text}”`, "In the names of queues and topics."),
+        names,
+        roleNeeded(broker, "read"),
+      ];
+    }
     const restart = () => {
       this.#run = undefined;
       refresh();
     };
-    return html`${pageHeader(`Search for “${text}”`, SEARCH_SCOPE, button("Refresh", restart))}
-      ${this.#names?.text === text ? namesCard(text, ...this.#names.lists) : nothing}
+    return html`${pageHeader(`Search for “${text}”`, SEARCH_SCOPE, button("Refresh", restart))} ${names}
       ${showsBodies ? this.#matches(text, nowMs) : notice("info", "This broker hides bodies, so it finds messages only by ID.")}
       <p><a href=${traceHref(text)}>Trace this text as a message ID</a></p>`;
   }

@@ -1,7 +1,8 @@
 /** @import { Access, Broker, MarkedHistory, MessagePage, Subscription, SubscriptionPage, Topic, TopicDetails } from "../types.js" */
 /** @import { Column } from "../ui/table.js" */
-import { get, getCached, mayManage, path } from "../core/api.js";
+import { get, getCached, mayManage, mayPause, path } from "../core/api.js";
 import { duration, number, plural, timestamp } from "../core/format.js";
+import { hasRole } from "../core/person.js";
 import { parkedHref, route } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { Traffic } from "../core/traffic.js";
@@ -34,7 +35,8 @@ export class TopicPage {
     this.#events = new LatestEvents("topic", name);
   }
 
-  async load() {
+  /** @param {Broker} broker */
+  async load(broker) {
     this.#data = await Promise.all([
       get(path`topics/${this.title}`),
       get(path`topics/${this.title}/subscriptions`, { cursor: route().params.cursor, limit: 50 }),
@@ -44,7 +46,7 @@ export class TopicPage {
     const [{ traffic }, , , history] = this.#data;
     const { atMs, backlog, oldestAgeMs, published, delivered } = traffic;
     this.#traffic.add({ atMs, backlog, ageMs: oldestAgeMs ?? 0 }, { sent: published, received: delivered }, history);
-    if (showsTrace()) await this.#events.load();
+    if (showsTrace(broker)) await this.#events.load();
     else this.#events.invalidate();
   }
 
@@ -53,11 +55,11 @@ export class TopicPage {
     if (!this.#data) return nothing;
     const [topic, { subscriptions, cursor }, access, history] = this.#data;
     const shown = columns(broker, topic);
-    if (subscriptions.some((row) => mayManage(broker, row))) {
+    if (subscriptions.some((row) => mayPause(broker, row))) {
       shown.push({
         title: "Actions",
         style: "tight unlabelled",
-        cell: (row) => when(mayManage(broker, row), () => subscriptionActions(broker, row)),
+        cell: (row) => when(mayPause(broker, row), () => subscriptionActions(broker, row)),
       });
     }
     const list = subscriptions.length
@@ -71,8 +73,8 @@ export class TopicPage {
     return [
       pageHeader(title, topic.arn, this.#actions(broker, topic)),
       historyPanel(this.#traffic, history, broker.nowMs, TOPIC_RATES),
-      tabs("Topic", { "": "Subscriptions and grants", trace: "Trace" }),
-      showsTrace()
+      tabs("Topic", { "": "Subscriptions and grants", ...(hasRole(broker, "read") && { trace: "Trace" }) }),
+      showsTrace(broker)
         ? this.#events.view(broker, topic)
         : [card("Subscriptions", [list, pager(cursor)]), grantsCard(topic, access)],
     ];
@@ -88,7 +90,7 @@ export class TopicPage {
         button("Delete topic", () => openDeleteTopic(broker, topic), "danger"),
         when(broker.createsQueues, () => button([icon("plus"), "Subscribe"], () => openSubscribe(topic))),
       ]),
-      button("Test filters", () => openTester(topic)),
+      when(hasRole(broker, "read"), () => button("Test filters", () => openTester(topic))),
       when(broker.allowsChanges, () =>
         button([icon("send"), "Publish message"], () => openPublish(topic, () => this.#events.invalidate()), "primary"),
       ),
@@ -96,8 +98,9 @@ export class TopicPage {
   }
 }
 
-function showsTrace() {
-  return route().params.tab === "trace";
+/** @param {Broker} broker */
+function showsTrace(broker) {
+  return route().params.tab === "trace" && hasRole(broker, "read");
 }
 
 /**
@@ -106,9 +109,10 @@ function showsTrace() {
  * @returns {Column<Subscription>[]}
  */
 function columns(broker, topic) {
+  const mayRead = hasRole(broker, "read");
   return [
     { title: "Subscription", style: "lead", cell: target },
-    { title: "State", style: "lead", cell: (subscription) => state(subscription, topic, broker.nowMs) },
+    { title: "State", style: "lead", cell: (subscription) => state(subscription, topic, broker) },
     { title: "Filter", style: "lead", cell: ({ filter }) => filterView(filter) },
     {
       title: "Matched",
@@ -125,7 +129,9 @@ function columns(broker, topic) {
       cell: (row) =>
         row.backlog
           ? [
-              button(number(row.backlog), () => attempt(() => openOutbox(broker, row)), "link"),
+              mayRead
+                ? button(number(row.backlog), () => attempt(() => openOutbox(broker, row)), "link")
+                : number(row.backlog),
               html`<small>oldest ${duration(row.oldestAgeMs)}</small>`,
             ]
           : 0,
@@ -133,7 +139,8 @@ function columns(broker, topic) {
     {
       title: "Parked",
       style: "numeric",
-      cell: (row) => (row.parked ? html`<a href=${parkedHref(row)}>${number(row.parked)}</a>` : 0),
+      cell: (row) =>
+        row.parked && mayRead ? html`<a href=${parkedHref(row)}>${number(row.parked)}</a>` : number(row.parked),
     },
     {
       title: "Dead letters",
@@ -156,9 +163,10 @@ function target({ name, alias, endpoint }) {
 /**
  * @param {Subscription} subscription
  * @param {Topic} topic
- * @param {number} nowMs
+ * @param {Broker} broker
  */
-function state(subscription, topic, nowMs) {
+function state(subscription, topic, broker) {
+  const { nowMs } = broker;
   const { failure, pending, paused, draining, suspendedSinceMs, missed, matched, filtered } = subscription;
   if (pending) {
     const status = failure?.lastError ?? "The endpoint must open the SubscribeURL that it is sent.";
@@ -177,7 +185,10 @@ function state(subscription, topic, nowMs) {
     ]),
     when(matchesNothing, () => [
       badge(`0 of ${number(filtered)} matched`, "warning"),
-      html`<small>${button("Find out why", () => openTester(topic), "link")}</small>`,
+      when(
+        hasRole(broker, "read"),
+        () => html`<small>${button("Find out why", () => openTester(topic), "link")}</small>`,
+      ),
     ]),
     when(missed, () => html`<small>Missed ${plural(missed, "message")}</small>`),
   ];

@@ -1,5 +1,5 @@
 /** @import { Broker, SubscriptionPage, TopicPage } from "../types.js" */
-import { get, getCached } from "../core/api.js";
+import { get, getCached, mayCreate } from "../core/api.js";
 import { NONE, number } from "../core/format.js";
 import { route, topicHref } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
@@ -30,7 +30,7 @@ export class TopicsPage {
   }
 
   /** @param {Broker} broker */
-  view({ allowsChanges, createsQueues }) {
+  view(broker) {
     if (!this.#data) return nothing;
     const [{ topics, cursor }, ...troubled] = this.#data;
     const list = table(topics, ({ name }) => name, [
@@ -51,7 +51,7 @@ export class TopicsPage {
       { title: "Delivery", cell: ({ name, subscriptions }) => (subscriptions ? delivery(name, troubled) : NONE) },
       { title: "Subscriptions", style: "numeric", cell: ({ subscriptions }) => number(subscriptions) },
     ]);
-    const create = when(allowsChanges && createsQueues, () => button([icon("plus"), "Create topic"], openCreateTopic));
+    const create = when(mayCreate(broker), () => button([icon("plus"), "Create topic"], openCreateTopic));
     return html`${pageHeader("Topics", "A topic copies each message to the queues and endpoints that subscribe to it.", create)}
       <section class="card" aria-label="Topics">
         <header>${searchBox("Find a topic")}</header>

@@ -12,6 +12,8 @@ import { badge, button, card, empty, loaded, pageHeader, when } from "../ui/widg
 /** Where one message or publish is, and what happened to it. */
 export class TracePage {
   title = "Message trace";
+  /** @readonly */
+  role = "read";
   /** @type {Snapshot<Trace>} */
   #trace = new Snapshot();
   /** @type {Snapshot<BlockedGroups>} */

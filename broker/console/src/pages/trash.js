@@ -1,6 +1,7 @@
 /** @import { Broker, Trash, TrashEntry, Undone } from "../types.js" */
 import { change, get, path } from "../core/api.js";
 import { bytes, duration, NONE, number, plural, shortTime, zone } from "../core/format.js";
+import { hasRole } from "../core/person.js";
 import { html, nothing } from "../core/screen.js";
 import { openAction } from "../ui/dialog.js";
 import { checkConfirmation, confirmationField, field } from "../ui/form.js";
@@ -78,7 +79,7 @@ function actions(broker, entry, all) {
   const older = all.filter((it) => it.name === name && it.namespace === namespace && it.id < id && !it.returning);
   return html`<div class="row-actions">
     ${button("Undo", () => openUndo(broker, entry, older), "link")}
-    ${button("Erase", () => openErase(broker, entry), "link danger")}
+    ${when(hasRole(broker, "admin"), () => button("Erase", () => openErase(broker, entry), "link danger"))}
   </div>`;
 }
 

@@ -5,11 +5,14 @@ import { traceLink } from "../trace/timeline.js";
 import { table } from "../ui/table.js";
 import { card, empty } from "../ui/widgets.js";
 
-/** @param {Consumers} consumers */
-export function consumersCard({ consumers, nowMs, sinceMs }) {
+/**
+ * @param {Consumers} consumers
+ * @param {boolean} mayTrace
+ */
+export function consumersCard({ consumers, nowMs, sinceMs }, mayTrace) {
   const list = table(consumers, ({ caller, keyId, userAgent }) => JSON.stringify([caller, keyId, userAgent]), [
     { title: "Caller", style: "lead", cell: identity },
-    { title: "Holds", cell: held },
+    { title: "Holds", cell: (consumer) => (mayTrace ? held(consumer) : plural(consumer.holds.length, "message")) },
     { title: "Long polls", style: "numeric", cell: ({ waiting }) => number(waiting) },
     { title: "Received", style: "numeric", cell: ({ received }) => number(received) },
     { title: "Deleted", style: "numeric", cell: ({ deleted }) => number(deleted) },

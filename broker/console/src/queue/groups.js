@@ -3,6 +3,7 @@
 /** @import { Scope } from "../messages/actions.js" */
 /** @import { BlockedGroup, BlockedGroups, Consumers } from "../types.js" */
 import { number, plural } from "../core/format.js";
+import { hasRole } from "../core/person.js";
 import { hrefWith } from "../core/route.js";
 import { html, nothing } from "../core/screen.js";
 import { openBatch } from "../messages/actions.js";
@@ -81,7 +82,7 @@ function diagnosis({ blocker, explanation, remedy }, consumers) {
  */
 function actions(scope, { blocker }) {
   return html`<div class="row-actions">
-    <a href=${hrefWith({ message: blocker.id, ref: blocker.ref })}>Open</a>
+    ${hasRole(scope.broker, "read") ? html`<a href=${hrefWith({ message: blocker.id, ref: blocker.ref })}>Open</a>` : html`<code>${blocker.id}</code>`}
     ${when(scope.broker.allowsChanges, () => [
       when(blocker.state !== "ready", () => button("Return", () => openBatch(scope, "Return", [blocker]), "link")),
       button("Delete", () => openBatch(scope, "Delete", [blocker]), "link danger"),

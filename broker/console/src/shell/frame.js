@@ -1,14 +1,16 @@
 // What surrounds every page: the top bar, and notices about the broker.
 
 /** @import { Visit } from "./visit.js" */
-import { errorText, hasStatus } from "../core/api.js";
+import { errorText, hasCode, hasStatus } from "../core/api.js";
 import { duration } from "../core/format.js";
+import { hasRole } from "../core/person.js";
 import { route } from "../core/route.js";
 import { html, nothing, repeat } from "../core/screen.js";
 import { isOfCluster, problemNotice } from "../pages/attention.js";
 import { openConnect } from "../queue/connect.js";
 import { icon } from "../ui/icons.js";
-import { badge, button, empty, iconButton, notice, when } from "../ui/widgets.js";
+import { badge, button, empty, iconButton, notice, roleNeeded, when } from "../ui/widgets.js";
+import { accountBar } from "./account.js";
 import { finder } from "./finder.js";
 import { login } from "./login.js";
 import { openPreferences } from "./preferences.js";
@@ -17,9 +19,10 @@ const SECTIONS = { queues: "Queues", topics: "Topics", trash: "Trash", cluster: 
 
 /** @param {Visit} visit */
 export function frame(visit) {
-  if (hasStatus(visit.outcome.error, 401)) return login();
+  const refusal = login(visit.outcome.error);
+  if (refusal) return refusal;
   // The key gives each visit new elements, so that text typed on one page does not appear on the next.
-  return html`${topBar(visit)}
+  return html`${topBar(visit)} ${when(visit.context?.broker, accountBar)}
     <main class="stack">${repeat([visit], (key) => key, content)}</main>`;
 }
 
@@ -37,7 +40,7 @@ function topBar(visit) {
     ${health(visit)} ${when(broker && !broker.allowsChanges, () => badge("Read-only"))}
     ${when(broker?.namespace, (namespace) => badge(`Namespace ${namespace}`))}
     <nav aria-label="Sections">${links}</nav>
-    ${finder()}
+    ${finder(!broker || hasRole(broker, "read"))}
     <div class="actions">
       ${when(broker, (broker) => button([icon("code"), "Connect"], () => openConnect(broker, visit.page.queue)))}
       ${iconButton("sliders", "Preferences", openPreferences)}
@@ -47,7 +50,7 @@ function topBar(visit) {
 
 /** @param {Visit} visit */
 function health({ context, outcome: { error } }) {
-  if (error && !hasStatus(error, 400, 404)) return badge("Unavailable", "bad");
+  if (error && !hasStatus(error, 400, 404) && !hasCode(error, "role_needed")) return badge("Unavailable", "bad");
   if (!context) return nothing;
   if (!context.broker.ready) return badge("Not ready", "bad");
   return context.problems.problems.some(isOfCluster) ? badge("Degraded", "warning") : badge("Serving", "good");
@@ -56,10 +59,11 @@ function health({ context, outcome: { error } }) {
 /** @param {Visit} visit */
 function content({ page, context, outcome: { error, loadedMs } }) {
   if (hasStatus(error, 404)) return empty("Not found", errorText(error), html`<a href="#/queues">Show all queues</a>`);
+  if (context && page.role && !hasRole(context.broker, page.role)) return roleNeeded(context.broker, page.role);
   const age = loadedMs ? `This page is ${duration(Date.now() - loadedMs)} old. ` : "";
   const placeholder = error ? nothing : html`<p class="empty muted">Loading…</p>`;
   return html`${when(error, () => notice("bad", `${errorText(error)}. ${age}Retrying…`))}
-    ${context?.problems.problems.filter(isOfCluster).map(problemNotice)}
+    ${context?.problems.problems.filter(isOfCluster).map((problem) => problemNotice(problem, context.broker))}
     <div class=${error ? "stack stale" : "stack"}>
       ${context && loadedMs ? page.view(context.broker, context.cluster, context.problems) : placeholder}
     </div>`;

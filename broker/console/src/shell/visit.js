@@ -1,11 +1,15 @@
 /** @import { Broker, Cluster, ProblemList, Queue } from "../types.js" */
-import { get } from "../core/api.js";
+/** @import { Role } from "../core/person.js" */
+import { get, hasStatus } from "../core/api.js";
+import { chooseNamespace, chosenNamespace, hasRole } from "../core/person.js";
 import { Poller } from "../core/poller.js";
 import { redraw } from "../core/screen.js";
+import { learnHowToSignIn } from "./login.js";
 
 /**
  * @typedef {object} Page
  * @property {string} title
+ * @property {Role} [role] What a person needs to open the page.
  * @property {Queue} [queue] The queue for the Connect panel.
  * @property {(broker: Broker) => Promise<void>} [load] Called at each poll.
  * @property {(broker: Broker, cluster: Cluster, problems: ProblemList) => unknown} view Called once a poll has succeeded.
@@ -51,13 +55,34 @@ export class Visit {
   async #load() {
     try {
       /** @type {[Broker, Cluster, ProblemList]} */
-      const [broker, cluster, problems] = await Promise.all([get("broker"), get("cluster"), get("problems")]);
+      const [broker, cluster, problems] = await Promise.all([getBroker(), get("cluster"), get("problems")]);
+      // What the page has loaded must not outlive the role or the person that could see it.
+      if (this.#context && standing(broker) !== standing(this.#context.broker)) return location.reload();
       this.#context = { broker, cluster, problems };
-      await this.page.load?.(broker);
+      if (!this.page.role || hasRole(broker, this.page.role)) await this.page.load?.(broker);
       this.#outcome = { loadedMs: Date.now() };
     } catch (error) {
+      await learnHowToSignIn(error);
       this.#outcome = { ...this.#outcome, error };
     }
     redraw();
   }
+}
+
+/**
+ * Leaves a chosen namespace in which the person has no role any more.
+ * @returns {Promise<Broker>}
+ */
+async function getBroker() {
+  try {
+    return await get("broker");
+  } catch (error) {
+    if (chosenNamespace() && hasStatus(error, 403)) chooseNamespace("");
+    throw error;
+  }
+}
+
+/** @param {Broker} broker */
+function standing({ person, namespace }) {
+  return person ? JSON.stringify([person.name, person.role, namespace]) : "";
 }

@@ -42,8 +42,8 @@ export function openDeleteTopic(broker, { name, subscriptions }) {
     destructive: true,
     view: () =>
       html`<p>
-          This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their backlogs
-          and parked messages. Subscribed queues still get what waits for them.
+          This deletes the topic and <strong>${plural(subscriptions, "subscription")}</strong>, with their backlogs and
+          parked messages. Subscribed queues still get what waits for them.
         </p>
         ${prospect(broker, subscriptions > 0)} ${confirmationField(name)}`,
     async run(values) {

@@ -1,5 +1,7 @@
 // Templates that several pages share.
 
+/** @import { Role } from "../core/person.js" */
+/** @import { Broker } from "../types.js" */
 /** @import { Snapshot } from "../core/snapshot.js" */
 /** @typedef {"good" | "warning" | "bad" | "info"} Tone */
 import { hrefWith, queueHref, route, setParams } from "../core/route.js";
@@ -118,6 +120,19 @@ export function empty(title, advice, action) {
     <p class="muted">${advice}</p>
     ${action}
   </div>`;
+}
+
+/**
+ * Stands in for messages and traces that a person may not see.
+ * @param {Broker} broker
+ * @param {Role} role
+ */
+export function roleNeeded({ person }, role) {
+  const advice = (person?.scopes.length ?? 0) > 1 ? "Choose another scope, or ask" : "Ask";
+  return empty(
+    `Messages and traces need the role ${role}`,
+    `Your role here is ${person?.role}. ${advice} the owner of this broker.`,
+  );
 }
 
 /**
