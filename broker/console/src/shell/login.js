@@ -65,10 +65,7 @@ function noRole({ message }) {
       ${LOGO}
       <h1>You need a role</h1>
       ${notice("warning", `${message}.`)}
-      <p class="muted">
-        Ask the owner of this broker to give one of your groups a role. If you have just joined a group, sign out and in
-        again.
-      </p>
+      <p class="muted">If you have just joined a group, sign out and in again.</p>
       ${signOutButton("primary")}
     </div>
   </main>`;

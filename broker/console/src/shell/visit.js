@@ -1,6 +1,6 @@
 /** @import { Broker, Cluster, ProblemList, Queue } from "../types.js" */
 /** @import { Role } from "../core/person.js" */
-import { get, hasStatus } from "../core/api.js";
+import { get, hasCode } from "../core/api.js";
 import { chooseNamespace, chosenNamespace, hasRole } from "../core/person.js";
 import { Poller } from "../core/poller.js";
 import { redraw } from "../core/screen.js";
@@ -70,14 +70,18 @@ export class Visit {
 }
 
 /**
- * Leaves a chosen namespace in which the person has no role any more.
- * @returns {Promise<Broker>}
+ * Leaves a chosen namespace that is no longer among the person's scopes. With a role on the whole broker, the call
+ * still succeeds there.
  */
 async function getBroker() {
+  const chosen = chosenNamespace();
   try {
-    return await get("broker");
+    /** @type {Broker} */
+    const broker = await get("broker");
+    if (chosen && !broker.person?.scopes.some(({ namespace }) => namespace === chosen)) chooseNamespace("");
+    return broker;
   } catch (error) {
-    if (chosenNamespace() && hasStatus(error, 403)) chooseNamespace("");
+    if (chosen && hasCode(error, "no_role")) chooseNamespace("");
     throw error;
   }
 }
