@@ -36,6 +36,7 @@ pub use access::{AccessOptions, AuditLevel};
 pub use console::ConsoleFlags;
 pub use help::command;
 pub use options::Options;
+pub(crate) use options::PEOPLE_ADDR_DEFAULT;
 
 /// Queues with series of their own in `/metrics`: about 1 MB of page.
 const METRICS_QUEUES_DEFAULT: usize = 1_000;
@@ -110,8 +111,8 @@ pub struct Config {
     /// must run when the cluster first starts. Default: this broker runs alone.
     #[arg(long, env = "CMQ_PEERS", value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub peers: Vec<PeerAddress>,
-    /// Run in a cluster whose members you set with PUT /api/v1/members. With an empty data directory, the broker waits until you create a
-    /// cluster on it or add it to one. A broker that ran alone before becomes the first member at once.
+    /// Run in a cluster whose members you set with `cmq members`. With an empty data directory, the broker waits until you add it
+    /// to a cluster. A broker that ran alone before becomes the first member at once.
     #[arg(long, env = "CMQ_JOIN", conflicts_with = "peers")]
     pub join: bool,
     /// Run `force-new-cluster --apply` before the start if the volume has this id. That changes the id, so it happens only once. Append

@@ -1,6 +1,7 @@
 //! Manifests come true: at the start, and whenever the files change.
 
 mod grace;
+mod problems;
 mod report;
 
 use std::collections::HashSet;
@@ -20,6 +21,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use grace::Grace;
+use problems::Problems;
 use report::Report;
 
 /// How long a change that would drop messages or a protection waits, unless a flag says otherwise.
@@ -45,6 +47,7 @@ pub struct Declarer {
     wanted: Wanted,
     grace: Grace,
     report: Report,
+    problems: watch::Sender<Problems>,
     /// Whether all is as the files say. Clients cannot change what is declared, so there is nothing to plan then.
     is_settled: bool,
     /// The actions of the last plan, and how many losses waited. A plan that differs does not wait for `retry`.
@@ -92,6 +95,12 @@ impl Loaded {
     pub async fn start(self, service: &Service, metrics: ManifestMetrics) -> Result<Declarer, ManifestError> {
         let Self { path, texts, manifests, grace } = self;
         let manifests = manifests.with_names_of(service);
+        let (problems, latest) = watch::channel(Problems::default());
+        let reloads = metrics.files.reloads.clone();
+        service.add_problem_source(move |report| {
+            report.watched_files("--manifests", reloads.refusal());
+            latest.borrow().add_to(report);
+        });
         let mut declarer = Declarer {
             path,
             metrics,
@@ -99,6 +108,7 @@ impl Loaded {
             wanted: Wanted::default(),
             grace: Grace::new(grace),
             report: Report::default(),
+            problems,
             is_settled: false,
             outline: Default::default(),
             retry: None,
@@ -193,6 +203,7 @@ impl Declarer {
         self.retry =
             (executed != Executed::Done).then(|| (Instant::now() + pause, (2 * pause).min(RETRY_PAUSE_MAX)));
 
+        self.problems.send_modify(|problems| problems.set_undone(&plan));
         let (pending, held) = (self.report.pending(&plan), self.grace.waiting());
         let closed = || plan.steps().filter(|(step, _)| step.base.action == ApplyAction::Close);
         self.is_settled = pending + held + closed().count() == 0;
@@ -212,6 +223,7 @@ impl Declarer {
         if !self.is_refused {
             self.grace.review(whole.grave_losses(), Instant::now());
         }
+        self.problems.send_modify(|problems| problems.set_losses(&whole, &self.grace));
         if whole.grave_losses().is_empty() {
             return Ok(whole);
         }
@@ -222,7 +234,7 @@ impl Declarer {
         self.is_refused = true;
         self.wanted.keep_only_queues();
         self.grace.reset();
-        self.metrics.files.reloads.refused();
+        self.metrics.files.reloads.refused_because(error);
         for problem in error.to_string().lines() {
             tracing::error!("the changed manifests are wrong, and the queues stay as they are: {problem}");
         }

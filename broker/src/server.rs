@@ -11,6 +11,8 @@ mod failure;
 mod log_fields;
 mod log_filter;
 mod parts;
+mod people;
+mod problems;
 mod signals;
 mod workers;
 
@@ -39,6 +41,7 @@ use ephemeral::Announcement;
 use failure::Failure;
 use log_fields::EscapedFields;
 use parts::{Parts, join};
+use people::People;
 use signals::Signals;
 
 /// How long tasks may take to end after the broker has.
@@ -166,6 +169,7 @@ async fn serve(
     format1::refuse(&config.data_dir)?;
     let connections = descriptors::connections(descriptors)?;
     let ports = Ports::open(&config)?;
+    let problem_source = problems::source(&inputs, &metrics);
     let mut parts = Parts::new(config.clone(), options, connections, metrics);
     let console_url = console::url(&config, &ports);
     let announcement = options.ephemeral.then(|| Announcement::new(&config, options, &ports));
@@ -175,12 +179,16 @@ async fn serve(
     if let Some(listener) = ports.console {
         parts.serve_console(listener, console::key(&config), console.clone());
     }
+    if let Some(people) = inputs.people {
+        parts.serve_people(people, console.clone())?;
+    }
 
     let (node, store, service, recovered) = tokio::select! {
         started = parts.start_node(ports.peer, inputs.peer_tls, &console, &ports.client, &inputs.client_tls) => started?,
         // Nothing was served yet, and the volume is as a crash would leave it. A temporary directory cannot be deleted while it is opened.
         () = signals.heard(), if !options.ephemeral => return Ok(()),
     };
+    service.add_problem_source(problem_source);
     say_what_is_open(&config);
     if !options.ephemeral {
         crate::container::warn_of_mistakes(&config);
@@ -217,6 +225,7 @@ struct Inputs {
     access: Access,
     access_files: AccessFiles,
     signing_key: Option<SigningKey>,
+    people: Option<People>,
     quotas: Option<QuotaFile>,
     client_tls: Option<Tls>,
     admin_tls: Option<Tls>,
@@ -244,6 +253,7 @@ impl Inputs {
                 (Some(key), Some(certificates)) => Some(SigningKey::read(&KeyFiles { key, certificates })?),
                 _ => None,
             },
+            people: People::read(options)?,
             quotas: config.quotas.as_deref().map(QuotaFile::read).transpose()?,
             client_tls: tls(&config.client_tls, tls::Peers::Anonymous)?,
             admin_tls: tls(&config.admin_tls, tls::Peers::MayShowCertificate)?,

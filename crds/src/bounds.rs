@@ -28,6 +28,12 @@ pub const MAX_CONCURRENCY: Bounds<i32> = Bounds::new(1, 1_000);
 
 /// Entries of a Broker's deny list.
 pub const DENIED_MAX: u32 = 1_024;
+/// Characters of a client id, claim, scope or group in a Broker's `people`.
+pub const PEOPLE_NAME_LENGTH_MAX: u32 = 256;
+/// Characters of its CA bundle, and of its key set.
+pub const PEOPLE_DOCUMENT_LENGTH_MAX: u32 = 65_536;
+/// The URL of an issuer of OpenID Connect.
+pub const ISSUER_PATTERN: &str = r"^https://[^\s/?#@]+(/[^\s?#]*)?$";
 /// Quotas of a Broker.
 pub const QUOTAS_MAX: u32 = 1_024;
 /// Queues that a quota allows.

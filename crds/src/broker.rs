@@ -22,6 +22,7 @@ use storage::Storage;
 
 pub mod backup;
 pub mod network;
+pub mod people;
 pub mod placement;
 pub mod pods;
 pub mod push;

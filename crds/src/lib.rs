@@ -9,6 +9,7 @@ pub mod bounds;
 pub mod broker;
 pub mod console;
 pub mod current;
+pub mod deadline;
 pub mod grant;
 pub mod manifest;
 pub mod queue;

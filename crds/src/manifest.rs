@@ -2,11 +2,13 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
+use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use crate::bounds::{LIST_ITEMS_MAX, MAP_ENTRIES_MAX, OBJECT_NAME_LENGTH_MAX, STRING_LENGTH_MAX};
 use crate::broker::Broker;
+use crate::deadline::{self, Deadline};
 use crate::queue::Queue;
 use crate::subscription::Subscription;
 use crate::topic::Topic;
@@ -65,6 +67,9 @@ fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {
     for version in definition["spec"]["versions"].as_array_mut().into_iter().flatten() {
         let root = &mut version["schema"]["openAPIV3Schema"];
         root["properties"]["status"]["properties"][accepted::FIELD] = accepted_schema();
+        if kind == "Broker" {
+            root["properties"]["status"]["properties"][deadline::FIELD] = deadlines_schema();
+        }
         tidy_root(root);
         describe(root, &kind);
         if kind == "Queue" {
@@ -77,6 +82,18 @@ fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {
 /// The schema of the one status field that all kinds share, and that their Rust types lack.
 fn accepted_schema() -> Value {
     accepted::Accepted::json_schema(&mut SchemaGenerator::default()).into()
+}
+
+/// The schema of the other status field that the Rust type of a Broker lacks.
+fn deadlines_schema() -> Value {
+    let mut generator = SchemaSettings::openapi3().with(|it| it.inline_subschemas = true).into_generator();
+    json!({
+        "description": "When each certificate and key ends. While a person has to act, the condition `CertificatesReady` has the \
+                        reason `DeadlineNear`.",
+        "type": "array",
+        "maxItems": 16,
+        "items": Deadline::json_schema(&mut generator),
+    })
 }
 
 /// Every definition with the name of its file under `crds/manifests`, ready to write.

@@ -91,6 +91,20 @@ def test_an_open_port_is_not_a_ready_application(broker, work, probes):
     assert queue.receive_counts() == [0]
 
 
+def test_a_proxy_without_its_backend_is_not_a_ready_application(broker, work, probes):
+    queue = Queue(broker, receives=1)
+    queue.send("job")
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        worker = work(queue, probes.flag, f"--http=http://127.0.0.1:{listener.getsockname()[1]}/jobs")
+        for status in (502, 503, 504, 502):
+            with listener.accept()[0] as connection:
+                assert connection.recv(1000).startswith(b"OPTIONS * HTTP/1.1\r\n")
+                connection.sendall(b"HTTP/1.1 %d X\r\nconnection: close\r\ncontent-length: 0\r\n\r\n" % status)
+    assert probes.statuses() == (200, 503)
+    assert "Handled 0 messages" in worker.stop()
+    assert queue.receive_counts() == [0]
+
+
 def test_an_idle_worker_notices_that_its_application_has_ended(broker, work, probes):
     with serve(lambda *_: (200, "")) as url:
         work(Queue(broker), probes.flag, f"--http={url}")

@@ -57,6 +57,9 @@ class Console:
         self.field("Find a queue or message").fill(text)
         self.field("Find a queue or message").press("Enter")
 
+    def show_manifest(self):
+        self.region("Settings").get_by_text("Manifest", exact=True).click()
+
     def check_accessibility(self, name):
         """Runs axe-core on a dark phone and a light desktop, and leaves their screenshots."""
         if not self.page.evaluate("'axe' in window"):

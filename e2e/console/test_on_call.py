@@ -47,6 +47,7 @@ def test_what_happened_to_a_message(members, issuer, console):
     expect(console.button("Turn trace off")).to_have_count(0)
     console.check_accessibility("events")
     console.follow("Settings and grants")
+    console.show_manifest()
     console.shows("trace: true")
     console.check_accessibility("manifest")
 

@@ -1,7 +1,8 @@
+import json
 import re
 import subprocess
 
-from harness import PROGRAM, ROOT, resource
+from harness import PROGRAM, ROOT, brokers, dead_letter_policy, resource
 from playwright.sync_api import expect
 from pods import client
 
@@ -35,10 +36,63 @@ def test_create_a_queue_and_copy_its_manifest(start, console, tmp_path):
     console.field("Visibility timeout (s)").fill("45")
     console.confirm("Create")
     console.follow("Settings and grants")
+    console.show_manifest()
     manifest = console.region("Settings").locator("pre").inner_text()
     assert "visibilityTimeoutSeconds: 45" in manifest and "queueName: My_Orders.fifo" in manifest
     (tmp_path / "queue.yaml").write_text(manifest)
     subprocess.run([PROGRAM, "check", tmp_path / "queue.yaml"], check=True)
+
+
+def test_settings_are_in_words(start, console):
+    broker = start()
+    settings = {
+        "visibilityTimeoutSeconds": 150,
+        "retentionSeconds": 14 * 86_400,
+        "maxMessageBytes": 262_144,
+        "retryBackoff": {"minSeconds": 1, "maxSeconds": 3600},
+        "deadLetter": dead_letter_policy("dead", 5),
+    }
+    broker.apply(resource("Queue", "dead"), resource("Queue", "orders", **settings))
+    console.open(broker, "queues/orders?tab=settings")
+    expect(console.region("Settings").locator("dd")).to_contain_text(
+        [
+            "2 minutes 30 seconds",
+            "14 days",
+            "Move to dead after 5 receives",
+            "1 second at first, doubling up to 1 hour",
+            "256 KiB",
+        ]
+    )
+    expect(console.region("Settings").locator("pre")).to_be_hidden()
+    console.region("Settings").scroll_into_view_if_needed()
+    console.check_accessibility("settings")
+
+
+def test_the_list_counts_consumers_without_a_request_for_each_queue(broker, console):
+    for agent in ["packer", "packer", "shipper"]:
+        sqs = client(broker, "sqs", agent, "any")
+        sqs.receive_message(QueueUrl=sqs.get_queue_url(QueueName="orders")["QueueUrl"])
+    requests = []
+    console.page.on("request", lambda request: requests.append(request.url))
+    console.open(broker)
+    expect(console.rows.locator("[data-label=Consumers]")).to_have_text(["2", "0"])
+    assert not [url for url in requests if "/api/v1/queues/" in url]
+    console.open(broker, "queues/orders?tab=consumers")
+    expect(console.region("Consumers").locator("tbody tr")).to_have_count(2)
+
+
+def test_a_queue_that_left_the_manifests_is_marked_as_closed(servers, console, tmp_path):
+    manifests = tmp_path / "queues.yaml"
+    kept, leaving = (json.dumps(resource("Queue", name)) for name in ["emails", "orders"])
+    manifests.write_text(f"{kept}\n---\n{leaving}")
+    [broker] = servers.enter_context(brokers(1, manifests=manifests))
+    broker.send("orders", "left behind")
+    manifests.write_text(kept)
+    console.open(broker)
+    expect(console.rows.filter(has_text="Closed")).to_contain_text(["orders"])
+    expect(console.rows.filter(has_text="emails")).not_to_contain_text("Closed")
+    console.follow("Open the queue")
+    expect(console.page.get_by_role("heading", level=1)).to_have_text(re.compile(r"orders\s*Closed"))
 
 
 def test_a_queue_that_asks_for_encryption_is_told_that_there_is_none(start, console):

@@ -23,6 +23,7 @@ def test_a_copied_manifest_keeps_the_schedules(start, console):
     broker = start()
     broker.apply(resource("Queue", "reports", schedules=SCHEDULES))
     console.open(broker, "queues/reports?tab=settings")
+    console.show_manifest()
     broker.apply_yaml(console.region("Settings").locator("pre").inner_text())
     for declared, found in zip(SCHEDULES, broker.call("GET", "queues/reports/schedules")["schedules"], strict=True):
         assert declared.items() <= found.items()

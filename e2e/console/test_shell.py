@@ -79,6 +79,17 @@ def test_charts_join_history_and_polls(broker, console):
     expect(console.page.get_by_role("img", name=re.compile("Sent: [1-9]"))).to_be_visible()
 
 
+def test_the_last_minute_of_the_history_is_not_the_present_rate(broker, console):
+    history = {name: [600] * 60 for name in ["backlog", "oldestAgeSeconds", "sent", "received"]}
+    history |= {"stepMs": 60_000, "endMs": time.time() * 1000}
+    console.page.route("**/history?queue=orders", lambda route: route.fulfill(json=history))
+    # Every poll seems to be of the same moment, so the page stays as it is after the first.
+    queue = broker.call("GET", "queues/orders")
+    console.page.route("**/api/v1/queues/orders", lambda route: route.fulfill(json=queue))
+    console.open(broker, "queues/orders")
+    expect(console.page.get_by_role("img", name=re.compile(r"Sent: \D now, at most 10\b"))).to_be_visible()
+
+
 def test_a_day_of_charts_has_its_marks_in_place(broker, console):
     now_ms, step_ms = broker.call("GET", "broker")["nowMs"], 600_000
     history = {name: [*range(72), *[0] * 72] for name in ["backlog", "oldestAgeSeconds", "sent", "received"]}
@@ -135,6 +146,7 @@ def test_cluster_loses_a_member_and_then_its_quorum(servers, console):
     console.shows("3 of 3 brokers reachable")
     expect(console.rows.get_by_role("progressbar")).to_have_count(3)
     expect(console.rows.filter(has_text="catalogue")).to_have_count(1)
+    console.shows("The catalogue is the list of queues, topics and members")
     members[1].kill()
     expect(console.rows.filter(has_text=members[1].address("peer"))).to_contain_text("Unreachable")
     members[2].kill()

@@ -19,6 +19,7 @@ def test_a_team_sees_its_own_namespace_on_every_page(start, console, tmp_path):
         ("search?text=work", "Searched 1 message in 1 queue"),
         (f"trace?id={broker.messages('bank-jobs')[0]['id']}", "No events are known"),
         ("topics", "shop-news"),
+        ("topics/shop-news", "Published"),
         ("cluster", "Members"),
         ("access", "es512 are refused"),
     ]:

@@ -166,7 +166,7 @@ pub(crate) const AREAS: &[Area] = &[
     .sharing(),
     area(
         "on-call",
-        "`kubectl cmq` peeks, redrives and opens the console with only the on-call role",
+        "`kubectl cmq` peeks, redrives and opens the console with only the on-call role; people sign in",
         true,
         on_call::run,
     )

@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 
 use cmq_crds::accepted::{self, Accepted};
+use cmq_crds::deadline;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions, PropagationPolicy};
@@ -117,28 +118,37 @@ where
     K: Clone + Debug + DeserializeOwned,
 {
     let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
-    let body = json!({
+    let mut body = json!({
         "apiVersion": K::api_version(&()),
         "kind": K::kind(&()),
         "metadata": { "name": object.name_any(), "uid": object.uid() },
         "status": status,
     });
     let parameters = PatchParams::apply(STATUS_MANAGER).force();
-    let (name, mut with_record) = (object.name_any(), body.clone());
     if let Some(record) = record {
-        with_record["status"][accepted::FIELD] = json!(record);
+        body["status"][accepted::FIELD] = json!(record);
     }
-    let written = match api.patch_status(&name, &parameters, &Patch::Apply(with_record)).await {
-        Err(kube::Error::Api(status)) if status.message.contains(".accepted: field not declared") => {
-            tracing::warn!(kind = %K::kind(&()), "no change waits for consent until the CRD is upgraded");
-            api.patch_status(&name, &parameters, &Patch::Apply(body)).await
+    loop {
+        match api.patch_status(&object.name_any(), &parameters, &Patch::Apply(&body)).await {
+            Ok(_) => return Ok(()),
+            Err(error) if is_absent(&error) => return Ok(()),
+            Err(error) => {
+                let effect = drop_undeclared(&mut body["status"], &error).ok_or(error)?;
+                tracing::warn!(kind = %K::kind(&()), "{effect} until the CRD is upgraded");
+            }
         }
-        written => written,
-    };
-    match written {
-        Err(error) if is_absent(&error) => Ok(()),
-        result => result.map(drop),
     }
+}
+
+/// Takes a field out of a status if an older CRD has refused it for that, and says what is missing without it.
+fn drop_undeclared(status: &mut Value, error: &kube::Error) -> Option<&'static str> {
+    let (kube::Error::Api(refusal), Value::Object(fields)) = (error, status) else { return None };
+    let optional =
+        [(accepted::FIELD, "no change waits for consent"), (deadline::FIELD, "no deadline is shown")];
+    optional.into_iter().find_map(|(field, effect)| {
+        let is_named = refusal.message.contains(&format!(".{field}: field not declared"));
+        (is_named && fields.remove(field).is_some()).then_some(effect)
+    })
 }
 
 /// Changes some fields of an object by a merge patch.

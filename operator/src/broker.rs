@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_crds::current::{Broker, Queue};
+use cmq_crds::deadline::{self, Deadline, Subject};
 use futures_util::{StreamExt, future};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
@@ -18,6 +19,7 @@ use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::watcher::Event;
 use kube::{Api, Client, ResourceExt};
+use serde_json::json;
 use tokio::time::timeout;
 
 use crate::apply::ApplyError;
@@ -43,6 +45,7 @@ mod cleanup;
 pub mod cluster;
 mod compat;
 mod console;
+mod deadlines;
 pub(crate) mod former;
 mod keeper;
 mod members;
@@ -308,8 +311,11 @@ fn seen<'a>(broker: &InForce<Broker>, observed: &'a Observed) -> Outcome<'a> {
     let before = broker.status.as_ref().and_then(|status| status.certificates.as_ref());
     let expire = before.and_then(|ends| Some(ends.internal_not_after.as_ref()?.0));
     let client_expires = before.and_then(|ends| Some(ends.client_not_after.as_ref()?.0));
+    let is_of_issuer = |deadline: &&Deadline| deadline.name == Subject::FormerIssuer;
+    let deadlines = broker.deadlines().iter().filter(|deadline| !is_of_issuer(deadline)).cloned().collect();
     Outcome {
-        certificates: certificates::Standing { expire, client_expires, ..certificates::Standing::default() },
+        certificates: certificates::Standing { expire, client_expires, deadlines, ..Default::default() },
+        former_issuer: broker.deadlines().iter().find(is_of_issuer).cloned(),
         pending_consent: Verdict::pending_consent(broker),
         pods: &observed.pods,
         claims: &observed.claims,
@@ -457,7 +463,7 @@ async fn write_status(
     outcome: &Outcome<'_>,
 ) -> kube::Result<()> {
     let status = status::status(broker, outcome, context.clock.now());
-    apply_status(broker, context, status).await
+    apply_status(broker, context, status, &outcome.deadlines()).await
 }
 
 async fn forbidden(
@@ -477,19 +483,24 @@ async fn forbidden(
     let generation = broker.metadata.generation.unwrap_or(0);
     status.conditions = merge(&status.conditions, &found, generation, context.clock.now());
     status.observed_generation = Some(generation);
-    apply_status(broker, context, status).await
+    apply_status(broker, context, status, broker.deadlines()).await
 }
 
 async fn apply_status(
     broker: &InForce<Broker>,
     context: &Context,
     status: cmq_crds::broker::status::BrokerStatus,
+    deadlines: &[Deadline],
 ) -> kube::Result<()> {
-    if broker.status.as_ref() == Some(&status) && broker.is_recorded() {
+    if broker.status.as_ref() == Some(&status) && broker.deadlines() == deadlines && broker.is_recorded() {
         return Ok(());
     }
     let before = broker.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     context.events.troubles(broker, before, &status.conditions).await;
+    let mut status = json!(status);
+    if !deadlines.is_empty() {
+        status[deadline::FIELD] = json!(deadlines);
+    }
     apply::write_status(&context.client, broker, &status).await
 }
 

@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use cmq_crds::accepted::{self, Accepted};
 use cmq_crds::annotation::{ADOPT, ALLOW_REMOVAL};
+use cmq_crds::deadline::{self, Deadline};
 use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -35,7 +36,8 @@ const ALWAYS_FOLLOWED: [&str; 9] = [
     "selfService",
 ];
 /// Blocks that say who gets in. They follow the new spec too, unless it lacks them altogether, which is probably a part of the slip.
-const FOLLOWED_IF_WRITTEN: [&str; 5] = ["access", "tls", "allowedNamespaces", "networkPolicy", "push"];
+const FOLLOWED_IF_WRITTEN: [&str; 6] =
+    ["access", "people", "tls", "allowedNamespaces", "networkPolicy", "push"];
 /// Fields of a Queue for which a lower value needs consent too.
 const TIMES: [&str; 2] = ["retentionSeconds", "rewindSeconds"];
 /// Blocks of a Queue's spec whose types drop a written default, such as `push.paused: false`. The guards tell that from an omission.
@@ -56,6 +58,8 @@ pub(crate) struct Review {
     written: Vec<(&'static str, Value)>,
     /// The hash of the spec in force. The rollback of a CRD prunes fields without a new generation.
     spec_hash: u64,
+    /// The stored `status.deadlines`. As for `status.accepted`, the type of a Broker has no place for it.
+    deadlines: Vec<Deadline>,
 }
 
 impl Review {
@@ -120,6 +124,7 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
         consents,
         written: written.collect(),
         spec_hash,
+        deadlines: Vec::deserialize(&object["status"][deadline::FIELD]).unwrap_or_default(),
     }
 }
 

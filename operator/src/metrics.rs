@@ -17,8 +17,10 @@ use tokio::time::Instant;
 use crate::broker_state::backup_trouble;
 use crate::compat::HasReleased;
 use crate::reason::AnyReason;
+use deadlines::Deadlines;
 use trouble::Troubles;
 
+mod deadlines;
 mod trouble;
 
 /// Begins every name.
@@ -46,6 +48,7 @@ pub struct Metrics {
     /// The labels that these four may have.
     brokers: Mutex<BTreeSet<[String; 2]>>,
     troubles: Troubles,
+    deadlines: Deadlines,
 }
 
 impl Metrics {
@@ -141,6 +144,7 @@ impl Metrics {
             ),
             brokers: Mutex::default(),
             troubles: Troubles::new(&registry),
+            deadlines: Deadlines::new(&registry),
             registry,
         }
     }
@@ -173,6 +177,10 @@ impl Metrics {
 
     pub(crate) fn troubles(&self) -> &Troubles {
         &self.troubles
+    }
+
+    pub(crate) fn deadlines(&self) -> &Deadlines {
+        &self.deadlines
     }
 
     /// These are all Brokers. No scrape misses one that stays, which would begin the wait of its alerts anew.

@@ -18,7 +18,11 @@ pub const PEER_PORT_NAME: &str = "peer";
 pub const ADMIN_PORT: i32 = 9326;
 /// Name of [`ADMIN_PORT`].
 pub const ADMIN_PORT_NAME: &str = "admin";
-/// Every port of a pod, by name and number.
+/// Port on which people sign in, with `spec.people`.
+pub(crate) const PEOPLE_PORT: i32 = 9328;
+/// Name of [`PEOPLE_PORT`].
+pub(crate) const PEOPLE_PORT_NAME: &str = "people";
+/// The ports that every pod has, by name and number.
 pub const PORTS: [(&str, i32); 3] =
     [(CLIENT_PORT_NAME, CLIENT_PORT), (PEER_PORT_NAME, PEER_PORT), (ADMIN_PORT_NAME, ADMIN_PORT)];
 
@@ -40,6 +44,11 @@ pub fn child(broker: &str) -> String {
 /// The headless Service, which gives each pod a DNS name.
 pub fn pods_service(broker: &str) -> String {
     format!("{broker}-{SUFFIX}-pods")
+}
+
+/// The Service of the console, with `spec.people`.
+pub(crate) fn console_service(broker: &str) -> String {
+    format!("{broker}-{SUFFIX}-console")
 }
 
 /// The Secret of the authority; only the operator reads it.
@@ -67,7 +76,7 @@ pub fn backup_tls_secret(broker: &str) -> String {
     format!("{broker}-{SUFFIX}-backup-tls")
 }
 
-/// The Secret with the token issuer, the signing key, the deny list and the quotas.
+/// The Secret with the token issuer, the signing key, the deny list, the quotas and the roles of people.
 pub fn access_secret(broker: &str) -> String {
     format!("{broker}-{SUFFIX}-access")
 }

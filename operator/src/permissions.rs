@@ -50,7 +50,8 @@ pub const PERMISSIONS: &[Permission] = &[
     watched("apps", "controllerrevisions", &["get"]),
     watched("batch", "cronjobs", WATCHED_CHILD),
     watched("batch", "jobs", &["list", "watch"]),
-    watched("", "services", LASTING_CHILD),
+    // The Service of the console goes with `spec.people`.
+    watched("", "services", WATCHED_CHILD),
     // The guard against a rollback changes the owner reference, which needs `delete` too.
     watched("", "configmaps", WATCHED_CHILD),
     watched("", "serviceaccounts", LASTING_CHILD),

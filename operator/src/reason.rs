@@ -162,8 +162,8 @@ reasons! {
         => "Correct the Secret. The message says what is wrong.",
     CallsNotChecked: "spec.access is set, but pods that started earlier still accept unsigned calls."
         => "This ends when the operator has updated all pods. If it lasts, the Broker's other conditions say why.",
-    PolicyNotEnforced: "The pods do not enforce the spec's serviceAccounts, deny, quotas, naming, audit or push.paused. They run without these settings, or the operator stops them if anybody could call them."
-        => "The message says why. These fields need a broker of version 0.2.0 or later, and naming and push.paused one of 0.3.0: change or remove spec.image.",
+    PolicyNotEnforced: "The pods do not enforce the spec's serviceAccounts, deny, quotas, naming, audit, people or push.paused. They run without these settings, or the operator stops them if anybody could call them."
+        => "The message says why. These fields need a broker of version 0.2.0 or later, naming and push.paused one of 0.3.0, and people one of 0.5.0: change or remove spec.image.",
     IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens, or brokers cannot use one. Pods keep the keys that they have. A pod without any key does not start."
         => "If the message names a key, replace that key of the API server. Otherwise bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
@@ -328,6 +328,8 @@ reasons! {
         => "Restore the Secret, or rotate with overlap: set the annotation cmq.dev/rotate-certificates to a new value. See docs/security.md#a-lost-ca.",
     AuthorityReplaced: "A new CA replaces a lost one. ca.crt has both, and pods still present certificates from the lost one."
         => "Let all clients load ca.crt again. Then set the annotation cmq.dev/rotate-certificates to a new value.",
+    DeadlineNear: "A certificate was not renewed in time, or clients must load a new CA. status.deadlines has the dates."
+        => "Act before the date in the message: see docs/runbooks.md#cmqdeadlinenear.",
 }
 
 impl PartialEq<Reason> for AnyReason {

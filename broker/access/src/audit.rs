@@ -12,11 +12,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use cmq_admin::access::Grant;
+use cmq_admin::people::Role;
 use cmq_service::trail::Trail;
 use prometheus::IntCounter;
 use serde::Serialize;
 
-use buffer::Buffer;
+use buffer::{Buffer, Details};
 
 pub use writer::AuditWriter;
 
@@ -45,7 +46,7 @@ pub struct Event {
     pub api: &'static str,
     /// The action, by its name in the protocol.
     pub action: &'static str,
-    /// The caller's ServiceAccount, or its role in the admin API.
+    /// The caller's ServiceAccount, `person:NAME`, or its credential in the admin API.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
     /// The access key, if the signature was right. An unknown id may be a misplaced secret.
@@ -98,7 +99,8 @@ impl Audit {
 
     /// Begins the record of a call. A success is logged from `level` on, and a failure always.
     pub fn begin(&self, level: Level, request_id: Option<String>, event: Event) -> Record {
-        Record { audit: self.clone(), level, request_id, event, has_failed: false }
+        let details = Details { request_id, role: None };
+        Record { audit: self.clone(), level, details, event, has_failed: false }
     }
 }
 
@@ -107,7 +109,7 @@ impl Audit {
 pub struct Record {
     audit: Audit,
     level: Level,
-    request_id: Option<String>,
+    details: Details,
     event: Event,
     has_failed: bool,
 }
@@ -116,6 +118,11 @@ impl Record {
     /// The event, for what becomes known during the call.
     pub fn event(&mut self) -> &mut Event {
         &mut self.event
+    }
+
+    /// Sets the role with which a person makes the call.
+    pub fn set_role(&mut self, role: Role) {
+        self.details.role = Some(role);
     }
 
     /// Sets the result: the error code, or None for a success.
@@ -137,14 +144,14 @@ impl Record {
 
 impl Drop for Record {
     fn drop(&mut self) {
-        let (mut event, request_id) = (std::mem::take(&mut self.event), self.request_id.take());
+        let (mut event, details) = (std::mem::take(&mut self.event), std::mem::take(&mut self.details));
         if event.result.is_empty() {
             event.result = "Interrupted".into();
         }
         if self.has_failed && self.audit.is_on() {
-            self.audit.buffer.add_failure(event, request_id);
+            self.audit.buffer.add_failure(event, details);
         } else if self.level <= self.audit.level {
-            self.audit.buffer.add(event, request_id, self.level);
+            self.audit.buffer.add(event, details, self.level);
         }
     }
 }

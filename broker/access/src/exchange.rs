@@ -2,7 +2,6 @@
 
 #[cfg(feature = "fuzzing")]
 pub(crate) mod fuzzing;
-mod public_key;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -18,7 +17,7 @@ use parking_lot::RwLock;
 use subtle::ConstantTimeEq;
 
 use crate::Key;
-use public_key::PublicKey;
+use crate::jwt::PublicKey;
 use session::{Session, SessionSigner};
 
 pub use session::{TEMPORARY_KEY_PREFIX, TemporaryKey};

@@ -4,12 +4,13 @@ use std::path::Path;
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 
-use super::{KEYS_MAX, exchange, file};
+use super::{KEYS_MAX, exchange, file, people};
 
 pub const TARGETS: &[Target] = &[
     Target { name: "access_keys", run: access_keys, seeds: || texts_as_seeds(&FILES) },
     exchange::fuzzing::TOKEN,
     exchange::fuzzing::SESSION,
+    people::fuzzing::ID_TOKEN,
 ];
 
 const FILES: [&str; 3] = [

@@ -1,4 +1,5 @@
-//! Authenticates callers. It owns the access keys, the [`exchange`] of tokens for temporary keys, the replay guard and the [`audit`] log.
+//! Authenticates callers. It owns the access keys, the [`exchange`] of tokens for temporary keys, the sign-in of [`people`], the replay
+//! guard and the [`audit`] log.
 //!
 //! It never parses a request or checks a grant: the protocols and the service do that. Start at [`Access`].
 
@@ -10,8 +11,10 @@ mod file;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
+mod jwt;
 mod keys;
 mod known_forms;
+pub mod people;
 mod reload;
 mod replay;
 pub mod settings;

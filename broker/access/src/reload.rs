@@ -44,7 +44,7 @@ pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, s
                 tracing::info!(file = %path.display(), keys = count, "access keys taken");
             }
             Some(Err(error)) => {
-                metrics.file.reloads.refused();
+                metrics.file.reloads.refused_because(&error);
                 tracing::error!(%error, "the changed access keys are wrong, and the old ones stay valid");
             }
         }

@@ -1,4 +1,4 @@
-//! The directory of `--identity` and the file of `--deny`: read at the start, and followed from then on.
+//! The directory of `--identity` and the files of `--deny` and `--people`: read at the start, and followed from then on.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 use crate::exchange::Exchange;
+use crate::people;
 
 const FILE_BYTES_MAX: u64 = 4 << 20;
 const SUBJECTS_FORM: &str = "a list such as [shop/web, old-team/*], or [] for nobody";
@@ -90,6 +91,18 @@ pub fn read_deny_list(path: &Path) -> Result<(Vec<Subject>, Source<Vec<Subject>>
     Source::open(vec![path.to_owned()], |files| files[0].yaml(SUBJECTS_FORM), Vec::len)
 }
 
+/// Reads the file of `--people`.
+///
+/// # Errors
+/// The file is missing, empty or malformed.
+pub fn read_people(path: &Path) -> Result<(people::Settings, Source<people::Settings>), SettingsError> {
+    let parse = |files: &[Content]| {
+        people::Settings::new(files[0].yaml("{issuer, clientId, roles: [{group, role, namespace}]}")?)
+            .map_err(|problem| SettingsError::new(&files[0].path, problem))
+    };
+    Source::open(vec![path.to_owned()], parse, |settings| settings.people().roles.len())
+}
+
 impl<T> Source<T> {
     fn open(
         paths: Vec<PathBuf>,
@@ -124,7 +137,7 @@ impl<T> Source<T> {
                     tracing::info!(file = %self.paths[0].display(), items, "access settings reloaded");
                 }
                 Some(Err(error)) => {
-                    metrics.reloads.refused();
+                    metrics.reloads.refused_because(&error);
                     tracing::error!(%error, "the changed access settings are invalid, and the old ones stay in force");
                 }
             }

@@ -26,7 +26,7 @@ impl CreatedBy {
     }
 }
 
-/// A queue or topic, and who created it.
+/// A queue or topic, who created it, and whether it is closed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "{T}WithCreator")]
@@ -38,12 +38,21 @@ pub struct WithCreator<T> {
     /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created_by: Option<CreatedBy>,
+    /// Whether it refuses new messages, and will be deleted once it is empty. Left out if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed: bool,
 }
 
 impl<T> WithCreator<T> {
     /// `base` with its creator.
     pub fn new(base: T, created_by: Option<CreatedBy>) -> Self {
-        Self { base, created_by }
+        Self { base, created_by, closed: false }
+    }
+
+    /// Sets whether it is closed.
+    #[must_use]
+    pub fn with_closed(self, closed: bool) -> Self {
+        Self { closed, ..self }
     }
 }
 

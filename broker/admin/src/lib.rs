@@ -19,6 +19,7 @@ mod members;
 mod messages;
 pub mod names;
 mod operations;
+pub mod people;
 pub mod problems;
 mod queues;
 pub mod quotas;

@@ -1,5 +1,6 @@
 //! `GET /api/v1/problems`: what needs attention. `cmq status`, the console and the alerts all show this list.
 
+mod certificates;
 mod cluster;
 
 use std::fmt::{self, Display};
@@ -7,6 +8,7 @@ use std::fmt::{self, Display};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use certificates::{CertificateLife, CertificateName};
 pub use cluster::{of_cluster, staleness};
 
 /// What needs attention, the most urgent first.
@@ -14,14 +16,17 @@ pub use cluster::{of_cluster, staleness};
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ProblemList {
-    /// Sorted by kind, and notes come last. Each kind that occurs has at least one entry.
+    /// Sorted by severity, and then by kind. Each kind that occurs has at least one entry.
     pub problems: Vec<ListedProblem>,
     /// The kinds that have more problems than are listed.
     pub omitted: Vec<OmittedProblems>,
-    /// Whether this broker has no current state. Only problems of the cluster are listed then.
+    /// Whether this broker has no current state. Only problems of the brokers themselves are listed then.
     pub stale: bool,
     /// Ready messages that wait behind another of their FIFO group. With thousands of groups, it is a lower bound.
     pub blocked_messages: u64,
+    /// The certificates that this broker uses.
+    #[serde(default)]
+    pub certificates: Vec<CertificateLife>,
 }
 
 impl ProblemList {
@@ -29,7 +34,7 @@ impl ProblemList {
     pub fn new(problems: &[&ListedProblem], limit: usize) -> Self {
         let mut list = Self::default();
         let mut problems = problems.to_vec();
-        problems.sort_by_key(|problem| (problem.severity == Severity::Note, problem.kind));
+        problems.sort_by_key(|problem| (problem.severity.rank(), problem.kind));
         for same in problems.chunk_by(|a, b| a.kind == b.kind) {
             list.problems.extend(same.iter().take(limit).copied().cloned());
             if same.len() > limit {
@@ -163,7 +168,17 @@ pub enum Severity {
     Other,
 }
 
-/// Kinds of problems, in the order of a list, where notes come last.
+impl Severity {
+    fn rank(self) -> u8 {
+        match self {
+            Self::Error => 0,
+            Self::Warning | Self::Other => 1,
+            Self::Note => 2,
+        }
+    }
+}
+
+/// Kinds of problems. Those of one severity are listed in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -217,6 +232,24 @@ pub enum ProblemKind {
     VolumeThrottled = 23,
     /// A queue has outlived the object that declared it.
     Retained = 24,
+    /// A queue or topic that is being deleted refuses new messages, or such a subscription misses them.
+    Closed = 25,
+    /// A change of the manifests will drop messages or a protection when its grace period ends.
+    LossPending = 26,
+    /// A limit refuses calls, or has made the responding broker refuse one within the last five minutes.
+    LimitReached = 27,
+    /// The responding broker has refused a change of files that it watches. Its next start may fail.
+    FilesRefused = 28,
+    /// A certificate of the responding broker has expired, or is not valid yet.
+    CertificateInvalid = 29,
+    /// A certificate of the responding broker is in the last sixth of its life, and expires within 30 days.
+    CertificateExpiring = 30,
+    /// An object cannot be made what its manifest says.
+    NotAsDeclared = 31,
+    /// The responding broker cannot fetch the keys with which it verifies the sign-in of people.
+    IssuerUnreachable = 32,
+    /// A lowered `maxInFlight` holds back the ready messages of a queue.
+    InFlightLimit = 33,
     /// A kind that a newer broker knows.
     #[serde(other)]
     Other = 22,
@@ -247,17 +280,41 @@ impl ProblemKind {
             | Self::StuckGroups
             | Self::SubscriptionFailing
             | Self::Parked
-            | Self::DeadLetters => Severity::Error,
+            | Self::DeadLetters
+            | Self::Closed
+            | Self::LossPending
+            | Self::LimitReached
+            | Self::FilesRefused
+            | Self::CertificateInvalid => Severity::Error,
             Self::PushesPaused
             | Self::ScheduleFailing
             | Self::ScheduleMissed
             | Self::OldBacklog
             | Self::LateConsumers
             | Self::VolumeThrottled
+            | Self::CertificateExpiring
+            | Self::NotAsDeclared
+            | Self::IssuerUnreachable
             | Self::Other => Severity::Warning,
-            Self::Paused | Self::FilterMatchesNothing | Self::DeletedWithMessages | Self::Retained => {
-                Severity::Note
-            }
+            Self::Paused
+            | Self::FilterMatchesNothing
+            | Self::DeletedWithMessages
+            | Self::Retained
+            | Self::InFlightLimit => Severity::Note,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_of_a_late_kind_comes_before_warnings() {
+        let problem = |kind| ListedProblem::new(kind, Subject::default(), String::new(), "");
+        let problems = [ProblemKind::Paused, ProblemKind::OldBacklog, ProblemKind::Closed].map(problem);
+        let list = ProblemList::new(&Vec::from_iter(&problems), 1);
+        let kinds = Vec::from_iter(list.problems.iter().map(|problem| problem.kind));
+        assert_eq!(kinds, [ProblemKind::Closed, ProblemKind::OldBacklog, ProblemKind::Paused]);
     }
 }

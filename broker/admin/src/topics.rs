@@ -5,6 +5,7 @@ mod declare;
 mod delivery;
 mod settings;
 mod status;
+mod traffic;
 
 pub use declarations::{Declarations, Outcomes, SubscriptionDeclaration, TopicDeclaration, Withdrawal};
 pub use declare::{
@@ -19,3 +20,4 @@ pub use settings::{
     BackoffFunction, FilterType, Format, HttpTarget, MessageFilter, Retry, RetryPhases, Secret, Target,
 };
 pub use status::{Failure, FailureCause, SubscriptionPage, SubscriptionRow, TopicPage, TopicRow};
+pub use traffic::TopicTraffic;

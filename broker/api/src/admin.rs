@@ -1,4 +1,4 @@
-//! The admin port (probes, metrics, the admin API below `/api/v1/`), and the console's listener.
+//! The admin port (probes, metrics, the admin API below `/api/v1/`), and the listeners of the console and of people.
 //!
 //! Start at `routes`, the table of all calls. `port` takes a request through `guard` to the handler of its route, and `openapi`
 //! describes the same table.
@@ -27,6 +27,7 @@ mod members;
 mod messages;
 mod openapi;
 mod operations;
+mod person;
 mod port;
 mod problems;
 mod query;
@@ -36,6 +37,7 @@ mod readiness;
 mod route;
 mod routes;
 mod schedules;
+mod shares;
 mod team;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
@@ -53,11 +55,13 @@ mod upgrade;
 
 use std::sync::Arc;
 
+use cmq_access::people::SignIn;
 use cmq_metrics::Metrics;
 use cmq_net::http::limits::{Limits, READS_ADMIN_ANSWER_WITHIN};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
+use guard::Guard;
 use port::Port;
 
 pub use assets::Assets;
@@ -108,8 +112,25 @@ pub async fn serve_console(
     ready: watch::Receiver<Readiness>,
     stop: watch::Receiver<bool>,
 ) {
+    let guard = Guard::new(None, Some(key), console.options().is_read_only);
+    serve_pages(listener, Port::console(guard, console, ready), metrics, stop).await;
+}
+
+/// As [`serve_console`], for people with an ID token. It takes no other credential, so that its address can be public.
+pub async fn serve_people(
+    listener: TcpListener,
+    sign_in: SignIn,
+    metrics: &Metrics,
+    console: Arc<Console>,
+    ready: watch::Receiver<Readiness>,
+    stop: watch::Receiver<bool>,
+) {
+    let guard = Guard::of_people(sign_in, console.options().is_read_only);
+    serve_pages(listener, Port::console(guard, console, ready), metrics, stop).await;
+}
+
+async fn serve_pages(listener: TcpListener, port: Port, metrics: &Metrics, stop: watch::Receiver<bool>) {
     let limits = Limits { connections: CONNECTIONS_MAX / 2, ..limits() };
-    let port = Port::console(key, console, ready);
     cmq_net::http::serve(listener, port, limits, metrics.admin_port.clone(), None, stop).await;
 }
 

@@ -1,7 +1,10 @@
 //! What the metrics of all layers share.
 
+use std::fmt::Display;
+
 use prometheus::core::Collector;
 use prometheus::{Gauge, IntCounter, IntGauge, Registry};
+use tokio::sync::watch;
 
 use crate::wall_clock;
 
@@ -27,12 +30,13 @@ pub struct Reloads {
     /// 1 while the latest change is not taken, otherwise 0.
     pub is_refused: IntGauge,
     last_success: Gauge,
+    reason: watch::Sender<String>,
 }
 
 impl Reloads {
     /// Groups metrics that the caller has registered under its own names.
     pub fn new(errors: IntCounter, is_refused: IntGauge, last_success: Gauge) -> Self {
-        Self { errors, is_refused, last_success }
+        Self { errors, is_refused, last_success, reason: watch::Sender::default() }
     }
 
     /// The files were loaded.
@@ -41,9 +45,20 @@ impl Reloads {
         self.last_success.set(wall_clock::now().as_secs_f64());
     }
 
-    /// The files changed and were not taken.
+    /// As [`Self::refused_because`], for a reason that only the log has.
     pub fn refused(&self) {
+        self.refused_because("see the log");
+    }
+
+    /// The files changed and were not taken. Administrators see `reason` in the list of problems, so it must quote no secret.
+    pub fn refused_because(&self, reason: impl Display) {
+        self.reason.send_replace(reason.to_string());
         self.is_refused.set(1);
         self.errors.inc();
+    }
+
+    /// Why the latest change is not taken. None: it is.
+    pub fn refusal(&self) -> Option<String> {
+        (self.is_refused.get() == 1).then(|| self.reason.borrow().clone())
     }
 }

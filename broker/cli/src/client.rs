@@ -2,21 +2,23 @@
 
 use std::fmt::{self, Display};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
 use cmq_admin::created::CreatedBy;
+use cmq_admin::people::{NAMESPACE_HEADER, Person, Role};
 use cmq_admin::{BrokerStatus, Cluster, DeclaredBy, ErrorAnswer, ErrorDetail};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Uri};
 use hyper::body::Incoming;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::kubernetes::{Namespace, Owner};
 use crate::quorum;
 use crate::retry::{self, Failure, Retry};
+use crate::sign_in::SignIn;
 use crate::transport::{Tls, Transport, read_to_end};
 
 /// Codes with which a broker says that it did nothing, and that the call may be repeated.
@@ -30,6 +32,8 @@ pub(crate) struct Endpoint {
     pub(crate) url: Uri,
     /// The console key, or the latest token.
     pub(crate) key: Option<watch::Receiver<String>>,
+    /// A person's token, in place of the key.
+    pub(crate) sign_in: Option<SignIn>,
     pub(crate) tls: Tls,
     /// What errors call it.
     pub(crate) name: String,
@@ -85,6 +89,25 @@ impl Client {
 
     pub(crate) async fn broker(&self) -> Result<BrokerStatus> {
         self.get(&Path::new(["broker"])).await
+    }
+
+    /// Fails if a person lacks the role for a later step of `action`, so that a command does not stop halfway.
+    pub(crate) async fn require_role(&self, needed: Role, action: &str) -> Result<()> {
+        #[derive(Deserialize)]
+        struct Caller {
+            person: Option<Person>,
+        }
+        if self.endpoint.sign_in.is_some()
+            && let Caller { person: Some(person) } = self.get(&Path::new(["broker"])).await?
+            && person.role < needed
+        {
+            bail!(
+                "{action} needs the role {needed}, and {} has {} here; nothing was changed",
+                person.name,
+                person.role
+            );
+        }
+        Ok(())
     }
 
     pub(crate) async fn cluster(&self) -> Result<Cluster> {
@@ -162,15 +185,43 @@ impl Client {
         result
     }
 
+    /// One call. If a person's token has expired, the broker has done nothing, and the call is made again with a new one.
     async fn attempt(&self, method: &Method, path: &Path, body: Bytes) -> Result<Incoming> {
+        let Some(sign_in) = &self.endpoint.sign_in else {
+            let key = self.endpoint.key.as_ref().map(|key| key.borrow().clone());
+            return self.exchange(method, path, body, key.as_deref()).await;
+        };
+        let token = sign_in.token().await;
+        let result = self.exchange(method, path, body.clone(), Some(&token)).await;
+        let refusal = result.as_ref().err().and_then(|error| error.downcast_ref::<ApiError>());
+        let Some(ApiError(refusal)) = refusal.filter(|refusal| refusal.is_expiry()) else { return result };
+        if let Err(cause) = sign_in.renew(&token).await {
+            // As a refusal, the error is not retried.
+            let message = format!("the token has expired, and {cause:#}");
+            return Err(ApiError(ErrorDetail { message, ..refusal.clone() }).into());
+        }
+        self.exchange(method, path, body, Some(&sign_in.token().await)).await
+    }
+
+    async fn exchange(
+        &self,
+        method: &Method,
+        path: &Path,
+        body: Bytes,
+        bearer: Option<&str>,
+    ) -> Result<Incoming> {
         let Endpoint { name, remedy, .. } = &self.endpoint;
-        let response = self.transport.send(self.request(method, path, body)?).await;
+        let response = self.transport.send(self.request(method, path, body, bearer)?).await;
         let response = response.map_err(|cause| anyhow!("no response from {name}: {cause}\n{remedy}"))?;
         let status = response.status();
         if status.is_success() {
             return Ok(response.into_body());
         }
-        let ErrorAnswer { error } = self.decode(response.into_body()).await.context(status)?;
+        let ErrorAnswer { mut error } = self.decode(response.into_body()).await.context(status)?;
+        // A proxy in front of the broker may quote the request.
+        if let Some(token) = bearer.filter(|_| self.endpoint.sign_in.is_some()) {
+            error.message = error.message.replace(token, "(the token)");
+        }
         Err(match error.code.as_str() {
             "key_missing" | "key_wrong" | "key_unavailable" | "token_refused" | "certificate_not_allowed" => {
                 ApiError(ErrorDetail {
@@ -179,6 +230,13 @@ impl Client {
                     ..error
                 })
                 .into()
+            }
+            "token_missing" => {
+                let message = format!(
+                    "{}\nPass --token-command, with a command that prints your ID token.",
+                    error.message
+                );
+                ApiError(ErrorDetail { message, ..error }).into()
             }
             "unknown_call" | "method_not_allowed" => UnknownCall.into(),
             _ => match error.message.strip_prefix("unknown parameter ") {
@@ -194,14 +252,24 @@ impl Client {
         quorum::problem(&self.decode(response).await.ok()?)
     }
 
-    fn request(&self, method: &Method, path: &Path, body: Bytes) -> Result<Request<Bytes>> {
+    fn request(
+        &self,
+        method: &Method,
+        path: &Path,
+        body: Bytes,
+        bearer: Option<&str>,
+    ) -> Result<Request<Bytes>> {
         let mut request = Request::builder()
             .method(method)
             .uri(self.url(&path.0))
             .header("x-requested-by", "cmq")
             .header(CONTENT_TYPE, "application/json");
-        if let Some(key) = &self.endpoint.key {
-            request = request.header(AUTHORIZATION, format!("Bearer {}", *key.borrow()));
+        if let Some(bearer) = bearer {
+            request = request.header(AUTHORIZATION, format!("Bearer {bearer}"));
+        }
+        if let Some(namespace) = self.endpoint.sign_in.as_ref().and_then(|sign_in| sign_in.namespace.as_ref())
+        {
+            request = request.header(NAMESPACE_HEADER, namespace);
         }
         request.body(body).context("the console key or an argument cannot be sent over HTTP")
     }
@@ -268,6 +336,10 @@ impl ApiError {
     /// The broker's code, if `error` is a refusal.
     pub(crate) fn code_of(error: &anyhow::Error) -> Option<&str> {
         error.downcast_ref::<Self>().map(|refusal| refusal.0.code.as_str())
+    }
+
+    fn is_expiry(&self) -> bool {
+        self.0.code == "token_refused" && self.0.message.contains("expired")
     }
 }
 

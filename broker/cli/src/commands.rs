@@ -13,6 +13,7 @@ mod history;
 mod import;
 mod load;
 mod manage;
+mod members;
 mod move_messages;
 mod peek;
 mod queues;
@@ -44,7 +45,7 @@ use crate::terminal::{self, Terminal};
 pub(crate) enum Command {
     /// Show the health of the cluster and its members, and what needs attention
     Status(status::Status),
-    /// List queues with their backlog, or show the settings of one
+    /// List queues with their backlog, or show the state and settings of one
     Queues(queues::Queues),
     /// List topics with the state of each subscription
     Topics(topics::Topics),
@@ -110,6 +111,8 @@ pub(crate) enum Command {
     Console(console::Console),
     /// Save all queues and messages to a file
     Backup(backup::Backup),
+    /// List the members of a cluster, or add, replace and remove them
+    Members(members::Members),
     /// Manage an upgrade
     #[command(subcommand)]
     Upgrade(upgrade::Upgrade),
@@ -173,6 +176,7 @@ impl Command {
             Self::CanI(command) => command.run(target, terminal).await,
             Self::Console(command) => command.run(target, terminal).await,
             Self::Backup(command) => command.run(target, terminal).await,
+            Self::Members(command) => command.run(target, terminal).await,
             Self::Upgrade(command) => command.run(target, terminal).await,
             Self::Import(command) => command.run(target, terminal).await,
             Self::Move(command) => command.run(target, terminal).await,

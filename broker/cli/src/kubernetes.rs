@@ -38,7 +38,7 @@ const ROLE_REMEDY: &str = "Ask for a RoleBinding to the chart's role cmq-on-call
 #[derive(Args)]
 #[command(next_help_heading = "Kubernetes")]
 pub(crate) struct Options {
-    /// Look for queues and topics in this namespace [default: that of the context]
+    /// Look for queues and topics in this namespace, also with --token-command [default: that of the context]
     #[arg(short, long, global = true, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
     /// Use this Broker, given as NAME or NAMESPACE/NAME [default: the one with the named queue or topic, or the only one]
@@ -60,8 +60,12 @@ pub(crate) struct Options {
 
 impl Options {
     pub(crate) fn is_any_set(&self) -> bool {
-        let Self { namespace, broker, context, kubeconfig, impersonate, connection: _ } = self;
-        kubeconfig.is_some() || [namespace, broker, context, impersonate].into_iter().any(Option::is_some)
+        self.namespace.is_some() || self.is_any_set_beside_namespace()
+    }
+
+    pub(crate) fn is_any_set_beside_namespace(&self) -> bool {
+        let Self { namespace: _, broker, context, kubeconfig, impersonate, connection: _ } = self;
+        kubeconfig.is_some() || [broker, context, impersonate].into_iter().any(Option::is_some)
     }
 
     /// Each option with its value, and the Broker that they led to.
@@ -113,6 +117,7 @@ pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) 
     Ok(Endpoint {
         url: format!("http://{address}").parse()?,
         key: Some(key),
+        sign_in: None,
         tls: Tls::System,
         name: format!("Broker {broker}"),
         remedy,

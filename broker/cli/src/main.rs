@@ -16,6 +16,7 @@ mod listing;
 mod quorum;
 mod retry;
 mod selection;
+mod sign_in;
 mod signals;
 mod subscription;
 mod target;

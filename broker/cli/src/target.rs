@@ -9,9 +9,11 @@ use tokio::sync::watch;
 use crate::client::{Client, Endpoint};
 use crate::input;
 use crate::kubernetes::{self, Namespace, Subject};
+use crate::sign_in::SignIn;
 use crate::transport::{Tls, parse_url};
 
 const LOCAL_URL: &str = "http://127.0.0.1:9326";
+const TOKEN_COMMAND: &str = "CMQ_TOKEN_COMMAND";
 const PLUGIN_NAME: &str = "kubectl-cmq";
 
 #[derive(Args)]
@@ -24,6 +26,9 @@ pub(crate) struct Target {
     /// Read the console key from this file, if the broker asks for one
     #[arg(long, global = true, env = "CMQ_CONSOLE_KEY", hide_env_values = true, value_name = "FILE")]
     key_file: Option<PathBuf>,
+    /// Sign in with the ID token or ExecCredential that this shell command prints; --url is then the address of the sign-in
+    #[arg(long, global = true, env = TOKEN_COMMAND, hide_env_values = true, value_name = "CMD")]
+    token_command: Option<String>,
     /// Connect with TLS, using ca.crt, tls.crt and tls.key from this directory
     #[arg(long, global = true, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     tls: Option<PathBuf>,
@@ -34,18 +39,34 @@ pub(crate) struct Target {
 impl Target {
     /// `CMQ_URL` does not count here: a forgotten variable must not redirect `kubectl cmq purge`.
     pub(crate) fn is_kubernetes(&self) -> bool {
-        self.kubernetes.is_any_set() || (is_plugin() && self.url.is_none())
+        let has_options = match self.token_command() {
+            Some(_) => self.kubernetes.is_any_set_beside_namespace(),
+            None => self.kubernetes.is_any_set(),
+        };
+        has_options || (is_plugin() && self.url.is_none())
     }
 
-    /// A command for the user's shell that reaches the same broker. It leaves out the key of a console link.
+    /// Whether calls carry a person's token.
+    pub(crate) fn signs_in(&self) -> bool {
+        self.token_command().is_some() && !self.is_kubernetes()
+    }
+
+    /// An empty one switches the variable off.
+    fn token_command(&self) -> Option<&str> {
+        self.token_command.as_deref().map(input::trim).filter(|command| !command.is_empty())
+    }
+
+    /// A command for the user's shell that reaches the same broker. It leaves out the key of a console link, and the token's command.
     pub(crate) fn command_line(&self, client: &Client, arguments: &[&str]) -> String {
         let broker = client.namespace().map(|namespace| namespace.broker().to_string());
         let link = self.url.clone().or_else(|| input::variable("CMQ_URL").filter(|_| !self.is_kubernetes()));
         let url = link
             .map(|link| link.split_once('#').map_or(link.clone(), |(url, _)| format!("{url}#key=YOUR_KEY")));
+        let is_by_flag = self.signs_in() && self.token_command() != input::variable(TOKEN_COMMAND).as_deref();
         let direct = [
             ("--url", url.as_deref()),
             ("--key-file", self.key_file.as_deref().and_then(Path::to_str)),
+            ("--token-command", is_by_flag.then_some("YOUR_COMMAND")),
             ("--tls", self.tls.as_deref().and_then(Path::to_str)),
         ];
         let flags = direct
@@ -91,28 +112,59 @@ impl Target {
     /// `port` is the local one of a port forward; 0 takes a free one.
     pub(crate) async fn connect_through(&self, port: u16, subject: Subject<'_>) -> Result<Client> {
         if !self.is_kubernetes() {
-            return Client::new(self.direct()?);
+            return Client::new(self.direct().await?);
         }
         ensure!(self.url.is_none(), "--url cannot be combined with the options for Kubernetes");
         Client::new(kubernetes::forward(&self.kubernetes, subject, port).await?)
     }
 
-    fn direct(&self) -> Result<Endpoint> {
-        let link =
-            self.url.clone().or_else(|| std::env::var("CMQ_URL").ok()).unwrap_or_else(|| LOCAL_URL.into());
-        let link = input::trim(&link);
+    /// A client of another broker's admin port, at `HOST:PORT`. It has the same scheme and certificate, and gets no key.
+    pub(crate) fn connect_to_admin_port(&self, address: &str, remedy: &'static str) -> Result<Client> {
+        let is_https = self.link().is_some_and(|link| input::trim(&link).starts_with("https:"));
+        let name = format!("{}://{address}", if is_https { "https" } else { "http" });
+        let (url, tls) = (parse_url(&name)?, self.tls());
+        Client::new(Endpoint { url, key: None, sign_in: None, namespace: None, tls, name, remedy })
+    }
+
+    fn link(&self) -> Option<String> {
+        self.url.clone().or_else(|| std::env::var("CMQ_URL").ok())
+    }
+
+    fn tls(&self) -> Tls {
+        self.tls.clone().map_or(Tls::System, Tls::Mutual)
+    }
+
+    async fn direct(&self) -> Result<Endpoint> {
+        let link = self.link();
+        ensure!(
+            link.is_some() || !self.signs_in(),
+            "--token-command and {TOKEN_COMMAND} need the address of the sign-in, in --url or CMQ_URL"
+        );
+        let link = input::trim(link.as_deref().unwrap_or(LOCAL_URL));
         let (url, key) = match link.split_once("#key=") {
             Some((url, key)) => (url, Some(key.to_owned())),
             None => (link, self.key_file.as_deref().map(read_key).transpose()?),
         };
-        Ok(Endpoint {
+        let mut endpoint = Endpoint {
             url: parse_url(url).context("invalid --url or CMQ_URL")?,
             key: key.map(|key| watch::channel(key).1),
+            sign_in: None,
             namespace: None,
-            tls: self.tls.clone().map_or(Tls::System, Tls::Mutual),
+            tls: self.tls(),
             name: url.to_owned(),
             remedy: "Name a running broker with --url, and its credentials with --key-file or --tls. For Kubernetes, pass -n.",
-        })
+        };
+        if let Some(command) = self.token_command() {
+            ensure!(
+                endpoint.key.is_none(),
+                "a console key cannot be combined with --token-command or {TOKEN_COMMAND}; leave one out"
+            );
+            let namespace = self.kubernetes.namespace.clone();
+            endpoint.sign_in = Some(SignIn::start(command, &endpoint.url, namespace).await?);
+            endpoint.remedy = "With --token-command, --url must be the address of the sign-in (--people-addr), and the token \
+                one of its issuer and client id.";
+        }
+        Ok(endpoint)
     }
 }
 

@@ -63,6 +63,15 @@ impl Terminal {
         write(text.as_bytes())
     }
 
+    /// Whether the results go to a person's screen. Their text may then differ from what scripts parse.
+    pub(crate) fn is_read_by_person(&self) -> bool {
+        self.is_text() && stdout().is_terminal()
+    }
+
+    pub(crate) fn is_text(&self) -> bool {
+        matches!(self.output, Output::Text)
+    }
+
     /// Whether a question reaches a person.
     pub(crate) fn asks(&self) -> bool {
         !self.yes && stdin().is_terminal() && stderr().is_terminal()

@@ -51,8 +51,11 @@ pub struct AccessMetrics {
     pub identity: FileMetrics,
     /// The file of `--deny`.
     pub deny_list: FileMetrics,
+    /// The file of `--people`.
+    pub people: FileMetrics,
     /// Audit lines that were not written.
     pub audit_lines_lost: IntCounter,
+    issuer_up: IntGauge,
     signatures: IntGauge,
     overflows: IntGauge,
 }
@@ -62,7 +65,12 @@ impl AccessMetrics {
         let gauge = |name: &str, help: &str| {
             register(registry, IntGauge::new(format!("{NAMESPACE}_replay_guard_{name}"), help))
         };
+        let help = "0 if the last try to fetch the keys of the issuer of --people has failed; otherwise 1.";
+        let issuer_up = register(registry, IntGauge::new(format!("{NAMESPACE}_people_issuer_up"), help));
+        issuer_up.set(1);
         Self {
+            issuer_up,
+            people: FileMetrics::new(registry, "people", "Entries of `roles` in the file of --people."),
             file: FileMetrics::new(registry, "access_keys", "Access keys that are known."),
             identity: FileMetrics::new(registry, "issuer_keys", "Public keys that verify tokens."),
             deny_list: FileMetrics::new(registry, "deny_list", "Entries of the deny list."),
@@ -79,6 +87,16 @@ impl AccessMetrics {
                 "How often the replay guard ran out of memory for signatures since the start.",
             ),
         }
+    }
+
+    /// Shows whether the issuer of `--people` has responded with its keys.
+    pub fn show_issuer(&self, is_up: bool) {
+        self.issuer_up.set(is_up.into());
+    }
+
+    /// Whether the last try to fetch the keys of the issuer of `--people` has failed.
+    pub fn is_issuer_down(&self) -> bool {
+        self.issuer_up.get() == 0
     }
 
     /// Shows what the replay guard holds.

@@ -1,8 +1,8 @@
-//! The list of problems, the removal counts and the time to expiry. All values are of the cluster, so brokers must not be summed.
+//! The list of problems, the removal counts and the time to expiry. Most values are of the cluster, so brokers must not be summed.
 
 use std::collections::BTreeMap;
 
-use cmq_admin::problems::{ProblemKind, ProblemList, Subject};
+use cmq_admin::problems::{CertificateName, ProblemKind, ProblemList, Subject};
 use cmq_admin::removals::{RemovalCause, RemovalCount};
 use prometheus::proto::{Metric, MetricFamily, MetricType};
 
@@ -12,6 +12,7 @@ use super::families::{counter_of, family, gauge_of};
 #[derive(Clone, Debug, Default)]
 pub struct ProblemFigures {
     problems: Vec<Metric>,
+    certificates: Vec<Metric>,
     removed: Vec<Metric>,
     last_removals: Vec<Metric>,
     queues: Holders,
@@ -51,6 +52,12 @@ impl ProblemFigures {
             ];
             figures.problems.push(gauge_of(&labels, count as f64));
         }
+        for name in CertificateName::ALL {
+            let used = list.certificates.iter().find(|life| life.name == *name);
+            let expiry = used.map_or(0, |life| life.not_after_ms / 1_000);
+            let name = label(serde_json::json!(name));
+            figures.certificates.push(gauge_of(&[("certificate", &name)], expiry as f64));
+        }
         for count in removals {
             let cause = label(serde_json::json!(count.cause));
             figures.removed.push(counter_of(&[("cause", &cause)], count.messages as f64));
@@ -88,9 +95,15 @@ impl ProblemFigures {
             gauges(
                 "cmq_problems",
                 "The problems and notes that `cmq status` lists, by kind and subject. Those of a kind beyond --metrics-queues are \
-                 counted in one series without a subject. Every broker shows those of the whole cluster, except that each tells \
-                 of its own volume whether it is throttled.",
+                 counted in one series without a subject. Every broker shows those of the whole cluster, and those of its own \
+                 volume, files, certificates and refusals.",
                 &self.problems,
+            ),
+            gauges(
+                "cmq_certificate_expiry_timestamp_seconds",
+                "Unix time at which a certificate expires, or 0 if the broker has none. The certificate is client, admin, admin_ca, \
+                 peer, peer_ca or sns_signing.",
+                &self.certificates,
             ),
             counters(
                 "cmq_removed_messages_total",

@@ -5,7 +5,7 @@ use prometheus::proto::{MetricFamily, MetricType};
 use super::families::{counter_of, family, gauge_of};
 
 /// What a quota limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Resource {
     /// Declared queues.
     Queues,

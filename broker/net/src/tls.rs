@@ -10,6 +10,7 @@ mod usable;
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -32,6 +33,7 @@ use usable::Own;
 pub use files::{Error, FILE_BYTES_MAX};
 pub use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
 pub use reload::{watch_files, watch_files as follow};
+pub use usable::validity_ms;
 
 /// What the peers of a port show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,6 +109,16 @@ impl Tls {
         self.state().facts.clone()
     }
 
+    /// The Unix milliseconds in which the certificate and its intermediate certificates are all valid.
+    pub fn validity_ms(&self) -> RangeInclusive<u64> {
+        self.state().own.validity_ms()
+    }
+
+    /// The same for the authority in `ca.crt` that has issued them, or else the one that expires last. None: peers are anonymous.
+    pub fn authority_validity_ms(&self) -> Option<RangeInclusive<u64>> {
+        self.state().own.authority_validity_ms.clone()
+    }
+
     /// Ends when other files are in use than at this call.
     pub fn replaced(&self) -> impl Future<Output = ()> {
         let mut state = self.shared.state.subscribe();
@@ -160,7 +172,7 @@ impl State {
         let facts = Facts {
             leaf_sha256: Sha256::digest(&leaf).into(),
             ca_sha256: files.authority.as_deref().map(|authority| Sha256::digest(authority).into()),
-            not_after_ms: own.not_after_ms(),
+            not_after_ms: *own.validity_ms().end(),
         };
         let (names, fingerprint) = (dns_names(&leaf), files.fingerprint());
         Ok(Self { config: Arc::new(config), client, verifier, own, facts, names, fingerprint })

@@ -174,7 +174,7 @@ fn judge(cluster: &Cluster, hello: &Hello) -> Result<(), String> {
     }
     let Some((place, peers)) = &cluster.place else {
         return Err(
-            "this broker founds no cluster with others: it waits for an order or an invitation (--join)"
+            "this broker founds no cluster with others: it runs with --join, and waits for `cmq members add` or `replace`"
                 .into(),
         );
     };

@@ -39,7 +39,7 @@ pub enum MembersError {
     /// The volume has data, and is of no cluster.
     #[error(
         "{}: the data is of a broker that runs alone, and --peers begins a cluster on empty volumes: start with --join instead, \
-         and add the other members with PUT /api/v1/members", .0.display()
+         and add the other members with `cmq members add`", .0.display()
     )]
     OfLoneBroker(PathBuf),
     /// The volume is of another member than `--peers` says.
@@ -59,7 +59,7 @@ pub enum MembersError {
     /// The volume was of a cluster, and is empty.
     #[error(
         "{}: the data of this broker is gone, and only its number is left: mount the volume that has it. If it is lost, delete \
-         the directory, start with --join, and add the new volume with PUT /api/v1/members", .0.display()
+         the directory, start with --join, and run `cmq members replace` against another member", .0.display()
     )]
     DataGone(PathBuf),
 }
@@ -308,20 +308,24 @@ impl Members {
                 || card.founders.is_empty() && identity.founders.contains(&(peer, card.volume));
             let reason = || {
                 format!(
-                    "the volume of broker {peer} is not one that its cluster was founded with: see docs/cluster.md#a-volume-is-lost"
+                    "the volume of broker {peer} is not one that its cluster was founded with: if its data is lost, start it \
+                     with --join, and run `cmq members replace {peer}` (docs/cluster.md#a-volume-is-lost)"
                 )
             };
             return if is_of_it { Ok(()) } else { Err(reason()) };
         }
         let Some(own) = state.candidates.iter().position(|volume| *volume == Some(self.volume)) else {
-            return Err("this broker waits for an order or an invitation (--join)".into());
+            return Err(
+                "this broker runs with --join, and waits for `cmq members add` or `cmq members replace`"
+                    .into(),
+            );
         };
         if !card.founders.is_empty() {
             let own = (own as NodeId + 1, self.volume);
             if !card.founders.contains(&own) {
                 let reason = format!(
-                    "broker {peer} is of a cluster that was founded without this volume of broker {}: if its data is lost, \
-                     start it with --join instead of --peers, and add the new volume with PUT /api/v1/members",
+                    "broker {peer} is of a cluster that was founded without this volume of broker {0}: if its data is lost, \
+                     start it with --join instead of --peers, and run `cmq members replace {0}` against another member",
                     own.0
                 );
                 return Err(reason);
@@ -360,17 +364,20 @@ impl Members {
             Some(identity) if identity.node != node => {
                 let advice = match [node, identity.node].map(Seat::slot_of) {
                     [wanted, own] if wanted == own => {
-                        "if this lasts, correct the order; if that is right, start the one that answers on an empty directory, and order its new volume"
+                        "if this lasts, check the list of `cmq members`; if that is right, start the one that answers on an empty \
+                         directory, and run `cmq members replace`"
                     }
-                    _ => "a volume keeps its slot, so check the order, DNS, and which volume is mounted where; delete nothing yet",
+                    _ => "a volume keeps its slot, so check `cmq members`, DNS, and which volume is mounted where; delete nothing yet",
                 };
                 Err(format!("node {node} is wanted, and node {} answers: {advice}", identity.node))
             }
             Some(_) => Ok(()),
             None if volume != self.volume || card.founders.is_empty() => Err(format!(
-                "another volume is wanted: this one is {:032x}, and belongs to no cluster; to take it in, send an order \
-                 with it to a member (docs/cluster.md#a-volume-is-lost)",
-                self.volume
+                "another volume is wanted: this one is {:032x}, and belongs to no cluster; if the old one is lost, run \
+                 `cmq members replace {}` against another member (docs/cluster.md#a-volume-is-lost). In Kubernetes, the \
+                 operator does that",
+                self.volume,
+                Seat::slot_of(node)
             )),
             None => {
                 let identity = Identity { node, founders: card.founders.clone() };

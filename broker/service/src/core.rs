@@ -18,6 +18,7 @@ use crate::directory::Directory;
 use crate::handle::Handles;
 use crate::rates::Limiter;
 use crate::recording::{Caller, Notes, Recorder};
+use crate::refusals::{Limit, RecentRefusals};
 use crate::replica::Replica;
 use crate::triage::WALKS_MAX;
 use crate::types::ServiceError;
@@ -35,6 +36,7 @@ pub(crate) struct Core {
     pub(crate) rules: Rules,
     pub(crate) naming: OnceLock<Naming>,
     pub(crate) limiter: Limiter,
+    pub(crate) refusals: RecentRefusals,
     pub(crate) quotas: quotas::Quotas,
     /// Places for walks over messages.
     pub(crate) walks: Semaphore,
@@ -66,6 +68,7 @@ impl Core {
             directory,
             rules,
             naming: OnceLock::new(),
+            refusals: RecentRefusals::default(),
             quotas: quotas::Quotas::default(),
             size_checks: Semaphore::new(1),
             walks: Semaphore::new(WALKS_MAX),
@@ -85,6 +88,17 @@ impl Core {
 
     pub(crate) fn clock(&self) -> (u64, bool) {
         self.node.clock()
+    }
+
+    /// Has the list of problems show that a limit refuses calls.
+    pub(crate) fn note_refusal(&self, limit: Limit) {
+        self.refusals.note(limit, self.clock().0);
+    }
+
+    /// Notes that a queue or topic is called too often, and returns the error for the caller.
+    pub(crate) fn refuse_for_rate(&self, place: QueueId) -> ServiceError {
+        self.note_refusal(Limit::Rate(place));
+        ServiceError::QueueRate
     }
 
     /// Learns of every change of queues that was answered before, by whichever node.

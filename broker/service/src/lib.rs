@@ -44,6 +44,7 @@ mod rates;
 mod receive_tests;
 mod recording;
 pub mod reference;
+mod refusals;
 mod replica;
 mod room;
 pub mod schedules;
@@ -149,6 +150,7 @@ pub struct Service {
 #[derive(Debug, Default)]
 struct Overseers {
     problems: problems::Surveyor,
+    problem_sources: problems::Sources,
     trash: trash::TrashKeeper,
     creations: creation::Creations,
 }
@@ -179,7 +181,11 @@ impl Service {
     /// # Errors
     /// There are more of them than the broker is meant to take.
     pub fn admit_management(&self) -> Result<(), ServiceError> {
-        if self.core.limiter.manage() { Ok(()) } else { Err(ServiceError::ManageRate) }
+        if self.core.limiter.manage() {
+            return Ok(());
+        }
+        self.core.note_refusal(refusals::Limit::ManageRate);
+        Err(ServiceError::ManageRate)
     }
 
     /// Sends clients to the other brokers with their next calls; says whether there are any.

@@ -22,6 +22,7 @@ use super::types::causes::MEMORY_FULL;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use super::{Core, Service, failure};
 use crate::recording::Consuming;
+use crate::refusals::Limit;
 
 const _: () = assert!(RECEIVED_BYTES_MAX == RECEIVE_BYTES_MAX as usize + 2 * BESIDE_BYTES_MAX);
 
@@ -67,7 +68,7 @@ impl Service {
     ) -> Result<Vec<ReceivedMessage>, ServiceError> {
         let entry = self.find(queue).await?;
         if !self.core.limiter.receive(entry.id) {
-            return Err(ServiceError::QueueRate);
+            return Err(self.core.refuse_for_rate(entry.id));
         }
         let own_wait = Duration::from_secs(u64::from(entry.attributes.polling_wait_seconds));
         let is_fifo = entry.attributes.kind != QueueKind::Standard;
@@ -189,6 +190,9 @@ impl Core {
             && let Err(error) = self.check_not_created_anew(directory, queue).await
         {
             return error;
+        }
+        if let Some(limit) = Limit::of(refusal, queue.id) {
+            self.note_refusal(limit);
         }
         refused(refusal, queue)
     }

@@ -105,7 +105,8 @@ impl Meeting {
             );
         }
         let has_begun = self.members.joined().borrow().is_some();
-        let why = "this broker is in no cluster yet: start all brokers of --peers, or order it as a member (--join); retry";
+        let why = "this broker is in no cluster yet: start all brokers of --peers, or with --join run `cmq members add` \
+                   or `cmq members replace` against a member; retry";
         (!has_begun).then_some(why)
     }
 
@@ -121,7 +122,7 @@ impl Meeting {
         } else if joined.borrow().is_none() {
             tracing::info!(
                 volume,
-                "waits for the other brokers of --peers, or for an order or an invitation (--join)"
+                "waits for the other brokers of --peers, or with --join for `cmq members add` or `cmq members replace`"
             );
         }
         let identity = match joined.wait_for(Option::is_some).await {

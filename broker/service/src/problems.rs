@@ -1,25 +1,32 @@
 //! The one list of what needs attention, for `cmq status`, the console and the alerts.
 //!
 //! It is computed from this broker's replicas, so it needs no quorum. A `Survey` reads all queues and subscriptions, and each caller
-//! gets the part that its scope may see. The rules and their sentences are in `rules`.
+//! gets the part that its scope may see. The rules and their sentences are in `rules` and `limits`. What no replica holds,
+//! such as files and certificates, comes from `sources`.
 
 mod figures;
+mod limits;
 mod log;
 mod quotas;
 mod rules;
+mod sources;
 mod survey;
 #[cfg(test)]
 mod tests;
 
 use cmq_admin::Cluster;
-use cmq_admin::problems::{ListedProblem, ProblemList, of_cluster, staleness};
+use cmq_admin::problems::{CertificateName, ListedProblem, ProblemList, Subject, of_cluster, staleness};
 use cmq_admin::removals::RemovalCount;
+use cmq_base::wall_clock;
 use cmq_engine::attributes::QueueId;
 
 use crate::types::ServiceError;
 use crate::{Service, view};
+use survey::Survey;
 
 pub(crate) use log::RemovalLog;
+pub use sources::Report;
+pub(crate) use sources::Sources;
 pub(crate) use survey::Surveyor;
 
 /// Which problems are listed. Those of the cluster always are.
@@ -45,27 +52,47 @@ impl Service {
         query: &ProblemQuery,
     ) -> Result<ProblemList, ServiceError> {
         let cluster = self.cluster(broker_name).await?;
-        let of_brokers = self.problems_of_brokers(&cluster).await?;
-        let mut problems = Vec::from_iter(&of_brokers);
         // A replica that stands still would show backlogs that the others have long consumed.
-        if staleness(&cluster).is_some() {
-            return Ok(ProblemList::new(&problems, query.limit));
-        }
-        let survey = self.overseers.problems.survey(&self.core).await?;
-        let is_wanted = |namespace: &Option<String>, queue: &Option<String>| {
+        let survey = match staleness(&cluster) {
+            Some(_) => None,
+            None => Some(self.overseers.problems.survey(&self.core).await?),
+        };
+        self.list_problems(&cluster, survey.as_deref(), query).await
+    }
+
+    /// Has `source` add to each list of problems from now on. It must not wait, and must not hold a [`Service`], which would never be freed.
+    pub fn add_problem_source(&self, source: impl Fn(&mut Report) + Send + Sync + 'static) {
+        self.overseers.problem_sources.add(Box::new(source));
+    }
+
+    async fn list_problems(
+        &self,
+        cluster: &Cluster,
+        survey: Option<&Survey>,
+        query: &ProblemQuery,
+    ) -> Result<ProblemList, ServiceError> {
+        let is_wanted = |Subject { namespace, queue, .. }: &Subject| {
             let is_own = |own: &String| Some(own) == namespace.as_ref();
             self.directory.scope().is_none_or(|scope| scope.namespaces().iter().any(is_own))
                 && query.namespace.as_ref().is_none_or(is_own)
                 && (query.queue.is_none() || query.queue == *queue)
         };
-        problems.extend(
-            survey.problems().iter().filter(|it| is_wanted(&it.subject.namespace, &it.subject.queue)),
-        );
-        let mut list = ProblemList::new(&problems, query.limit);
-        let holders =
-            survey.holders().iter().filter(|it| is_wanted(&it.subject.namespace, &it.subject.queue));
+        let (report, mut of_brokers) = (self.report(cluster), self.problems_of_brokers(cluster).await?);
+        of_brokers.extend(report.problems_of_certificates(wall_clock::now_ms()));
+        let others = report.problems.iter().chain(survey.into_iter().flat_map(Survey::problems));
+        let problems = of_brokers.iter().chain(others.filter(|it| is_wanted(&it.subject)));
+        let mut list = ProblemList::new(&Vec::from_iter(problems), query.limit);
+        let holders = survey.into_iter().flat_map(Survey::holders).filter(|it| is_wanted(&it.subject));
         list.blocked_messages = holders.map(|holder| holder.blocked_messages).sum();
+        list.certificates = report.certificates;
         Ok(list)
+    }
+
+    fn report(&self, cluster: &Cluster) -> Report {
+        let (mut report, signer) = (self.overseers.problem_sources.report(cluster), self.signer());
+        report.watched_files("--sns-signing-key", signer.refusal());
+        report.certificate(CertificateName::SnsSigning, signer.validity_ms());
+        report
     }
 
     async fn problems_of_brokers(&self, cluster: &Cluster) -> Result<Vec<ListedProblem>, ServiceError> {

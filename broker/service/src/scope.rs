@@ -23,6 +23,7 @@ pub struct Scope {
     identity: Option<Identity>,
     static_key: Option<String>,
     is_console: bool,
+    is_self_service: bool,
     may_create: bool,
     is_revoked: watch::Sender<bool>,
 }
@@ -35,6 +36,7 @@ impl Scope {
             identity: None,
             static_key: None,
             is_console: false,
+            is_self_service: false,
             may_create: false,
             is_revoked: watch::Sender::new(false),
         }
@@ -47,6 +49,11 @@ impl Scope {
 
     /// The scope of a team in the admin API, which lists stored names and so must accept them.
     pub fn of_console(namespace: &str) -> Self {
+        Self { is_self_service: true, ..Self::of_person(namespace) }
+    }
+
+    /// As [`Self::of_console`], for a person with a role in the namespace. Their redrives do not depend on its self-service.
+    pub fn of_person(namespace: &str) -> Self {
         Self { is_console: true, ..Self::new(vec![namespace.into()]) }
     }
 
@@ -89,7 +96,7 @@ impl Scope {
     }
 
     fn starter(&self) -> Starter {
-        if self.is_console {
+        if self.is_self_service {
             return Starter::Console;
         }
         Starter::Client {

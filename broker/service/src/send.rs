@@ -77,7 +77,7 @@ impl Service {
         queue: &str,
     ) -> Result<std::sync::Arc<QueueEntry>, ServiceError> {
         let entry = self.find(queue).await?;
-        if self.core.limiter.send(entry.id) { Ok(entry) } else { Err(ServiceError::QueueRate) }
+        if self.core.limiter.send(entry.id) { Ok(entry) } else { Err(self.core.refuse_for_rate(entry.id)) }
     }
 }
 

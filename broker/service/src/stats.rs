@@ -1,10 +1,11 @@
-//! Counts and counters of all queues, for consoles: sums, sorted lists and the last day.
+//! Counts and counters of all queues and topics, for consoles: sums, sorted lists and the last day.
 //!
 //! Every broker has a replica of every shard, so these are the figures of the whole cluster, and need no other broker.
 
 mod history;
 mod series;
 mod snapshot;
+mod topics;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -61,6 +62,12 @@ pub struct QueueQuery {
 }
 
 impl Service {
+    /// How many callers [`crate::trace::Tracer::consumers`] lists for the queue of a stored name. It takes their leases on trust.
+    pub fn consumer_count(&self, stored: &str) -> u64 {
+        let consumers = self.core.recorder.consumers();
+        self.directory.find(stored).map_or(0, |queue| consumers.count(queue.id, self.clock().0) as u64)
+    }
+
     /// The stats of each queue, in order. The driver goes on with its work between pages of them.
     ///
     /// # Errors
@@ -80,21 +87,22 @@ pub struct Monitor {
     service: Service,
     latest: Arc<tokio::sync::Mutex<Option<Arc<Snapshot>>>>,
     recorder: Arc<Mutex<Recorder>>,
+    topic_recorder: Arc<Mutex<Recorder>>,
 }
 
 impl Monitor {
     /// A monitor without history.
     pub fn new(service: Service) -> Self {
-        Self { service, latest: Default::default(), recorder: Arc::default() }
+        Self { service, latest: Default::default(), recorder: Arc::default(), topic_recorder: Arc::default() }
     }
 
     /// The same history, as if there were only the queues that `service` sees.
     #[must_use]
     pub fn within(&self, service: Service) -> Self {
-        Self { service, latest: Arc::default(), recorder: self.recorder.clone() }
+        Self { service, latest: Arc::default(), ..self.clone() }
     }
 
-    /// Samples all queues every minute, and logs their removals.
+    /// Samples all queues and topics every minute, and logs their removals.
     pub async fn record(&self) -> Infallible {
         tokio::select! {
             never = self.record_history() => never,
@@ -116,7 +124,9 @@ impl Monitor {
     async fn sample(&self) -> Result<(), ServiceError> {
         let snapshot = Snapshot::take(&self.service).await?;
         let sample = self.sample_of(snapshot.stats()).await?;
+        let of_topics = self.sample_of_flows(self.service.core.all_flows()).await?;
         self.recorder().add(&sample);
+        self.topic_recorder.lock().add(&of_topics);
         Ok(())
     }
 
@@ -124,7 +134,6 @@ impl Monitor {
         &self,
         (queues, stats): (&[Arc<QueueEntry>], &[QueueStats]),
     ) -> Result<Sample, ServiceError> {
-        let terms = self.service.core.replica.terms().await?.into_iter().skip(1).collect();
         let dead_letters = self.service.core.subscription_dead_letters().await;
         let queues = queues.iter().zip(stats).map(|(queue, stats)| Reading {
             id: queue.id,
@@ -132,13 +141,13 @@ impl Monitor {
             epoch: queue.epoch,
             purged_ms: queue.purged_ms,
         });
-        Ok(Sample {
-            queues: queues.collect(),
-            dead_letters,
-            terms,
-            now_ms: self.service.clock().0,
-            wall_ms: wall_clock::now_ms(),
-        })
+        Ok(Sample { dead_letters, ..self.sample_with(queues.collect()).await? })
+    }
+
+    async fn sample_with(&self, queues: Vec<Reading>) -> Result<Sample, ServiceError> {
+        let terms = self.service.core.replica.terms().await?.into_iter().skip(1).collect();
+        let (now_ms, wall_ms) = (self.service.clock().0, wall_clock::now_ms());
+        Ok(Sample { queues, terms, now_ms, wall_ms, ..Sample::default() })
     }
 
     /// The last hour of a queue, or of all together.
@@ -160,12 +169,8 @@ impl Monitor {
             [] => self.sample_of(self.snapshot().await?.stats()).await?,
             one => self.sample_of((one, &self.service.stats_of(one).await?)).await?,
         };
-        let (queues, recorder) = (self.summed(queue.map(|queue| queue.id)), self.recorder());
-        let (mut history, span) = (MarkedHistory::default(), recorder.span_for(span));
-        history.samples = recorder.history(queues.as_deref(), span);
-        history.since_ms = recorder.since_ms().unwrap_or(now.wall_ms);
-        history.marks = recorder.marks(&now, span, |queue| self.service.name_of(queue));
-        Ok(history)
+        let queues = self.summed(queue.map(|queue| queue.id));
+        Ok(self.recorder().marked_history(queues.as_deref(), &now, span, |queue| self.service.name_of(queue)))
     }
 
     /// The queues whose sum a history shows; None: all.

@@ -78,6 +78,7 @@ mod tester;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+mod throughput;
 mod traced;
 pub(crate) mod undo;
 mod unknown_subscriber;
@@ -90,6 +91,7 @@ use std::sync::{Arc, OnceLock};
 use super::{Core, Service};
 use crate::account::Region;
 use crate::envelope::Signer;
+pub(crate) use throughput::Flow;
 
 pub use crate::types::PublishId;
 pub use activity::GiveUpReason;

@@ -17,6 +17,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "access",
             "identity",
             "deny",
+            "people",
             "audit",
             "account",
             "region",

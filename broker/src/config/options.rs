@@ -1,11 +1,16 @@
 //! The flags that [`Config`](super::Config), which is released, cannot take.
 
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cmq_admin::names::Naming;
 use cmq_admin::trash::UNDO_SECONDS_MAX;
 use cmq_base::flags::whole;
 use cmq_service::account::Region;
+
+pub(crate) const PEOPLE_ADDR_DEFAULT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9328);
 
 /// How the broker serves, beside its [`Config`](super::Config).
 #[derive(Clone, Debug, Default, Args)]
@@ -56,6 +61,15 @@ pub struct Options {
     /// them back. 0 erases them at once. Use the same value on all brokers. Default: 86400.
     #[arg(long, env = "CMQ_UNDO_SECONDS", value_name = "SECONDS", value_parser = whole(0..=UNDO_SECONDS_MAX))]
     pub undo_seconds: Option<u32>,
+
+    /// Let people sign in to the console and `cmq` by OpenID Connect. The file names the issuer, the client id and the roles of groups. A
+    /// change takes effect within seconds.
+    #[arg(long, env = "CMQ_PEOPLE", value_name = "FILE")]
+    pub people: Option<PathBuf>,
+    /// Serve those people on this address, which takes nothing but their ID tokens. It uses plain HTTP, so put a proxy with TLS in front of
+    /// it. Default: 127.0.0.1:9328.
+    #[arg(long, env = "CMQ_PEOPLE_ADDR", value_name = "IP:PORT", value_parser = super::address, requires = "people")]
+    pub people_addr: Option<SocketAddr>,
 
     /// Run for one test: on a temporary directory and free ports of loopback, and with pushes only to loopback. When the broker serves, it
     /// prints one line of JSON with its URLs and the variables for SDKs. When its standard input closes, it stops and deletes its data.

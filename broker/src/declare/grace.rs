@@ -59,6 +59,14 @@ impl Grace {
         self.losses.get(&escape(loss)) == Some(&State::Expired)
     }
 
+    /// When the period of a loss ends. None: it does not wait.
+    pub(super) fn ends(&self, loss: &Loss) -> Option<Instant> {
+        match self.losses.get(&escape(loss))? {
+            State::Waiting { until } => Some(*until),
+            State::Expired => None,
+        }
+    }
+
     /// How many changes wait.
     pub(super) fn waiting(&self) -> usize {
         self.losses.values().filter(|state| **state != State::Expired).count()

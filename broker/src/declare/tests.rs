@@ -16,6 +16,7 @@ use super::*;
 mod cases;
 mod held;
 mod omissions;
+mod problems;
 mod stage;
 mod topics;
 

@@ -41,6 +41,7 @@ use super::Inputs;
 use super::access::AccessFiles;
 use super::ephemeral::{self, Announcement};
 use super::failure::Failure;
+use super::people::People;
 use super::signals::Signals;
 use crate::config::{Config, Options, Switch};
 use crate::declare::{Declarer, Loaded};
@@ -145,6 +146,16 @@ impl Parts {
         self.ports.push(tokio::spawn(async move {
             api::admin::serve_console(listener, key, &metrics, console, ready, stop).await;
         }));
+    }
+
+    pub(super) fn serve_people(&mut self, people: People, console: Arc<Console>) -> Result<(), Failure> {
+        let (listener, sign_in) = (people.listen()?, people.sign_in());
+        let (metrics, ready, stop) = (self.metrics.clone(), self.ready.subscribe(), self.stop.subscribe());
+        self.tasks.push(tokio::spawn(people.watch(metrics.access.clone(), stop.clone())));
+        self.ports.push(tokio::spawn(async move {
+            api::admin::serve_people(listener, sign_in, &metrics, console, ready, stop).await;
+        }));
+        Ok(())
     }
 
     /// Finds the other brokers, opens the volume and starts the node on it.

@@ -27,8 +27,12 @@
 - apiGroups: [batch]
   resources: [jobs]
   verbs: [list, watch]
+# The Service of a console is deleted when its Broker no longer has spec.people.
 - apiGroups: [""]
-  resources: [services, serviceaccounts]
+  resources: [services]
+  verbs: [get, list, watch, create, patch, delete]
+- apiGroups: [""]
+  resources: [serviceaccounts]
   verbs: [get, list, watch, create, patch]
 # Some fields of a Broker change the owner reference of its ConfigMap, which on OpenShift needs delete.
 - apiGroups: [""]

@@ -176,6 +176,16 @@ rules:
   - ''
   resources:
   - services
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
   - serviceaccounts
   verbs:
   - get

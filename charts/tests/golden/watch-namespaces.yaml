@@ -471,6 +471,16 @@ rules:
   - ''
   resources:
   - services
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
   - serviceaccounts
   verbs:
   - get
@@ -825,6 +835,16 @@ rules:
   - ''
   resources:
   - services
+  verbs:
+  - get
+  - list
+  - watch
+  - create
+  - patch
+  - delete
+- apiGroups:
+  - ''
+  resources:
   - serviceaccounts
   verbs:
   - get

@@ -5,6 +5,7 @@ use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::people::People;
 use crate::rule::{once_declared, rule};
 
 /// The fields of a Broker that the `spec.broker` of a Queue does not have.
@@ -28,6 +29,11 @@ pub struct Sharing {
     /// `spec.broker` of a Queue.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub self_service: bool,
+    /// Lets people sign in with OpenID Connect, and gives them roles. The Service `BROKER-cmq-console` then serves the console on
+    /// port 9328, in plain HTTP for an Ingress; `networkPolicy` lets every pod reach that port. Adding or removing it restarts the
+    /// pods; other changes take effect in about a minute. Needs an image of 0.5.0 or later. Not in the `spec.broker` of a Queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub people: Option<People>,
 }
 
 pub(crate) fn naming_kept() -> Rule {

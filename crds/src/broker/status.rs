@@ -31,7 +31,7 @@ pub struct BrokerStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ADDRESS_LENGTH_MAX))]
     pub address: Option<String>,
-    /// The ports that are served in the cluster: `client`, and `admin` with `/metrics`.
+    /// The ports that are served in the cluster: `client`, `admin` with `/metrics`, and with `spec.people` also `people`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub endpoints: Vec<Endpoint>,

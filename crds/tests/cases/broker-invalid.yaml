@@ -214,3 +214,21 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: self-service-without-tokens}
 spec: {selfService: true}
+---
+# spec.people.issuer: an https:// URL
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: issuer-without-tls}
+spec: {people: {issuer: "http://login.example.com", clientId: cmq, roles: [{group: a, role: view}]}}
+---
+# spec.people.roles: at least one role
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: people-without-roles}
+spec: {people: {issuer: "https://login.example.com", clientId: cmq, roles: []}}
+---
+# spec.people.roles[0].role: one of view, read, operate, admin
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: unknown-role}
+spec: {people: {issuer: "https://login.example.com", clientId: cmq, roles: [{group: a, role: owner}]}}

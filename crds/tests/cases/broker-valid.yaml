@@ -109,3 +109,9 @@ apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: in-zones}
 spec: {storage: {iops: 10}, service: {trafficDistribution: PreferSameZone}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: for-people}
+spec: {people: {issuer: "https://login.example.com/realms/staff", clientId: cmq, nameClaim: sub, groupsClaim: roles, scopes: [openid],
+  caBundle: pem, jwks: "{}", roles: [{group: everyone, role: view}, {group: shop, role: admin, namespace: shop}]}}

@@ -1,4 +1,4 @@
-//! `kubectl cmq`, for a user who has the chart's on-call role and nothing else.
+//! `kubectl cmq`, for a user who has the chart's on-call role and nothing else, and the sign-in of people.
 
 use serde_json::json;
 
@@ -6,6 +6,8 @@ use crate::failure::{Failure, Result};
 use crate::plugin::{AS_USER, Plugin};
 use crate::scene::{QUEUE, READY_MAX_SECONDS, Scene};
 use crate::{check, command, wait, wire};
+
+mod people;
 
 const DEAD_LETTERS: &str = "orders-dead";
 
@@ -49,7 +51,8 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
 
     command::while_serving(&mut plugin.command(&["console", "--broker", QUEUE]), |link| {
         use_console(scene, link)
-    })
+    })?;
+    people::run(scene)
 }
 
 /// The link serves the page, the API needs the key, and the same link works after the pod is replaced.

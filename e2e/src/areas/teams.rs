@@ -231,12 +231,12 @@ fn port_forward(platform: &Scene<'_>, team: &Team<'_>, port: &str) -> Command {
     command
 }
 
-fn forwarded_address(line: &str) -> Result<&str> {
+pub(super) fn forwarded_address(line: &str) -> Result<&str> {
     let address = line.split(' ').find(|word| word.starts_with("127.0.0.1:"));
     address.ok_or_else(|| Failure::new(format!("no port forward: {line}")))
 }
 
-fn curl(arguments: &[&str]) -> Result<String> {
+pub(super) fn curl(arguments: &[&str]) -> Result<String> {
     command::output("curl", &[&["-fsS", "--noproxy", "*", "-m", "20"], arguments].concat())
 }
 

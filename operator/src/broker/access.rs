@@ -7,14 +7,17 @@ use cmq_admin::access::{
     TokenPolicy,
 };
 use cmq_crds::current::Broker;
+use cmq_crds::deadline::{Deadline, Subject};
 use cmq_crds::reference::SecretKeyRef;
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 
 use super::Error;
 use super::refusal::Refusal;
-use super::render::Model;
-use super::render::policy::{self, DENY_FILE, QUOTAS_FILE};
+use super::render::policy::{self, DENY_FILE, PEOPLE_FILE, QUOTAS_FILE};
+use super::render::{Model, people};
 use super::status::Outcome;
 use crate::context::Context;
 use crate::issuer::unusable_key;
@@ -33,15 +36,18 @@ pub(super) enum IssuerKeys {
     Missing(Refusal),
 }
 
-/// Writes the operator's Secret. Denials and quotas reach it also while the issuer is unavailable.
+/// Writes the operator's Secret. Denials, quotas and roles reach it also while the issuer is unavailable.
 pub(super) async fn ensure_secret(
     context: &Context,
     broker: &Broker,
     model: &Model<'_>,
-    outcome: &Outcome<'_>,
+    outcome: &mut Outcome<'_>,
 ) -> Result<IssuerKeys, Error> {
     let spec = model.spec;
     let may_have_forwards = outcome.pods.iter().any(|pod| pod.is_for_teams);
+    if spec.service_accounts().is_none() {
+        outcome.former_issuer = None;
+    }
     if !policy::needs_secret(spec) && !may_have_forwards {
         return Ok(IssuerKeys::Current);
     }
@@ -59,7 +65,11 @@ pub(super) async fn ensure_secret(
     if spec.service_accounts().is_some() {
         signing_key.get_or_insert_with(new_signing_key);
         state = refresh(context, model, &mut issuer, &mut tokens).await;
+        outcome.former_issuer = end_of_former_issuer(&tokens);
     }
+    // The last valid file stays, because a pod with `--people` does not start without one.
+    let people =
+        spec.sharing.people.as_ref().and_then(|it| people::file(it).ok()).or_else(|| stored(PEOPLE_FILE));
     let deny = spec.access.as_ref().map(|access| access.deny.as_slice()).unwrap_or_default();
     let mut quotas = spec.quotas.clone();
     for backlog in quotas.iter_mut().filter_map(|quota| quota.backlog.as_mut()) {
@@ -69,6 +79,7 @@ pub(super) async fn ensure_secret(
         (DENY_FILE, Some(json!(deny).to_string())),
         (CREATORS_FILE, (!spec.may_create().is_empty()).then(|| json!(spec.may_create()).to_string())),
         (QUOTAS_FILE, Some(json!(quotas).to_string())),
+        (PEOPLE_FILE, people),
         (TOKEN_POLICY_FILE, issuer.is_some().then(|| json!(tokens).to_string())),
         (ISSUER_FILE, issuer.map(|issuer| json!(issuer).to_string())),
         (SIGNING_KEY_FILE, signing_key),
@@ -107,6 +118,13 @@ async fn refresh(
         }
         Err(cause) => IssuerKeys::Missing(unavailable(cause)),
     }
+}
+
+/// It needs no person, because all tokens with the former name have expired by then.
+fn end_of_former_issuer(tokens: &TokenPolicy) -> Option<Deadline> {
+    let until = tokens.former_issuers.iter().map(|former| former.until).min()?;
+    let time = Timestamp::from_second(until.try_into().ok()?).ok()?;
+    Some(Deadline::new(Subject::FormerIssuer, Time(time), None))
 }
 
 fn new_signing_key() -> String {

@@ -1,7 +1,7 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
 use cmq_crds::current::Broker;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::core::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt};
@@ -219,8 +219,8 @@ async fn children(
     Ok(())
 }
 
-/// Keeps up the CronJob, the Role of teams, the labels of claims, the PodMonitor and Certificates. What fails is noted, and holds up
-/// nothing else.
+/// Keeps up the CronJob, the Role of teams, the Service of the console, the labels of claims, the PodMonitor and Certificates. What
+/// fails is noted, and holds up nothing else.
 async fn extras(
     context: &Context,
     broker: &Broker,
@@ -235,6 +235,9 @@ async fn extras(
         Err(error) => outcome.notes.push(note(error.into())),
     }
     self_service::ensure(context, broker, model, outcome).await;
+    if let Err(error) = console_service(context, broker, model).await {
+        outcome.notes.push(note(error));
+    }
     if let Err(error) = label_claims(context, model, outcome.claims).await {
         outcome.notes.push(note(error.into()));
     }
@@ -252,6 +255,17 @@ async fn extras(
             outcome.notes.push(note(error));
         }
     }
+}
+
+async fn console_service(context: &Context, broker: &Broker, model: &Model<'_>) -> Result<(), Error> {
+    match render::services::console(model) {
+        Some(service) => _ = apply::child(&context.client, broker, service).await?,
+        None => {
+            let services = context.api::<Service>(model.namespace);
+            apply::remove(&services, broker, &names::console_service(model.name)).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Gives `spec.commonMetadata` to the claims that were created without it.

@@ -2,13 +2,15 @@
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::DynamicObject;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
+use super::deadlines::{CLIENT, Deadlines, INTERNAL};
 use super::refusal::Refusal;
-use super::render::Model;
 use super::render::certificates::{client_names, pod_names, resource};
+use super::render::{Model, push};
 use crate::admin::LoadedCertificate;
 use crate::apply::{self, ApplyError};
 use crate::context::Context;
@@ -21,6 +23,7 @@ use crate::pki::store::{self, Wanted};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
 use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::deadline::{Deadline, Subject};
 use lost::InUse;
 
 pub(super) mod kept;
@@ -36,6 +39,8 @@ pub(super) struct Standing {
     pub(super) expire: Option<Timestamp>,
     /// When that of the client port ends.
     pub(super) client_expires: Option<Timestamp>,
+    /// When each certificate and CA ends.
+    pub(super) deadlines: Deadlines,
     /// What is waited for.
     pub(super) pending: Option<Refusal>,
     /// Whether a rotation is under way. The months in which it waits for clients do not count.
@@ -113,12 +118,12 @@ pub(super) async fn ensure(
             ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()], Usage::Both).await?);
         }
     } else if own_pods {
-        ends.push(keeper.issued(&pods_secret, &["ca.crt"]).await?);
+        ends.push(keeper.issued(&pods_secret, Usage::Both).await?);
     } else {
         keeper.standing.ignores_order = broker.annotations().contains_key(ROTATE_CERTIFICATES);
         // Only backups wait for theirs.
         for secret in [pods_secret, names::operator_tls_secret(model.name)] {
-            ends.push(keeper.issued(&secret, &["ca.crt"]).await?);
+            ends.push(keeper.issued(&secret, Usage::Both).await?);
         }
     }
     let client_expires = match (client, authorities.as_ref().filter(|_| own_client)) {
@@ -127,11 +132,12 @@ pub(super) async fn ensure(
         }
         (Some(client), None) => {
             let given = client.secret_ref.as_ref().map(|secret| secret.name.clone());
-            keeper.issued(&given.unwrap_or(client_secret), &[]).await?
+            keeper.issued(&given.unwrap_or(client_secret), Usage::Server).await?
         }
         // The Secret goes when no pod needs it any more.
         (None, _) => None,
     };
+    keeper.note_signing_certificate().await?;
     Ok(Standing { expire: ends.into_iter().flatten().min(), client_expires, ..keeper.standing })
 }
 
@@ -225,6 +231,15 @@ impl Keeper<'_> {
                 format!("ca.crt has a new CA beside the lost one, and it signs from {} on", date(end));
             self.standing.lost_authority = Some(Verdict::user_error(AnyReason::AuthorityReplaced, detail));
         }
+        if let Some(end) = authorities.notice_ends
+            && signs_for_clients
+            && authorities.waits_for_clients(order, self.now)
+        {
+            // The status has whole seconds. All of the notice is the time to act.
+            let end = Timestamp::from_second(end.as_second()).unwrap_or(end);
+            let (time, warning) = (Time(end), Time(end - rotation::NOTICE));
+            self.standing.deadlines.add(Deadline::new(Subject::ClientAuthorityChange, time, Some(warning)));
+        }
         let wanted = Wanted {
             name: secret,
             kind: "Opaque",
@@ -291,7 +306,7 @@ impl Keeper<'_> {
 
     /// A leaf of the Broker's authority, renewed where it is due. Answers when it ends.
     async fn leaf(
-        &self,
+        &mut self,
         authorities: &Authorities,
         name: String,
         dns_names: &[String],
@@ -311,6 +326,7 @@ impl Keeper<'_> {
             None => certificate::leaf(&authorities.current, &title, dns_names, usage, self.now, LEAF_LIFE)?,
         };
         let end = certificate::read(&pair.certificate).ok().map(|facts| facts.not_after);
+        self.standing.deadlines.add_chain(subjects(usage), &pair.certificate, &authorities.bundle());
         let data = [("tls.crt", pair.certificate), ("tls.key", pair.key), ("ca.crt", authorities.bundle())];
         let wanted = Wanted {
             name,
@@ -324,13 +340,15 @@ impl Keeper<'_> {
     }
 
     /// A Secret that somebody else makes. Answers when its certificate ends; nothing while it is waited for.
-    async fn issued(&mut self, name: &str, further_keys: &[&str]) -> Result<Option<Timestamp>, Error> {
+    async fn issued(&mut self, name: &str, usage: Usage) -> Result<Option<Timestamp>, Error> {
         let Some(secret) = self.secrets.get_opt(name).await? else {
             let message = format!("Secret {name} does not exist yet");
             self.standing.pending.get_or_insert(Refusal::waiting(Reason::CertificatesPending, message));
             return Ok(None);
         };
-        match end_of_issued(&secret, further_keys) {
+        let entry = |key| text(&secret, key).unwrap_or_default();
+        self.standing.deadlines.add_chain(subjects(usage), &entry("tls.crt"), &entry("ca.crt"));
+        match end_of_issued(&secret, if usage == Usage::Both { &["ca.crt"] } else { &[] }) {
             Ok(end) => Ok(Some(end)),
             Err(problem) => {
                 let message = format!("Secret {name}: {problem}");
@@ -339,6 +357,21 @@ impl Keeper<'_> {
             }
         }
     }
+
+    /// Notes when the certificate that signs SNS messages expires. Those behind it in the file only verify older messages.
+    async fn note_signing_certificate(&mut self) -> Result<(), Error> {
+        let Some(name) = push::signing_secret(self.model) else { return Ok(()) };
+        let chain = self.secrets.get_opt(&name).await?.and_then(|secret| text(&secret, "tls.crt").ok());
+        if let Some(facts) = chain.and_then(|chain| certificate::read(&chain).ok()) {
+            self.standing.deadlines.add_expiry(Subject::SnsSigningCertificate, &facts);
+        }
+        Ok(())
+    }
+}
+
+/// Only the certificate of the client port is for a server alone.
+fn subjects(usage: Usage) -> [Subject; 2] {
+    if usage == Usage::Server { CLIENT } else { INTERNAL }
 }
 
 fn date(time: Timestamp) -> String {

@@ -1,12 +1,13 @@
 //! Whom the pods of a paused Broker admit against its spec. Nothing is written here.
 
 use cmq_admin::access::{CREATORS_FILE, TOKEN_POLICY_FILE, TokenPolicy};
+use cmq_crds::broker::people::{GroupRole, People};
 use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PodSpec, Secret};
 use serde::de::DeserializeOwned;
 
 use super::observe::Observed;
-use super::render::policy::{self, DENY_FILE};
+use super::render::policy::{self, DENY_FILE, PEOPLE_FILE};
 use super::served;
 use super::status::Outcome;
 use crate::context::Context;
@@ -27,7 +28,28 @@ pub(super) async fn inspect(
     if let Some(pod) = served.pod {
         outcome.paused_revocation = pending_revocation(context, broker, observed, pod).await?;
     }
+    if outcome.paused_revocation.is_none() && keeps_removed_role(context, broker, observed).await? {
+        outcome.paused_revocation = Some("spec.people");
+    }
     Ok(())
+}
+
+/// Whether the pods give people a role that the spec does not.
+async fn keeps_removed_role(context: &Context, broker: &Broker, observed: &Observed) -> kube::Result<bool> {
+    let pod = observed.set.as_ref().and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
+    if !pod.is_some_and(policy::admits_people) {
+        return Ok(false);
+    }
+    let Some(wanted) = &broker.spec.sharing.people else { return Ok(true) };
+    let key = Key::of(broker);
+    let secret = context.api::<Secret>(&key.namespace).get_opt(&names::access_secret(&key.name)).await?;
+    let stays = |old: &GroupRole| {
+        let mut of_group = wanted.roles.iter().filter(|new| new.group == old.group && new.role >= old.role);
+        of_group.any(|new| new.namespace.is_none() || new.namespace == old.namespace)
+    };
+    Ok(file::<Option<People>>(secret.as_ref(), PEOPLE_FILE).is_some_and(|old| {
+        (&old.issuer, &old.client_id) != (&wanted.issuer, &wanted.client_id) || !old.roles.iter().all(stays)
+    }))
 }
 
 /// The first field of the spec that shuts out a caller whom `pod` admits.

@@ -18,6 +18,7 @@ pub(super) mod model;
 pub(super) mod monitor;
 pub(super) mod network;
 pub mod overrides;
+pub(super) mod people;
 pub(super) mod pod;
 pub(crate) mod policy;
 pub(super) mod push;

@@ -4,6 +4,7 @@
 use cmq_admin::byte_size;
 use cmq_crds::broker::status::{BrokerStatus, CertificatesStatus, Endpoint, Rollout, StorageStatus};
 use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::deadline::Deadline;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -16,7 +17,7 @@ use crate::admin::{BrokerInfo, EngineInfo};
 use crate::condition::{AnyFinding, ConditionType, Finding, State, find, merge_any};
 use crate::labels;
 use crate::labels::ROTATE_CERTIFICATES;
-use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME};
+use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME, PEOPLE_PORT, PEOPLE_PORT_NAME};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::{Verdict, told};
 
@@ -60,6 +61,8 @@ pub(super) struct Outcome<'a> {
     pub(super) growth: Option<Growth>,
     /// The certificates.
     pub(super) certificates: Standing,
+    /// The end of the first former name of the token issuer.
+    pub(super) former_issuer: Option<Deadline>,
     /// Whether backups are scheduled as the spec asks.
     pub(super) schedule: Option<backup::Schedule>,
     /// How they went.
@@ -85,6 +88,11 @@ pub(super) struct Outcome<'a> {
 }
 
 impl Outcome<'_> {
+    /// The `status.deadlines` to write.
+    pub(super) fn deadlines(&self) -> Vec<Deadline> {
+        self.certificates.deadlines.iter().chain(&self.former_issuer).cloned().collect()
+    }
+
     /// Whether pods run as the spec says. Until then, a note about a later step would hide why they do not.
     pub(super) fn is_rolled_out(&self) -> bool {
         self.roll == Some(roll::Step::Settled)
@@ -116,6 +124,10 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
         _ => names::client_address(name, namespace, encrypted.unwrap_or(spec.tls.client.is_some())),
     };
     let admin = format!("https://{}.{namespace}.svc:{ADMIN_PORT}", names::pods_service(name));
+    let console = spec.sharing.people.as_ref().map(|_| Endpoint {
+        name: PEOPLE_PORT_NAME.into(),
+        address: format!("http://{}.{namespace}.svc:{PEOPLE_PORT}", names::console_service(name)),
+    });
     let smallest = outcome.claims.iter().filter(|claim| claim.bound).min_by_key(|claim| claim.capacity);
     let rolling = matches!(&outcome.roll, Some(step) if *step != roll::Step::Settled);
     BrokerStatus {
@@ -130,10 +142,13 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
         ready_replicas: Some(count(serving.count())),
         selector: Some(labels::selector_text(name)),
         address: Some(address.clone()),
-        endpoints: vec![
+        endpoints: [
             Endpoint { name: CLIENT_PORT_NAME.into(), address },
             Endpoint { name: ADMIN_PORT_NAME.into(), address: admin },
-        ],
+        ]
+        .into_iter()
+        .chain(console)
+        .collect(),
         version: said(|info| &info.version).or(before.version),
         engine_version: upgrade::engine_version(outcome).or(before.engine_version),
         upgrade: upgrade::status(broker, outcome, now),
@@ -217,9 +232,9 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
             unchecked_storage(broker, outcome).or_else(|| retained(broker, outcome, &found)).unwrap_or(found)
         }
     };
-    let found =
-        [ready(name, spec, outcome), replicas(name, spec, outcome), storage, certificates(outcome, now)];
+    let found = [ready(name, spec, outcome), replicas(name, spec, outcome), storage];
     let mut found = Vec::from(found.map(AnyFinding::from));
+    found.push(with_deadlines(certificates(outcome, now), outcome, now));
     found.extend(backup::finding(broker, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
         found.push(AnyFinding::new(
@@ -648,6 +663,17 @@ fn certificates(outcome: &Outcome<'_>, now: Timestamp) -> Finding {
         Some(_) => {
             finding(State::True, Reason::CertificatesValid, Reason::CertificatesValid.meaning().into())
         }
+    }
+}
+
+/// The deadlines that need a person, in place of the finding about `certificates` if that has nothing else to say.
+fn with_deadlines(certificates: Finding, outcome: &Outcome<'_>, now: Timestamp) -> AnyFinding {
+    match outcome.certificates.deadlines.warning(now) {
+        Some(warning) if certificates.reason == Reason::CertificatesValid => {
+            let reason = AnyReason::DeadlineNear;
+            AnyFinding::new(ConditionType::CertificatesReady, State::True, reason, told(reason, &warning))
+        }
+        _ => certificates.into(),
     }
 }
 

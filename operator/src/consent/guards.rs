@@ -14,6 +14,8 @@ use super::authorship::{Authorship, Origin};
 const BROKER: &[Guard] = &[
     guard("access", "anybody may call"),
     guard("access.deny", "denied callers get in"),
+    guard("people.roles", "without its namespace, a role is for the whole Broker")
+        .when(|old, new| has_truncated_item(&old["people"]["roles"], &new["people"]["roles"])),
     guard("tls.client", "no encryption"),
     guard("networkPolicy", "any pod may connect"),
     guard("networkPolicy.clients.selector.matchLabels", MORE_NAMESPACES).within_parent().by_entry(),

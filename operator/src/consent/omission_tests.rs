@@ -13,7 +13,11 @@ const HARMLESS: &[(&str, &str)] = &[
         "access/keysSecretRef access/serviceAccounts/* allowedNamespaces/names allowedNamespaces/selector \
          networkPolicy/clients networkPolicy/clients/names networkPolicy/clients/selector networkPolicy/monitoring \
          networkPolicy/monitoring/names networkPolicy/monitoring/selector service push/allowedNetworks push/allowedNamespaces \
-         push/clusterDomain grants publishers subscribers bindingCredentials selfService",
+         push/clusterDomain grants publishers subscribers bindingCredentials selfService people",
+    ),
+    (
+        "people still need a token of the same issuer and client, and a group with a role",
+        "people/nameClaim people/groupsClaim people/scopes people/caBundle people/jwks",
     ),
     (
         "TLS stays on, with another certificate",

@@ -75,7 +75,10 @@ Broker:
     access: {keysSecretRef: {name: keys, key: keys}}
   - backup: {gcs: {bucket: backups}, serviceAccountName: backups, instanceMetadata: true}
   - backup: {azure: {account: shop, container: backups}, serviceAccountName: backups}
-  - {naming: PerNamespace, selfService: true, access: {serviceAccounts: {allowPlainHttp: true}}}
+  - naming: PerNamespace
+    selfService: true
+    access: {serviceAccounts: {allowPlainHttp: true}}
+    people: {issuer: "https://login.example", clientId: cmq, roles: [{group: shop, role: admin, namespace: shop}]}
 Queue:
   - brokerRef: {name: bus, namespace: platform}
     queueName: Orders

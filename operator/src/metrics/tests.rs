@@ -27,6 +27,7 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
     metrics.roll_step("", "bus");
     metrics.resize("done");
     metrics.set_brokers(&[backed_up("BackupScheduled"), backed_up("AuthorityMissing")]);
+    show_deadline(&metrics, Some(0));
     let rows: String = metrics.registry().gather().iter().map(row).collect();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/metrics.md");
     let written = std::fs::read_to_string(&path).unwrap();
@@ -40,6 +41,32 @@ fn every_metric_is_documented_and_every_documented_one_is_there() {
         std::fs::write(&path, wanted).unwrap();
     } else {
         assert!(written == wanted, "docs/reference/metrics.md is out of date: {COMMAND}");
+    }
+}
+
+/// Shows a Broker whose deadline is at 200 s and near from 100 s on, at a Unix time. Without a time, the Broker is gone.
+fn show_deadline(metrics: &Metrics, now: Option<i64>) {
+    let deadline = serde_json::json!({
+        "name": "ClientAuthorityChange", "time": "1970-01-01T00:03:20Z", "warningTime": "1970-01-01T00:01:40Z",
+    });
+    let broker = serde_json::json!({
+        "kind": "Broker", "metadata": { "name": "bus" }, "spec": {}, "status": { "deadlines": [deadline] },
+    });
+    let brokers = Vec::from_iter(now.map(|_| serde_json::from_value(broker).unwrap()));
+    metrics.deadlines().set(&brokers, jiff::Timestamp::from_second(now.unwrap_or_default()).unwrap());
+}
+
+#[test]
+fn a_deadline_has_one_series_as_long_as_its_broker_is_there() {
+    let metrics = Metrics::new();
+    for (now, near) in [(Some(99), Some(false)), (Some(100), Some(true)), (None, None)] {
+        show_deadline(&metrics, now);
+        let page = prometheus::TextEncoder::new().encode_to_string(&metrics.registry().gather()).unwrap();
+        let found =
+            page.lines().filter_map(|line| line.strip_prefix("cmq_operator_deadline_timestamp_seconds"));
+        let labels = r#"broker="bus",broker_namespace="",deadline="ClientAuthorityChange""#;
+        let expected = near.map(|near| format!(r#"{{{labels},near="{near}"}} 200"#));
+        assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
     }
 }
 

@@ -172,6 +172,11 @@ pub fn read(pem: &str) -> Result<Facts, CertificateError> {
     })
 }
 
+/// The certificates of a PEM text, each as a text.
+pub(crate) fn each(pem: &str) -> impl Iterator<Item = &str> {
+    pem.split_inclusive("-----END CERTIFICATE-----")
+}
+
 /// Whether an authority signed the first certificate of a PEM text.
 pub fn signed_by(leaf: &str, authority: &str) -> bool {
     let (Ok(leaf), Ok(authority)) = (first(leaf), first(authority)) else { return false };

@@ -23,7 +23,7 @@ use crate::admin::LoadedCertificate;
 use crate::labels::ROTATE_CERTIFICATES;
 
 /// Time for which clients can load the next authority before it signs.
-const NOTICE: Duration = Duration::from_secs(90 * 24 * 3_600);
+pub(crate) const NOTICE: Duration = Duration::from_secs(90 * 24 * 3_600);
 
 /// The authorities of a Broker, as its Secret holds them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -105,6 +105,7 @@ pub async fn keep(context: Arc<Context>) {
         context.metrics.set_objects("queue", queues.len());
         context.metrics.set_objects("broker", brokers.len());
         context.metrics.show_brokers(&brokers);
+        context.metrics.deadlines().set(&brokers, context.clock.now());
         context.metrics.troubles().set("queue", &queues, |queue| Some(&queue.status.as_ref()?.conditions));
         // The walks below may take long, and must not keep old versions of all Queues in memory.
         drop(queues);

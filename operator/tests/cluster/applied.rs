@@ -14,7 +14,7 @@ use crate::cluster::api::issuer::ISSUER;
 use crate::cluster::faults::Faults;
 use crate::cluster::operator::{Operator, run_to_rest, settings};
 use crate::cluster::scenario::simulated;
-use crate::cluster::scenarios::{SHOP, broker, get, secret};
+use crate::cluster::scenarios::{SHOP, broker, get, people, secret};
 use crate::cluster::world::{Snapshot, World};
 
 #[test]
@@ -25,6 +25,11 @@ fn naming() {
 #[test]
 fn region() {
     check("region", json!({ "region": "eu-west-1" }), Options::default());
+}
+
+#[test]
+fn people() {
+    check("people", json!({ "people": people::people(), "networkPolicy": {} }), Options::default());
 }
 
 #[test]

@@ -14,12 +14,14 @@ mod backups;
 mod bindings;
 mod children;
 mod console;
+mod deadlines;
 mod deleted_claims;
 mod deletion;
 mod guards;
 mod lost_ca;
 mod members;
 mod outages;
+pub(crate) mod people;
 mod policies;
 mod queues;
 pub(crate) mod refused;
@@ -75,6 +77,8 @@ pub(crate) fn all() -> Vec<Scenario> {
         retention::SCENARIOS,
         policies::SCENARIOS,
         take_back::SCENARIOS,
+        people::SCENARIOS,
+        deadlines::SCENARIOS,
     ]
     .concat()
 }

@@ -4,9 +4,11 @@ use std::collections::HashMap;
 use std::mem::take;
 use std::time::Duration;
 
+use cmq_admin::people::Role;
 use cmq_base::wall_clock;
 use parking_lot::Mutex;
 use prometheus::IntCounter;
+use serde::Serialize;
 
 use super::{Event, Level, OK};
 
@@ -17,17 +19,27 @@ const RESERVED_FOR_CHANGES: usize = 4_096;
 /// Different failures.
 const FAILURES_MAX: usize = 1_024;
 
+/// The fields of a line that [`Event`] lacks. A sum of failures has those of the first.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Details {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) request_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) role: Option<Role>,
+}
+
 /// When an event first occurred, and how often.
 #[derive(Debug)]
 pub(super) struct Occurrence {
     pub(super) unix_time: Duration,
-    pub(super) request_id: Option<String>,
+    pub(super) details: Details,
     pub(super) count: u64,
 }
 
 impl Occurrence {
-    fn now(request_id: Option<String>, count: u64) -> Self {
-        Self { unix_time: wall_clock::now(), request_id, count }
+    fn now(details: Details, count: u64) -> Self {
+        Self { unix_time: wall_clock::now(), details, count }
     }
 }
 
@@ -49,23 +61,23 @@ impl Buffer {
         Self { pending: Mutex::default(), lost_total: Some(lost_total) }
     }
 
-    pub(super) fn add(&self, event: Event, request_id: Option<String>, level: Level) {
+    pub(super) fn add(&self, event: Event, details: Details, level: Level) {
         let limit = if level == Level::All { LINES_MAX - RESERVED_FOR_CHANGES } else { LINES_MAX };
         let mut pending = self.pending.lock();
         if pending.lines.len() < limit {
-            pending.lines.push((event, Occurrence::now(request_id, 1)));
+            pending.lines.push((event, Occurrence::now(details, 1)));
         } else {
             pending.lost += 1;
             self.count_lost();
         }
     }
 
-    pub(super) fn add_failure(&self, event: Event, request_id: Option<String>) {
+    pub(super) fn add_failure(&self, event: Event, details: Details) {
         let mut pending = self.pending.lock();
         if let Some(occurrence) = pending.failures.get_mut(&event) {
             occurrence.count += 1;
         } else if pending.failures.len() < FAILURES_MAX {
-            pending.failures.insert(event, Occurrence::now(request_id, 1));
+            pending.failures.insert(event, Occurrence::now(details, 1));
         } else {
             pending.lost += 1;
             self.count_lost();
@@ -82,7 +94,7 @@ impl Buffer {
         let mut sums = Vec::from_iter(pending.failures.drain());
         if pending.lost > 0 {
             let event = Event { api: "broker", action: "LinesLost", result: OK.into(), ..Event::default() };
-            sums.push((event, Occurrence::now(None, take(&mut pending.lost))));
+            sums.push((event, Occurrence::now(Details::default(), take(&mut pending.lost))));
         }
         sums
     }

@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 use time::macros::format_description;
 
 use super::Event;
-use super::buffer::{Buffer, Occurrence};
+use super::buffer::{Buffer, Details, Occurrence};
 
 const WRITE_EVERY: Duration = Duration::from_millis(50);
 const SUM_FAILURES_FOR: Duration = Duration::from_secs(1);
@@ -26,11 +26,10 @@ pub struct AuditWriter {
 }
 
 #[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
 struct Line {
     time: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    request_id: Option<String>,
+    #[serde(flatten)]
+    details: Details,
     #[serde(flatten)]
     event: Event,
     count: u64,
@@ -63,8 +62,8 @@ fn run(buffer: &Buffer, mut output: impl Write, stop: &Receiver<()>) {
             lines.extend(buffer.take_sums());
             summed_since = Instant::now();
         }
-        for (event, Occurrence { unix_time, request_id, count }) in lines {
-            let line = Line { time: timestamp(unix_time), request_id, event, count };
+        for (event, Occurrence { unix_time, details, count }) in lines {
+            let line = Line { time: timestamp(unix_time), details, event, count };
             let json = serde_json::to_string(&line).expect("a line has only text keys") + "\n";
             // One write for each line keeps it whole where standard error goes to the same pipe.
             if output.write_all(json.as_bytes()).is_err() {

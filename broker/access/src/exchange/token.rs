@@ -1,21 +1,14 @@
-//! Verifies ServiceAccount tokens: signed JWTs in compact form.
-//!
-//! Claims are parsed only after the signature is verified, so errors quote nothing that a stranger wrote. Keys and URLs in a header are
-//! never used. `jsonwebtoken` has no backend for ring any more, and would bring a second crypto library.
+//! Verifies ServiceAccount tokens.
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::{Exchange, Holder};
+use crate::jwt::{self, Strings, Unverified};
 
 /// The largest token that is read.
 pub const TOKEN_BYTES_MAX: usize = 16 << 10;
 /// A token cannot be revoked, so its lifetime bounds the use of a stolen one.
 const LIFETIME_SECONDS_MAX: u64 = 86_400;
-/// By how much the clocks of issuer and broker may differ.
-const LEEWAY_SECONDS: u64 = 60;
 const POD_NAME_BYTES_MAX: usize = 253;
 
 /// Why a token is refused. Times are Unix seconds.
@@ -50,12 +43,14 @@ pub enum TokenError {
     Expired { expired_s: u64, now_s: u64 },
 }
 
-#[derive(Deserialize)]
-struct Header {
-    alg: String,
-    kid: String,
-    /// Extensions that a verifier must understand. This one knows none.
-    crit: Option<IgnoredAny>,
+impl From<Unverified> for TokenError {
+    fn from(unverified: Unverified) -> Self {
+        match unverified {
+            Unverified::Malformed => Self::Malformed,
+            Unverified::UnknownKey => Self::UnknownKey,
+            Unverified::Signature => Self::Signature,
+        }
+    }
 }
 
 /// Serde refuses a claim that appears twice.
@@ -66,20 +61,13 @@ struct Claims {
     /// Any type, because only the audit log reads it.
     #[serde(default)]
     jti: serde_json::Value,
-    aud: Audiences,
+    aud: Strings,
     iat: u64,
     exp: u64,
     #[serde(default)]
     nbf: u64,
     #[serde(rename = "kubernetes.io")]
     binding: Option<Binding>,
-}
-
-#[derive(Deserialize)]
-#[serde(untagged, expecting = "aud must be a string or a list of strings")]
-enum Audiences {
-    One(String),
-    Many(Vec<String>),
 }
 
 #[derive(Deserialize)]
@@ -98,18 +86,8 @@ impl Exchange {
     /// # Errors
     /// The token is not a current one of the issuer, for this broker and a ServiceAccount.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Holder, TokenError> {
-        // SDKs send the file as it is, also with a final newline.
-        let token = Some(token.trim()).filter(|token| token.len() <= TOKEN_BYTES_MAX);
-        let (signed, signature) =
-            token.and_then(|token| token.rsplit_once('.')).ok_or(TokenError::Malformed)?;
-        let (header, claims) = signed.split_once('.').ok_or(TokenError::Malformed)?;
-        let header = serde_json::from_slice::<Header>(&decode(header)?).ok();
-        let header = header.filter(|header| header.crit.is_none()).ok_or(TokenError::Malformed)?;
-        let key = self.public_keys.iter().find(|key| key.id() == header.kid).ok_or(TokenError::UnknownKey)?;
-        if !key.verifies(&header.alg, signed.as_bytes(), &decode(signature)?) {
-            return Err(TokenError::Signature);
-        }
-        self.check_claims(&decode(claims)?, key.fingerprint(), now_s)
+        let (claims, key) = jwt::verify(token, &self.public_keys)?;
+        self.check_claims(&claims, key.fingerprint(), now_s)
     }
 
     pub(super) fn check_claims(
@@ -123,10 +101,7 @@ impl Exchange {
         if self.issuer_names(now_s).all(|(name, _)| name != claims.iss) {
             return Err(TokenError::Issuer { found: claims.iss, expected: self.issuer.clone() });
         }
-        let audiences = match &claims.aud {
-            Audiences::One(audience) => std::slice::from_ref(audience),
-            Audiences::Many(audiences) => audiences.as_slice(),
-        };
+        let audiences = claims.aud.as_slice();
         if !audiences.contains(&self.audience) {
             return Err(TokenError::Audience { found: audiences.to_vec(), expected: self.audience.clone() });
         }
@@ -152,18 +127,14 @@ impl Claims {
         let (from_s, lifetime_s) = (self.iat.max(self.nbf), self.exp.saturating_sub(self.iat));
         if lifetime_s > LIFETIME_SECONDS_MAX {
             Err(TokenError::Lifetime(lifetime_s))
-        } else if from_s > now_s + LEEWAY_SECONDS {
+        } else if jwt::is_early(from_s, now_s) {
             Err(TokenError::Early { from_s, now_s })
-        } else if self.exp.saturating_add(LEEWAY_SECONDS) <= now_s {
+        } else if jwt::has_expired(self.exp, now_s) {
             Err(TokenError::Expired { expired_s: self.exp, now_s })
         } else {
             Ok(())
         }
     }
-}
-
-fn decode(part: &str) -> Result<Vec<u8>, TokenError> {
-    URL_SAFE_NO_PAD.decode(part).map_err(|_| TokenError::Malformed)
 }
 
 /// The name becomes a field of the session token, which travels in an HTTP header.

@@ -10,6 +10,7 @@ use hyper::http::request::Parts;
 
 use super::error::shortened;
 use super::guard::{Principal, REQUESTED_BY};
+use super::person;
 use super::route::{self, Matched, Need};
 
 /// Names in a path may have any length. The longest real one is `NAMESPACE.NAME`.
@@ -38,14 +39,16 @@ impl Audited {
             return Self { record: audit.begin(Level::All, None, event), trail: None };
         };
         let route = matched.route;
-        let is_sensitive =
-            route.needs != Need::Read || route.path.contains("/messages") || route.path.ends_with("/parked");
+        let is_sensitive = route.needs != Need::Read || route.shows_content;
         let level = if is_sensitive { Level::Changes } else { Level::All };
         let record = audit.begin(level, None, Event { action: route.id, ..event });
         Self { record, trail: audit.is_on().then(|| trail_of_path(&matched)) }
     }
 
     pub(super) fn identify(&mut self, principal: &Principal) {
+        if let Some(person) = principal.person() {
+            self.record.set_role(person.role);
+        }
         let event = self.record.event();
         let identity = match principal {
             Principal::Anonymous => "anonymous",
@@ -57,6 +60,8 @@ impl Audited {
                     (holder.token_id().map(|id| format!("JTI={}", shortened(id))), holder.pod.clone());
                 holder.identity.as_str()
             }
+            Principal::Person(acting) => &person::identity(&acting.person().name),
+            Principal::Roleless { name, .. } => &person::identity(name),
         };
         event.identity = Some(identity.into());
     }

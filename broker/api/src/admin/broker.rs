@@ -1,5 +1,6 @@
 //! What the admin API says of the broker as a whole.
 
+use cmq_admin::people::{Person, Role};
 use cmq_admin::{BrokerInfo, BrokerStatus, BrokerTls, Cluster, EngineInfo, EngineWait, LoadedCertificate};
 use cmq_base::hex;
 use cmq_net::tls::Tls;
@@ -17,6 +18,8 @@ pub(super) struct Status {
     base: BrokerStatus,
     /// The namespace to which the caller is confined.
     namespace: Option<String>,
+    /// The caller, if it has signed in.
+    person: Option<Person>,
     /// For how long a purge or deletion can be undone. 0: not at all.
     #[serde(rename = "undoSeconds")]
     undo_seconds: u64,
@@ -35,13 +38,16 @@ pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
         signed: !options.access.is_open(),
         shows_bodies: call.shows_bodies(),
         allows_changes: call.may_change,
-        creates_queues: service.rules().creates_queues && call.namespace().is_none(),
+        creates_queues: service.rules().creates_queues
+            && call.namespace().is_none()
+            && call.has_role(Role::Admin),
         now_ms: service.clock().0,
     };
     let undo_seconds = service.undo_seconds(base.info.engine.version);
     Ok(Status {
         base,
         namespace: call.namespace().map(Into::into),
+        person: call.principal.person().cloned(),
         undo_seconds,
         undo_bytes_max: service.trash_bytes_max(),
     })

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use cmq_admin::people::Role;
 use cmq_net::http::Response;
 use cmq_net::http::callers::{Caller, Taken};
 use cmq_service::Service;
@@ -55,7 +56,7 @@ impl Call {
 
     /// The namespace to which the caller is confined.
     pub(super) fn namespace(&self) -> Option<&str> {
-        Some(self.principal.identity()?.parts().0)
+        self.principal.namespace()
     }
 
     /// Whether the caller may know what is private to a namespace, or with None to the owner of the broker.
@@ -79,7 +80,12 @@ impl Call {
     }
 
     pub(super) fn shows_bodies(&self) -> bool {
-        !self.console.settings().hides_bodies
+        !self.console.settings().hides_bodies && self.has_role(Role::Read)
+    }
+
+    /// Whether the caller has this role or a higher one. Only people are limited by roles.
+    pub(super) fn has_role(&self, role: Role) -> bool {
+        self.principal.person().is_none_or(|person| person.role >= role)
     }
 }
 

@@ -13,7 +13,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
 
 use super::backup::Backups;
 use super::error::ApiError;
-use super::team::Shares;
+use super::shares::Shares;
 use super::{Assets, ConsoleKey, members};
 
 /// What the admin API works on, once the broker is open.

@@ -5,13 +5,16 @@
 
 use cmq_access::Access;
 use cmq_access::exchange::Holder;
+use cmq_access::people::SignIn;
 use cmq_admin::access::Identity;
+use cmq_admin::people::{Person, Role};
 use cmq_net::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, Tls};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
 
 use super::error::ApiError;
 use super::key::bearer_token;
+use super::person::{self, Acting};
 use super::route::{Need, Route};
 use super::{ConsoleKey, team};
 use crate::pages::{self, Foreign, LOCAL_HOSTS};
@@ -32,11 +35,28 @@ pub(super) enum Principal {
     Backup,
     /// It has the token of a ServiceAccount.
     Token(Holder),
+    /// It has the ID token of a person with a role.
+    Person(Acting),
+    /// It has the ID token of a person without a role, so every call is refused. The name is for the audit log.
+    Roleless { name: String, refusal: ApiError },
 }
 
 impl Principal {
     pub(super) fn identity(&self) -> Option<&Identity> {
         if let Self::Token(holder) = self { Some(&holder.identity) } else { None }
+    }
+
+    pub(super) fn person(&self) -> Option<&Person> {
+        if let Self::Person(acting) = self { Some(acting.person()) } else { None }
+    }
+
+    /// The namespace to which it is confined.
+    pub(super) fn namespace(&self) -> Option<&str> {
+        match self {
+            Self::Token(holder) => Some(holder.identity.parts().0),
+            Self::Person(acting) => acting.namespace(),
+            _ => None,
+        }
     }
 }
 
@@ -45,12 +65,22 @@ impl Principal {
 pub(super) struct Guard {
     tls: Option<Tls>,
     key: Option<ConsoleKey>,
+    /// With it, nothing but the ID token of a person counts.
+    sign_in: Option<SignIn>,
     is_read_only: bool,
 }
 
 impl Guard {
     pub(super) fn new(tls: Option<Tls>, key: Option<ConsoleKey>, is_read_only: bool) -> Self {
-        Self { tls, key, is_read_only }
+        Self { tls, key, sign_in: None, is_read_only }
+    }
+
+    pub(super) fn of_people(sign_in: SignIn, is_read_only: bool) -> Self {
+        Self { tls: None, key: None, sign_in: Some(sign_in), is_read_only }
+    }
+
+    pub(super) fn sign_in(&self) -> Option<&SignIn> {
+        self.sign_in.as_ref()
     }
 
     /// Finds out who makes a call, by its head.
@@ -62,6 +92,7 @@ impl Guard {
     ) -> Result<Principal, ApiError> {
         let certified = self.tls.as_ref().map(|tls| check_certificate(tls, head, needs));
         let principal = match (certified, &self.key) {
+            _ if let Some(sign_in) = &self.sign_in => person::authenticate(sign_in, head).await?,
             (Some(Ok(principal)), _) => principal,
             (_, Some(key)) => match (key.check(head).await, bearer_token(head)) {
                 (Ok(()), _) => Principal::Key,
@@ -77,17 +108,26 @@ impl Guard {
     }
 
     pub(super) fn authorize(&self, principal: &Principal, route: &Route) -> Result<(), ApiError> {
-        principal.identity().map_or(Ok(()), |identity| team::authorize(identity, route))?;
+        match principal {
+            Principal::Token(holder) => team::authorize(&holder.identity, route)?,
+            Principal::Person(acting) => acting.authorize(route)?,
+            _ => {}
+        }
         self.check_need(principal, route.needs)
     }
 
     pub(super) fn check_need(&self, principal: &Principal, needs: Need) -> Result<(), ApiError> {
         let refuse = |code, message: &str| Err(ApiError::new(StatusCode::FORBIDDEN, code, message));
         match (principal, needs) {
+            (Principal::Roleless { refusal, .. }, _) => Err(refusal.clone()),
+            (Principal::Person(_), Need::Backup | Need::Operate) => Err(person::not_for_people()),
             (Principal::Token(_), Need::Backup | Need::Operate) => Err(team::not_for_teams()),
             (Principal::Operator, _)
             | (_, Need::Backup)
-            | (Principal::Anonymous | Principal::Key | Principal::Token(_), Need::Read) => Ok(()),
+            | (
+                Principal::Anonymous | Principal::Key | Principal::Token(_) | Principal::Person(_),
+                Need::Read,
+            ) => Ok(()),
             (Principal::Backup, _) | (Principal::Key, Need::Operate) => refuse(
                 "operator_only",
                 "the console key does not allow this call: use the admin port, with --admin-tls or beside --console-addr",
@@ -95,6 +135,7 @@ impl Guard {
             _ if self.is_read_only => {
                 refuse("changes_off", "this console is read-only (--console-changes off)")
             }
+            (Principal::Person(acting), Need::Change) => acting.require(Role::Operate, false),
             (Principal::Anonymous, _) | (Principal::Key | Principal::Token(_), Need::Change) => Ok(()),
         }
     }
@@ -119,11 +160,15 @@ fn check_certificate(tls: &Tls, head: &Parts, needs: Need) -> Result<Principal, 
 
 /// Refuses what a page of another site may have sent.
 fn check_browser(head: &Parts, principal: &Principal) -> Result<(), ApiError> {
-    // DNS rebinding gives a page no key, so a console with one may stand behind a proxy with a public name.
-    if !matches!(principal, Principal::Key | Principal::Token(_)) {
+    // DNS rebinding gives a page no key or token, so a console with one may stand behind a proxy with a public name.
+    if matches!(principal, Principal::Anonymous | Principal::Operator | Principal::Backup) {
         pages::check_host(head)?;
     }
-    pages::check_page(head)?;
+    // A proxy may rewrite the host, so that the origin no longer matches it. No page can forge this header.
+    let is_own_page = head.headers.get("sec-fetch-site").is_some_and(|site| site == "same-origin");
+    if !(is_own_page && matches!(principal, Principal::Person(_) | Principal::Roleless { .. })) {
+        pages::check_page(head)?;
+    }
     let changes = head.method != Method::GET && head.method != Method::HEAD;
     let by = head.headers.get(REQUESTED_BY).map_or(&[][..], |by| by.as_bytes());
     if changes && by.trim_ascii().is_empty() {

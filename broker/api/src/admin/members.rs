@@ -26,7 +26,7 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
         let volume = cmq_admin::long_id(&member.volume);
         let volume = volume.ok_or_else(|| {
             invalid(format!(
-                "{:?} is not a volume id: GET /api/v1/members at that broker shows it",
+                "{:?} is not a volume id: that broker's log and its GET /api/v1/members show it",
                 member.volume
             ))
         })?;
@@ -82,7 +82,7 @@ async fn answer(
     order: Option<MembersRequest<Member>>,
 ) -> Result<MembersAnswer, ApiError> {
     let Some(Own { members: own, wanted }) = own else {
-        let message = "this broker runs alone: start it with --join to make it one of several";
+        let message = "this broker runs alone: to grow it, start it with --join, and run `cmq members add`";
         let alone = || ApiError::new(StatusCode::CONFLICT, "runs_alone", message);
         // Whether there are others is known before it serves.
         return Err(service.map_or_else(ApiError::starting, |_| alone()));
@@ -146,7 +146,7 @@ fn found(own: &Members, wanted: Option<u128>, order: &[Member]) -> Result<(), Ap
     match (order, wanted) {
         ([only], Some(wanted)) if only.volume == own.volume() => {
             let message = format!(
-                "the volume is empty, and --cluster-id asks for cluster {wanted:032x}: order it together with the members of that \
+                "the volume is empty, and --cluster-id asks for cluster {wanted:032x}: run `cmq members add` against a member of that \
                  cluster, or start it without --cluster-id to begin a new one"
             );
             Err(ApiError::new(StatusCode::CONFLICT, "cluster_wanted", message))
@@ -155,8 +155,8 @@ fn found(own: &Members, wanted: Option<u128>, order: &[Member]) -> Result<(), Ap
             .found(u64::from(only.slot))
             .map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", error.to_string())),
         _ => {
-            let message = "this broker belongs to no cluster: send the order to a broker that is a member. Only if there is no \
-                           cluster yet, begin an empty one by an order that lists this broker alone";
+            let message = "this broker belongs to no cluster: run `cmq members add` or `replace` against a member. Only if there \
+                           is no cluster yet, begin an empty one with a list that has this broker alone";
             Err(ApiError::new(StatusCode::CONFLICT, "no_member", message)
                 .allowing(format!("for a new cluster: one member with volume {:032x}", own.volume())))
         }

@@ -53,6 +53,7 @@ pub(super) fn document() -> Value {
             "securitySchemes": {
                 "consoleKey": { "type": "http", "scheme": "bearer", "description": "With `--console-addr` or `--console-key`." },
                 "teamToken": { "type": "http", "scheme": "bearer", "description": "With self-service: a token of the ServiceAccount `cmq-console`, for its namespace." },
+                "idToken": { "type": "http", "scheme": "bearer", "description": "With `--people`: the ID token of a person with this role or a higher one." },
                 "certificate": { "type": "mutualTLS", "description": "With `--admin-tls`." },
             },
         },
@@ -86,12 +87,21 @@ fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut Sche
             "content": content(requests),
         });
     }
-    if route.needs == Need::Operate {
-        operation["security"] = json!([{}, { "certificate": [] }]);
-    } else if route.is_for_teams {
-        operation["security"] = json!([{}, { "consoleKey": [] }, { "certificate": [] }, { "teamToken": [] }]);
-    }
+    operation["security"] = security(route).into();
     operation
+}
+
+/// The credentials that allow a call, any one of them. An ID token also needs the role that is given as its scope.
+fn security(route: &Route) -> Vec<Value> {
+    let for_people = matches!(route.needs, Need::Read | Need::Change);
+    let credentials = [
+        (true, json!({})),
+        (route.needs != Need::Operate, json!({ "consoleKey": [] })),
+        (true, json!({ "certificate": [] })),
+        (route.is_for_teams, json!({ "teamToken": [] })),
+        (for_people, json!({ "idToken": [route.role] })),
+    ];
+    credentials.into_iter().filter_map(|(allows, credential)| allows.then_some(credential)).collect()
 }
 
 fn in_query(parameter: &Parameter) -> Value {

@@ -24,7 +24,8 @@ use super::error::ApiError;
 use super::guard::{Guard, Principal};
 use super::query::Query;
 use super::route::{self, Matched, Need};
-use super::{Console, ConsoleKey, ConsolePort, Readiness, assets, team};
+use super::shares::Share;
+use super::{Console, ConsolePort, Readiness, assets, person, team};
 use crate::pages;
 
 /// What the port serves, for callers who ask for something else.
@@ -40,7 +41,7 @@ const DRAINS_MAX: usize = 8;
 pub(super) struct Port {
     console: Arc<Console>,
     guard: Guard,
-    /// None on the console's own listener, which has no probes either.
+    /// None on the listeners of the console and of people, which have no probes either.
     metrics: Option<Metrics>,
     has_pages: bool,
     ready: watch::Receiver<Readiness>,
@@ -53,7 +54,7 @@ struct Admitted {
     matched: Matched,
     query: Query,
     service: Result<Service, ApiError>,
-    share: Option<team::Share>,
+    share: Option<Share>,
 }
 
 impl Handler for Port {
@@ -113,8 +114,7 @@ impl Port {
         }
     }
 
-    pub(super) fn console(key: ConsoleKey, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
-        let guard = Guard::new(None, Some(key), console.options().is_read_only);
+    pub(super) fn console(guard: Guard, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
         Self {
             console,
             guard,
@@ -191,12 +191,16 @@ impl Port {
         self.guard.authorize(&principal, matched.route)?;
         let query = Query::parse(head.uri.query().unwrap_or_default(), matched.route.parameters)?;
         let service = self.console.opened().map(|opened| audited.observe(&opened.service));
-        let (service, share) = match principal.identity() {
-            Some(identity) => (
-                Ok(team::confine(&service?, identity)?),
-                Some(self.console.shares().enter(identity.parts().0)?),
+        let (service, share) = match &principal {
+            Principal::Token(holder) => (
+                Ok(team::confine(&service?, &holder.identity)?),
+                Some(self.console.shares().enter(holder.identity.parts().0)?),
             ),
-            None => (service, None),
+            Principal::Person(acting) => (
+                Ok(acting.confine(service?)),
+                Some(self.console.shares().enter(&person::identity(&acting.person().name))?),
+            ),
+            _ => (service, None),
         };
         Ok(Admitted { principal, matched, query, service, share })
     }
@@ -231,10 +235,14 @@ impl Port {
                 self.admit_scrape(head, caller.peer()).await?;
                 self.metrics_page(metrics.clone()).await?
             }
+            (person::SIGN_IN_PATH, _) if is_read && let Some(sign_in) = self.guard.sign_in() => {
+                person::sign_in_document(sign_in)
+            }
             (path, _)
                 if is_read
                     && self.has_pages
-                    && let Some(file) = assets::find(self.console.options().assets, path) =>
+                    && let Some(file) =
+                        assets::find(self.console.options().assets, path, self.guard.sign_in()) =>
             {
                 file
             }

@@ -2,7 +2,7 @@
 
 pub(super) mod manage;
 
-use cmq_admin::created::{CreatedBy, Queues, WithCreator};
+use cmq_admin::created::{CreatedBy, WithCreator};
 use cmq_admin::removals::RemovalCount;
 use cmq_admin::take_back::FormerDeclarer;
 use cmq_admin::triage::MarkedHistory;
@@ -10,6 +10,7 @@ use cmq_admin::{QueueDetails, QueueSummary, ShardCounts, Totals};
 use cmq_base::wall_clock;
 use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
+use hyper::StatusCode;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -30,13 +31,41 @@ pub(super) const LIST: &[Parameter] = &[
 pub(super) const HISTORY: &[Parameter] = &[
     Parameter::new("queue", Text(TEXT_MAX), "Default: the sum of all queues."),
     Parameter::new(
+        "topic",
+        Text(TEXT_MAX),
+        "A topic in place of a queue. `sent` has its publishes, `received` its deliveries, and `backlog` that of its subscriptions.",
+    ),
+    Parameter::new(
         "range",
         OneOf(&["hour", "day"]),
         "After a broker's first hour, a day has ten minutes in a point.",
     ),
 ];
 
-pub(super) async fn list(call: Call) -> Result<Queues, ApiError> {
+/// A page of queues.
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[schemars(rename = "QueueList")]
+pub(super) struct Page {
+    /// The queues.
+    queues: Vec<Listed>,
+    /// Where the next page begins; nothing on the last.
+    cursor: Option<String>,
+    /// When the counters were read, by the wall clock.
+    at_ms: u64,
+}
+
+/// A queue in a list.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "QueueSummaryWithCreator")]
+struct Listed {
+    #[serde(flatten)]
+    base: WithCreator<QueueSummary>,
+    /// The callers at all brokers that have received from it within five minutes, or hold one of its messages.
+    consumers: u64,
+}
+
+pub(super) async fn list(call: Call) -> Result<Page, ApiError> {
     let query = QueueQuery {
         search: call.query.search().into(),
         only_dead_letters: call.query.flag("dead_letters"),
@@ -50,14 +79,16 @@ pub(super) async fn list(call: Call) -> Result<Queues, ApiError> {
         with_history: call.query.flag("history"),
     };
     let list = call.monitor()?.list(&query).await?;
-    let (service, mut page) = (call.service()?, Queues::default());
+    let service = call.service()?;
     let with_creator = |queue: QueueSummary| {
         let created_by = service.creator_of(&queue.row.name);
-        WithCreator::new(queue, created_by)
+        let is_closed = service.is_closed(&queue.row.name);
+        WithCreator::new(queue, created_by).with_closed(is_closed)
     };
-    page.queues = list.queues.into_iter().map(with_creator).collect();
-    (page.cursor, page.at_ms) = (list.cursor.map(cursor_after), list.at_ms);
-    Ok(page)
+    let listed =
+        |base: WithCreator<QueueSummary>| Listed { consumers: service.consumer_count(&base.row.name), base };
+    let queues = list.queues.into_iter().map(with_creator).map(listed).collect();
+    Ok(Page { queues, cursor: list.cursor.map(cursor_after), at_ms: list.at_ms })
 }
 
 pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
@@ -65,12 +96,17 @@ pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
 }
 
 pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
-    let queue = match call.query.get("queue") {
-        Some(name) => Some(call.service()?.find(name).await?),
-        None => None,
-    };
+    let (service, monitor) = (call.service()?, call.monitor()?);
     let span = if call.query.get("range") == Some("day") { Span::Day } else { Span::Hour };
-    Ok(call.monitor()?.marked_history(queue, span).await?)
+    Ok(match (call.query.get("queue"), call.query.get("topic")) {
+        (None, None) => monitor.marked_history(None, span).await?,
+        (Some(name), None) => monitor.marked_history(Some(service.find(name).await?), span).await?,
+        (None, Some(name)) => monitor.topic_history(&service.topic(name).await?, span).await?,
+        (Some(_), Some(_)) => {
+            let message = "name a queue or a topic, not both";
+            return Err(ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", message));
+        }
+    })
 }
 
 /// Everything about one queue.
@@ -83,6 +119,9 @@ pub(super) struct Details {
     /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
     #[serde(skip_serializing_if = "Option::is_none")]
     created_by: Option<CreatedBy>,
+    /// Whether it refuses sends, and will be deleted once it is empty. Left out if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    closed: bool,
     /// Left out unless the queue has outlived its object. That object takes it back when it is applied again.
     #[serde(skip_serializing_if = "Option::is_none")]
     former_declarer: Option<FormerDeclarer>,
@@ -143,6 +182,7 @@ async fn describe(call: &Call) -> Result<Details, ApiError> {
     Ok(Details {
         base,
         created_by,
+        closed: entry.attributes.closed,
         former_declarer,
         url,
         arn,

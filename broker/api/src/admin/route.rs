@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 
+use cmq_admin::people::Role;
 use hyper::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use schemars::SchemaGenerator;
@@ -39,6 +40,10 @@ pub(super) struct Route {
     /// The `operationId`.
     pub(super) id: &'static str,
     pub(super) needs: Need,
+    /// The lowest role with which a person may call it: unless the table says otherwise, `view` to read and `admin` to change.
+    pub(super) role: Role,
+    /// Whether it reads, and its response may have bodies, attributes or what is derived from them. Such a call is audited like a change.
+    pub(super) shows_content: bool,
     /// Whether a team may call it for its namespace. Its handler then has to show and change nothing but what `Call::service` sees.
     pub(super) is_for_teams: bool,
     /// Whether it may walk over the messages of a queue. A team makes one such call at a time.
@@ -66,6 +71,8 @@ impl Route {
             path,
             id,
             needs,
+            role: if needs == Need::Read { Role::View } else { Role::Admin },
+            shows_content: false,
             is_for_teams: false,
             is_walk: false,
             description: "",
@@ -84,6 +91,14 @@ impl Route {
 
     pub(super) fn for_teams(self) -> Self {
         Self { is_for_teams: true, ..self }
+    }
+
+    pub(super) fn role(self, role: Role) -> Self {
+        Self { role, ..self }
+    }
+
+    pub(super) fn shows_content(self) -> Self {
+        Self { shows_content: true, role: Role::Read, ..self }
     }
 
     pub(super) fn walks(self) -> Self {

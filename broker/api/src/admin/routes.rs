@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use cmq_admin::people::Role;
 use cmq_admin::trace::TraceSwitch;
 use cmq_admin::trash::UndoRequest;
 use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
@@ -56,8 +57,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("GET /history", "getHistory", Read, queues::history)
             .for_teams()
             .query(queues::HISTORY)
-            .about("Get the last hour or day of one queue, or of all. An hour has a point a minute, and a day one every ten \
-                minutes. `marks` show expired messages, dead letters, purges and new leaders. Each broker keeps its own history \
+            .about("Get the last hour or day of a queue, a topic, or all queues. An hour has a point a minute, and a day one every \
+                ten minutes. `marks` show expired messages, dead letters, purges and new leaders. Each broker keeps its own history \
              in memory, from `sinceMs` on, so ask another one after a restart."),
         Route::new("GET /queues/{queue}/blocked-groups", "listBlockedGroups", Read, triage::blocked_groups)
             .for_teams()
@@ -65,9 +66,11 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .about("List the groups of a FIFO queue that wait for one message. A group is `stuck` if that message was received at \
                 least twice, or a consumer has had it for more than a minute. `blockedMessages` counts only ready messages."),
         Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, operations::purge)
+            .role(Role::Operate)
             .for_teams()
             .about("Delete all messages. They go to the trash, and a rewind does not bring them back."),
         Route::new("POST /queues/{queue}/rewind", "rewindQueue", Change, operations::rewind)
+            .role(Role::Operate)
             .for_teams()
             .body::<RewindRequest>()
             .about("Bring deleted messages back. The queue needs `rewindSeconds` above 0, and `start` is in Unix seconds. Lists \
@@ -77,6 +80,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .about("Get the progress of the latest redrive."),
         Route::new("POST /queues/{queue}/redrive", "startRedrive", Change, operations::start_redrive)
+            .role(Role::Operate)
             .for_teams()
             .query(&[operations::RATE])
             .optional_body::<RedriveRequest>()
@@ -85,9 +89,11 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                  again.",
             ),
         Route::new("DELETE /queues/{queue}/redrive", "stopRedrive", Change, operations::stop_redrive)
+            .role(Role::Operate)
             .for_teams()
             .about("Stop a redrive."),
         Route::new("GET /queues/{queue}/dead-letters", "groupDeadLetters", Read, triage::dead_letter_groups)
+            .shows_content()
             .for_teams()
             .walks()
             .about("Count dead letters by source and cause."),
@@ -97,6 +103,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::redrive_selected,
         )
+            .role(Role::Operate)
         .for_teams()
         .walks()
         .query(copies::TARGET_AND_SELECTION)
@@ -107,6 +114,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .for_teams()
             .about("List the purges and deletions that can be undone."),
         Route::new("POST /trash/{entry}/undo", "undo", Change, trash::undo)
+            .role(Role::Operate)
             .for_teams()
             .optional_body::<UndoRequest>()
             .about("Undo a purge or deletion. A deleted queue exists again if its name is free. Otherwise the messages return in the \
@@ -123,10 +131,13 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .query(&[CURSOR, LIMIT])
             .about("List the schedules of all queues, without bodies. The list needs no quorum."),
         Route::new("GET /queues/{queue}/schedules", "getSchedules", Read, schedules::get)
+            .shows_content()
+            .role(Role::View)
             .for_teams()
             .about("Get the schedules of a queue, with their last and next ticks."),
         // Messages
         Route::new("GET /queues/{queue}/messages", "listMessages", Read, messages::list)
+            .shows_content()
             .for_teams()
             .walks()
             .query(messages::LIST)
@@ -134,22 +145,27 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                 `search` looks through Base64, gzip, zlib and escaped JSON. `order=newest` sorts about 32,000 messages, and sets \
              `partial` for a longer queue; only the default order reaches all."),
         Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
+            .role(Role::Operate)
             .for_teams()
             .large_body::<SendBatch>()
             .about("Send messages."),
         Route::new("POST /queues/{queue}/receive", "receiveMessages", Change, traffic::receive)
+            .role(Role::Operate)
             .for_teams()
             .optional_body::<ReceiveRequest>()
             .about("Receive messages."),
         Route::new("POST /queues/{queue}/acknowledge", "acknowledgeMessages", Change, traffic::acknowledge)
+            .role(Role::Operate)
             .for_teams()
             .body::<AcknowledgeRequest>()
             .about("Delete received messages."),
         Route::new("POST /queues/{queue}/visibility", "changeVisibility", Change, traffic::change_visibility)
+            .role(Role::Operate)
             .for_teams()
             .body::<VisibilityRequest>()
             .about("Extend or end the visibility timeout of received messages."),
         Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, messages::get)
+            .shows_content()
             .for_teams()
             .walks()
             .about(
@@ -158,6 +174,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                   a delay or timeout ends, and may name another message after a restore.",
             ),
         Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, messages::delete)
+            .role(Role::Operate)
             .for_teams()
             .walks()
             .about(
@@ -170,6 +187,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             messages::make_ready,
         )
+            .role(Role::Operate)
         .for_teams()
         .walks()
         .about(
@@ -183,11 +201,13 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             messages::redrive,
         )
+            .role(Role::Operate)
         .for_teams()
         .walks()
         .optional_body::<RedriveRequest>()
         .about("Send one dead letter back. It must be ready."),
         Route::new("POST /queues/{queue}/messages/{ref}/replace", "replaceMessage", Change, triage::replace)
+            .role(Role::Operate)
             .for_teams()
             .walks()
             .large_body::<Replacement>()
@@ -196,6 +216,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
              consumer receives the original meanwhile, it keeps it, and the response has a `warning`."),
         // Traces
         Route::new("GET /trace", "getTrace", Read, trace::get)
+            .shows_content()
             .for_teams()
             .walks()
             .query(trace::QUERY)
@@ -234,12 +255,14 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .large_body::<FilterTest>()
             .about("Explain which subscriptions would get a message. It is not published."),
         Route::new("GET /topics/{topic}/sample", "getSample", Read, topics::sample::get)
+            .shows_content()
             .for_teams()
             .walks()
             .about("Find a real message to test filters with. A topic keeps none, so this reads the backlogs and target queues of its \
                 subscriptions. A raw copy cannot be told from a message that was sent to the queue. Copies have no routing key, so a \
                 topic that filters by it has no sample."),
         Route::new("POST /topics/{topic}/messages", "publishMessage", Change, traffic::publish)
+            .role(Role::Operate)
             .for_teams()
             .large_body::<PublishRequest>()
             .about("Publish a message."),
@@ -271,6 +294,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             manage::set_paused::<true>,
         )
+            .role(Role::Operate)
         .about("Pause a subscription that no object declares. Its copies wait in its backlog."),
         Route::new(
             "POST /topics/{topic}/subscriptions/{name}/resume",
@@ -278,8 +302,10 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             manage::set_paused::<false>,
         )
+            .role(Role::Operate)
         .about("End the pause of a subscription that no object declares."),
         Route::new("GET /topics/{topic}/subscriptions/{name}/messages", "listOutbox", Read, topics::outbox)
+            .shows_content()
             .for_teams()
             .walks()
             .query(messages::LIST)
@@ -291,6 +317,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Read,
             copies::list_parked,
         )
+            .shows_content()
         .for_teams()
         .walks()
         .query(messages::LIST)
@@ -301,6 +328,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::redrive_parked,
         )
+            .role(Role::Operate)
         .for_teams()
         .walks()
         .query(copies::SELECTION)
@@ -314,6 +342,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::purge_parked,
         )
+            .role(Role::Operate)
         .for_teams()
         .walks()
         .query(copies::SELECTION)
@@ -324,11 +353,13 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             Change,
             copies::redrive_dead_letters,
         )
+            .role(Role::Operate)
         .for_teams()
         .walks()
         .query(copies::SELECTION)
         .about("Send a subscription's dead letters again. Repeat the call as for `redriveParked`."),
         Route::new("POST /queues/{queue}/copies/redrive", "redriveCopies", Change, copies::redrive_queue)
+            .role(Role::Operate)
             .for_teams()
             .walks()
             .query(copies::SELECTION)

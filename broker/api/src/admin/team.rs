@@ -3,7 +3,6 @@
 //! Such a call gets a service with the scope of that namespace, as the key of a team does on the client port. Grants would add no
 //! protection: whoever may request the token may also edit them.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use cmq_access::Access;
@@ -12,15 +11,9 @@ use cmq_admin::access::{CONSOLE_ACCOUNT, Identity, TokenPolicy};
 use cmq_base::wall_clock;
 use cmq_service::{Scope, Service};
 use hyper::StatusCode;
-use parking_lot::Mutex;
 
 use super::error::ApiError;
 use super::route::Route;
-
-/// Calls of one namespace at once. `cmq redrive` makes 16.
-///
-/// Beyond it: the broker refuses the call.
-const TEAM_CALLS_MAX: usize = 20;
 
 /// Whether a bearer token is a JWT, and so was not meant as the console key.
 pub(super) fn is_token(bearer: &str) -> bool {
@@ -77,40 +70,4 @@ pub(super) fn not_for_teams() -> ApiError {
 pub(super) fn confine(service: &Service, identity: &Identity) -> Result<Service, ApiError> {
     service.check_not_denied(identity)?;
     Ok(service.within(Arc::new(Scope::of_console(identity.parts().0))))
-}
-
-/// Held by each call of a namespace, and locked while it walks over messages: a broker has few places for walks.
-pub(super) type Share = Arc<tokio::sync::Mutex<()>>;
-
-/// The namespaces that have calls in progress.
-#[derive(Default)]
-pub(super) struct Shares(Mutex<HashMap<String, Share>>);
-
-impl Shares {
-    pub(super) fn enter(&self, namespace: &str) -> Result<Share, ApiError> {
-        let calls = |share: &Share| Arc::strong_count(share) - 1;
-        let mut shares = self.0.lock();
-        shares.retain(|_, share| calls(share) > 0);
-        let share = shares.entry(namespace.into()).or_default();
-        if calls(share) >= TEAM_CALLS_MAX {
-            return Err(ApiError::busy("this namespace has too many calls at once; retry"));
-        }
-        Ok(share.clone())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_namespace_uses_up_only_its_own_calls() {
-        let shares = Shares::default();
-        let calls = Vec::from_iter((0..100).filter_map(|_| shares.enter("shop").ok()));
-        assert_eq!(calls.len(), TEAM_CALLS_MAX);
-        assert!(shares.enter("bank").is_ok());
-        drop(calls);
-        assert!(shares.enter("shop").is_ok());
-        assert_eq!(shares.0.lock().len(), 1);
-    }
 }

@@ -6,11 +6,13 @@ pub(super) mod sample;
 use std::sync::Arc;
 
 use cmq_admin::created::{Topics, WithCreator};
-use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicRow};
+use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicRow, TopicTraffic};
 use cmq_admin::triage::{FilterResults, FilterTest};
 use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
 use cmq_service::view;
 use hyper::StatusCode;
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
@@ -36,9 +38,21 @@ pub(super) async fn list(call: Call) -> Result<Topics, ApiError> {
     Ok(page)
 }
 
-pub(super) async fn get(call: Call) -> Result<WithCreator<TopicRow>, ApiError> {
+/// Everything about one topic.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "TopicDetails")]
+pub(super) struct Details {
+    #[serde(flatten)]
+    base: WithCreator<TopicRow>,
+    /// Its backlog and counters, with those of the subscriptions that the caller sees.
+    traffic: TopicTraffic,
+}
+
+pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
     let service = call.service()?;
-    Ok(rows(&call, &[service.topic(call.path("topic")).await?]).await?.remove(0))
+    let topic = service.topic(call.path("topic")).await?;
+    let base = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
+    Ok(Details { base, traffic: service.topic_traffic(&topic).await? })
 }
 
 /// Of another team's topic, a team sees only the grants that it has itself.
@@ -47,7 +61,7 @@ async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<WithCreator<Topi
     let shown = |(mut row, topic): (TopicRow, &Arc<Topic>)| {
         let is_own = call.acts_for(topic.namespace());
         row.grants.retain(|grant| is_own || call.acts_for(grant.namespace.as_deref()));
-        WithCreator::new(row, view::created_by(&topic.labels))
+        WithCreator::new(row, view::created_by(&topic.labels)).with_closed(topic.is_leaving())
     };
     Ok(rows.into_iter().zip(topics).map(shown).collect())
 }

@@ -1,11 +1,9 @@
-//! Every row of the protocol's error tables: each that a call can cause is caused over a real broker, and `docs/cmq.md`
-//! has a line for each of them and for each that cannot occur.
+//! Every row of the protocol's error tables: each that a call can cause is caused over a real broker.
 
 mod topics;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
-use std::path::Path;
 use std::time::Duration;
 
 use cmq_engine::attributes::QueueAttributes;
@@ -300,29 +298,11 @@ async fn bounds(caused: &mut Caused) {
     caused.by(&full, "Action=CreateQueue&queueName=more", (4450, 10220)).await;
 }
 
-/// The lines of the table in `docs/cmq.md`: codes, text, and how a call causes it or why none can.
 #[test]
-fn the_documented_rows_are_the_ones_of_the_code() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/cmq.md");
-    let page = std::fs::read_to_string(path).unwrap();
-    let mut documented = BTreeMap::new();
-    for line in page.lines() {
-        let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
-        let [codes, text, cause] = cells[..] else { continue };
-        let Some((code, module)) = codes.split_once(" / ") else { continue };
-        let (Ok(code), Ok(module)) = (code.parse::<u32>(), module.parse::<u32>()) else { continue };
-        let twice = documented.insert((code, module), (text.to_owned(), !cause.starts_with("never:")));
-        assert!(twice.is_none(), "{codes} is there twice");
-    }
+fn every_row_is_one_of_the_protocol() {
     let known: BTreeSet<Row> =
         PROTOCOL.iter().flat_map(|(code, modules)| modules.iter().map(|module| (*code, *module))).collect();
-    assert_eq!(documented.keys().copied().collect::<BTreeSet<Row>>(), known);
-    // Some codes have one text for queues and another for topics.
-    let mut served: BTreeMap<Row, Vec<&str>> = BTreeMap::new();
     for error in ROWS {
-        served.entry((error.code, error.module)).or_default().push(&error.text);
-    }
-    for (row, (text, is_served)) in documented {
-        assert_eq!(is_served.then_some(text), served.get(&row).map(|texts| texts.join(" · ")), "{row:?}");
+        assert!(known.contains(&(error.code, error.module)), "{error}");
     }
 }

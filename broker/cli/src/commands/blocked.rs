@@ -114,6 +114,6 @@ pub(super) fn summary(blocked: &BlockedGroups) -> String {
     format!("{bound}{messages} in {groups} ({} stuck)", blocked.stuck_groups)
 }
 
-async fn fetch(client: &Client, queue: &str, limit: u8) -> Result<BlockedGroups> {
+pub(super) async fn fetch(client: &Client, queue: &str, limit: u8) -> Result<BlockedGroups> {
     client.get(&Path::new(["queues", queue, "blocked-groups"]).with("limit", limit)).await
 }

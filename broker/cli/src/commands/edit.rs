@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use cmq_admin::people::Role;
 use cmq_admin::topics::ListedMessage;
 use cmq_admin::triage::{Replaced, Replacement};
 use cmq_admin::{Attribute, Body, QueueDetails, QueueKind};
@@ -47,6 +48,7 @@ pub(crate) struct Edit {
 impl Edit {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let client = target.connect_to_queue(&mut self.queue).await?;
+        client.require_role(Role::Operate, "an edit").await?;
         if let Some(to) = &mut self.to {
             client.resolve_queue(to).await?;
         }

@@ -10,6 +10,7 @@ mod workers;
 
 use anyhow::{Result, ensure};
 use clap::{ArgGroup, Args, value_parser};
+use cmq_admin::people::Role;
 use cmq_admin::{QueueDetails, QueueKind};
 use http::Uri;
 use serde_json::json;
@@ -61,6 +62,7 @@ impl Move {
             self.aws.retry_by_default_for(FOLLOW_RETRY_SECONDS);
         }
         let client = target.connect_to_queue(&mut self.queue).await?;
+        client.require_role(Role::Operate, "a move").await?;
         let queue: QueueDetails = client.get(&Path::new(["queues", self.queue.as_str()])).await?;
         let url = self.from.as_ref().or(self.to.as_ref()).expect("clap requires one of the two");
         let (sqs, url) = (Sqs::of_queue(url, &self.aws)?, url.to_string());

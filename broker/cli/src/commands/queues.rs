@@ -1,5 +1,7 @@
 //! `cmq queues`.
 
+mod summary;
+
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -20,7 +22,7 @@ use crate::terminal::{Terminal, note, table};
 
 #[derive(Args)]
 pub(crate) struct Queues {
-    /// Show everything about this queue
+    /// Show this queue; a pipe and -o json get every field
     #[arg(conflicts_with_all = ["search", "sort"])]
     queue: Option<String>,
     /// List only names that contain this text
@@ -74,7 +76,11 @@ impl Queues {
         if let Some(queue) = &mut self.queue {
             let client = target.connect_to_queue(queue).await?;
             let details: Details = client.get(&Path::new(["queues", queue])).await?;
-            terminal.show(&details, serde_saphyr::to_string(&details)?.lines())?;
+            if terminal.is_read_by_person() {
+                terminal.show(&details, summary::lines(&client, &details).await)?;
+            } else {
+                terminal.show(&details, serde_saphyr::to_string(&details)?.lines())?;
+            }
             return Ok(Outcome::Success);
         }
         let client = target.connect().await?;
@@ -110,6 +116,7 @@ fn queue_row(QueueEntry { queue, blocked }: &QueueEntry, freshness: Freshness) -
     let counts = &queue.row.counts;
     let notes = labels([
         freshness.label(),
+        (queue.closed, "closed"),
         (queue.paused, "paused"),
         (blocked.is_some(), &blocked.as_ref().map(blocked::summary).unwrap_or_default()),
         (queue.is_dead_letter_queue && counts.ready > 0, "holds dead letters"),

@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use clap::Args;
 use cmq_admin::created::WithCreator;
+use cmq_admin::people::Role;
 use cmq_admin::{MessageCounts, MessageDone, QueueDetails, QueueDone};
 use http::Method;
 use serde_json::json;
@@ -53,9 +54,13 @@ pub(crate) struct Purge {
 
 impl Purge {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        match subscription::connect(target, &mut self.queue).await? {
-            (client, Some(subscription)) => self.purge_parked(&client, &subscription, terminal).await,
-            (client, None) => self.purge_queue(&client, terminal).await,
+        let (client, subscription) = subscription::connect(target, &mut self.queue).await?;
+        if self.erase {
+            client.require_role(Role::Admin, "--erase").await?;
+        }
+        match subscription {
+            Some(subscription) => self.purge_parked(&client, &subscription, terminal).await,
+            None => self.purge_queue(&client, terminal).await,
         }
     }
 

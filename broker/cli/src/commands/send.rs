@@ -7,7 +7,7 @@ use clap::Args;
 use cmq_admin::topics::{FilterType, TopicRow};
 use cmq_admin::{
     Attribute, Body, Message, NewMessage, PublishRequest, PublishResponse, QueueDetails, QueueKind,
-    SendRequest, SendResponse, SendResult,
+    SendRequest, SendResponse, SendResult, Sent,
 };
 
 use super::Outcome;
@@ -103,11 +103,23 @@ impl SendMessages {
         let mut refusal = None;
         for result in response.results {
             match result {
-                SendResult::Sent(sent) => terminal.show(&sent, [&sent.id])?,
+                SendResult::Sent(sent) => self.show(&sent, terminal)?,
                 SendResult::Error(error) => refusal = refusal.or(Some(ApiError(error))),
             }
         }
         refusal.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Scripts read the CMQ id alone. The SQS id is the one in a consumer's log.
+    fn show(&self, sent: &Sent, terminal: &Terminal) -> Result<()> {
+        if terminal.is_read_by_person() {
+            return terminal.show(sent, [format!("{} (CMQ id {})", sent.sqs_id, sent.id)]);
+        }
+        terminal.show(sent, [&sent.id])?;
+        if terminal.is_text() && !self.lines {
+            note(format_args!("SQS id: {}", sent.sqs_id));
+        }
+        Ok(())
     }
 }
 

@@ -6,7 +6,9 @@ use std::fmt::Display;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::problems::{ListedProblem, OmittedProblems, ProblemList, Severity, of_cluster, staleness};
+use cmq_admin::problems::{
+    CertificateLife, ListedProblem, OmittedProblems, ProblemList, Severity, of_cluster, staleness,
+};
 use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QUEUES_PAGE_MAX, Totals};
 use indicatif::HumanBytes;
 use serde::Serialize;
@@ -15,7 +17,7 @@ use super::Outcome;
 use crate::client::{Path, UnknownCall};
 use crate::kubernetes::{self, Namespace};
 use crate::target::Target;
-use crate::terminal::format::{age, cell, count, labels};
+use crate::terminal::format::{age, cell, count, labels, time, word};
 use crate::terminal::{Terminal, note, table};
 
 /// Problems of one kind in the text. JSON has as many as the broker lists.
@@ -69,6 +71,8 @@ struct Report<'a> {
     /// The broker's problems and notes, with kind and subject.
     details: &'a [ListedProblem],
     omitted: &'a [OmittedProblems],
+    /// Those of the responding broker.
+    certificates: &'a [CertificateLife],
     broker: &'a BrokerStatus,
     cluster: &'a Cluster,
     totals: &'a Totals,
@@ -116,6 +120,7 @@ impl Findings {
             notes: texts(true).chain(is_old.then(|| OLD_BROKER.into())).collect(),
             details: &list.problems,
             omitted: &list.omitted,
+            certificates: &list.certificates,
             broker,
             cluster,
             totals,
@@ -169,6 +174,11 @@ impl Findings {
             ["MEMBER", "ZONE", "LEADS", "DISK FREE", "STATE"],
             cluster.members.iter().map(row),
         ));
+        if !list.certificates.is_empty() {
+            let row = |life: &CertificateLife| [word(&life.name), time(life.not_after_ms)];
+            lines.push(String::new());
+            lines.extend(table(["CERTIFICATE", "EXPIRES"], list.certificates.iter().map(row)));
+        }
         lines
     }
 }

@@ -14,7 +14,7 @@ use crate::quorum::Freshness;
 use crate::subscription;
 use crate::target::Target;
 use crate::terminal::format::{cell, count, labels, time};
-use crate::terminal::{Terminal, table};
+use crate::terminal::{Terminal, note, table};
 
 #[derive(Args)]
 pub(crate) struct Topics {
@@ -51,6 +51,11 @@ async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Res
     let header =
         ["SUBSCRIPTION", "TARGET", "MATCHED", "FILTERED", "BACKLOG", "PARKED", "STATE", "LAST ERROR"];
     let freshness = Freshness::check(&client).await?;
+    if entry.topic.closed {
+        note(format_args!(
+            "warning: {name} is closed: nobody declares it any more, so it refuses publishes."
+        ));
+    }
     let lines = table(header, entry.subscriptions.iter().map(|status| detailed_row(status, freshness)));
     terminal.show_all(&freshness.mark(&[entry]), lines)
 }
@@ -80,10 +85,10 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
 }
 
 fn topic_rows(entry: &TopicEntry, freshness: Freshness) -> Vec<[String; 5]> {
-    if entry.subscriptions.is_empty() {
-        return vec![[entry.topic.name.as_str(), "-", "-", "-", "no subscriptions"].map(String::from)];
-    }
-    entry.subscriptions.iter().map(|status| brief_row(status, freshness)).collect()
+    let state =
+        labels([(entry.topic.closed, "closed"), (entry.subscriptions.is_empty(), "no subscriptions")]);
+    let own = state.map(|state| [entry.topic.name.as_str(), "-", "-", "-", &state].map(String::from));
+    own.into_iter().chain(entry.subscriptions.iter().map(|status| brief_row(status, freshness))).collect()
 }
 
 fn brief_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 5] {

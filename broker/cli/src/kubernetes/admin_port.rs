@@ -28,6 +28,7 @@ pub(crate) async fn forward_for_backup(options: &Options, namespace: &Namespace)
     Ok(Endpoint {
         url: format!("https://{address}").parse()?,
         key: None,
+        sign_in: None,
         tls,
         name: format!("the admin port of Broker {broker}"),
         remedy: "Check the Broker's certificates with `kubectl describe broker`.",

@@ -19,6 +19,15 @@ pub(crate) fn age(milliseconds: u64) -> String {
     format!("{}{symbol}", seconds / length)
 }
 
+/// The exact length of a setting: `30s`, `1h 30m`, `4d`.
+pub(crate) fn duration(seconds: u32) -> String {
+    let parts =
+        [(seconds / 86_400, 'd'), (seconds / 3_600 % 24, 'h'), (seconds / 60 % 60, 'm'), (seconds % 60, 's')];
+    let parts =
+        parts.iter().filter(|(number, _)| *number > 0).map(|(number, unit)| format!("{number}{unit}"));
+    if seconds == 0 { "0s".into() } else { Vec::from_iter(parts).join(" ") }
+}
+
 /// Unix milliseconds as RFC 3339, in UTC.
 pub(crate) fn time(milliseconds: u64) -> String {
     let time = Timestamp::from_second((milliseconds / 1_000).cast_signed());
@@ -71,5 +80,10 @@ mod tests {
     fn ages_are_rounded_down_by_less_than_a_third() {
         let ages = [0, 119, 120, 7_199, 7_200, 172_800].map(|seconds| age(seconds * 1_000));
         assert_eq!(ages, ["0s", "119s", "2m", "119m", "2h", "2d"]);
+    }
+
+    #[test]
+    fn durations_are_exact() {
+        assert_eq!([0, 30, 5_400, 86_401, 345_600].map(duration), ["0s", "30s", "1h 30m", "1d 1s", "4d"]);
     }
 }

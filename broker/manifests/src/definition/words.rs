@@ -22,6 +22,7 @@ const PATTERNS: &[(&str, &str)] = &[
     ),
     (r"^[A-Za-z0-9_-]+(\.fifo)?$", "letters, digits, '-' and '_', and it may end in '.fifo'"),
     (r"^https?://[^\s/?#@]+([/?]\S*)?$", "an http:// or https:// URL without user and password"),
+    (r"^https://[^\s/?#@]+(/[^\s?#]*)?$", "an https:// URL without user, password, query and fragment"),
     (r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$", "the name of a namespace, or '*'"),
     (r"^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$", "the name of a ServiceAccount without its namespace, or '*'"),
     (

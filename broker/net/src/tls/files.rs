@@ -134,12 +134,15 @@ impl Files {
         })
     }
 
+    /// The certificates in `ca.crt`; never empty.
+    pub(super) fn authorities(&self) -> Result<Vec<CertificateDer<'static>>, Error> {
+        self.certificates(Part::Authority, self.authority.as_deref().unwrap_or_default())
+    }
+
     /// The authorities.
     pub(super) fn roots(&self) -> Result<RootCertStore, Error> {
         let mut roots = RootCertStore::empty();
-        let authorities =
-            self.certificates(Part::Authority, self.authority.as_deref().unwrap_or_default())?;
-        for (index, authority) in authorities.into_iter().enumerate() {
+        for (index, authority) in self.authorities()?.into_iter().enumerate() {
             roots.add(authority).map_err(|error| {
                 self.wrong(Part::Authority, format!("certificate {}: {}", index + 1, rejection(&error)))
             })?;

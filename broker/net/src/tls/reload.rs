@@ -24,7 +24,7 @@ pub async fn watch_files(tls: Tls, metrics: TlsMetrics, stop: watch::Receiver<bo
         Files::fingerprint,
     );
     let refuse = |why: &dyn Display| {
-        metrics.reloads.refused();
+        metrics.reloads.refused_because(why);
         tracing::error!("the new TLS certificate is wrong, and the old one stays in use: {why}");
     };
     let mut next = None;

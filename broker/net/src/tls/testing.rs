@@ -36,7 +36,13 @@ pub struct Leaf {
 
 impl Authority {
     pub fn new(name: &str) -> Self {
+        Self::until(name, 4_096)
+    }
+
+    /// An authority that ends with the begin of a year.
+    pub fn until(name: &str, year: i32) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         params.distinguished_name.push(DnType::CommonName, name);

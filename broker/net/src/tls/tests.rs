@@ -263,3 +263,17 @@ async fn an_authority_that_is_removed_is_not_kept_with_the_certificate() {
     until("a look", || port.metrics.reloads.is_refused.get() == 1 || port.tls.facts() != before).await;
     assert!(matches!(port.tls.check_backup(&shows(&leaf)), Err(NotOperator::NotVouchedFor(_))));
 }
+
+#[test]
+fn the_date_of_the_authority_is_that_of_the_issuer() {
+    let dir = TempDir::new().unwrap();
+    let (old, new) = (Authority::until("same", 2_040), Authority::until("same", 2_100));
+    let end_ms = |issuer: &Authority, peers| {
+        write(dir.path(), &issuer.broker(), &[&new, &old]);
+        Tls::open(dir.path(), peers).unwrap().authority_validity_ms().map(|life| *life.end())
+    };
+    assert_eq!(end_ms(&old, Peers::MayShowCertificate), Some(2_208_988_800_000));
+    assert_eq!(end_ms(&new, Peers::MayShowCertificate), Some(4_102_444_800_000));
+    assert_eq!(end_ms(&Authority::new("other"), Peers::MayShowCertificate), Some(4_102_444_800_000));
+    assert_eq!(end_ms(&old, Peers::Anonymous), None);
+}

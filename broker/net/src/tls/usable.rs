@@ -23,6 +23,7 @@ pub(super) struct Own {
     valid: RangeInclusive<ASN1Time>,
     /// What this broker trusts, and so the other brokers. Empty where peers are anonymous.
     roots: RootCertStore,
+    pub(super) authority_validity_ms: Option<RangeInclusive<u64>>,
 }
 
 impl Own {
@@ -43,14 +44,50 @@ impl Own {
             all.not_before = all.not_before.max(next.not_before);
             all.not_after = all.not_after.min(next.not_after);
         }
-        let roots = if peers == Peers::Anonymous { RootCertStore::empty() } else { files.roots()? };
-        Ok(Self { chain, valid: all.not_before..=all.not_after, roots })
+        let (roots, authority_validity_ms) = match peers {
+            Peers::Anonymous => (RootCertStore::empty(), None),
+            _ => (files.roots()?, issuer_validity_ms(&chain, &files.authorities()?)),
+        };
+        Ok(Self { chain, valid: all.not_before..=all.not_after, roots, authority_validity_ms })
     }
 
-    /// Unix milliseconds at which the first of them ends.
-    pub(super) fn not_after_ms(&self) -> u64 {
-        u64::try_from(self.valid.end().timestamp()).unwrap_or(0).saturating_mul(1_000)
+    pub(super) fn validity_ms(&self) -> RangeInclusive<u64> {
+        unix_ms(self.valid.start())..=unix_ms(self.valid.end())
     }
+}
+
+/// The Unix milliseconds in which a certificate is valid. None: it is not X.509.
+pub fn validity_ms(certificate: &[u8]) -> Option<RangeInclusive<u64>> {
+    parse(certificate).as_ref().map(life_ms)
+}
+
+/// During a rotation there are two authorities, often of one name, so only a signature tells on which one the chain depends.
+fn issuer_validity_ms(
+    chain: &[CertificateDer<'_>],
+    authorities: &[CertificateDer<'_>],
+) -> Option<RangeInclusive<u64>> {
+    let chain = Vec::from_iter(chain.iter().filter_map(|der| parse(der)));
+    let ranked = authorities.iter().filter_map(|der| parse(der)).map(|authority| {
+        let has_issued = chain.iter().any(|link| {
+            link.issuer() == authority.subject()
+                && link.verify_signature(Some(authority.public_key())).is_ok()
+        });
+        (has_issued, life_ms(&authority))
+    });
+    ranked.max_by_key(|(has_issued, life)| (*has_issued, *life.end())).map(|(_, life)| life)
+}
+
+fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
+    X509Certificate::from_der(der).ok().map(|(_, certificate)| certificate)
+}
+
+fn life_ms(certificate: &X509Certificate<'_>) -> RangeInclusive<u64> {
+    let validity = certificate.validity();
+    unix_ms(&validity.not_before)..=unix_ms(&validity.not_after)
+}
+
+fn unix_ms(time: &ASN1Time) -> u64 {
+    u64::try_from(time.timestamp()).unwrap_or(0).saturating_mul(1_000)
 }
 
 impl State {
@@ -61,7 +98,7 @@ impl State {
 
     /// Whether a handshake could succeed at this time since 1970. Names are not checked: the broker does not know what others call it.
     pub(super) fn check_usable(&self, now: Duration) -> Result<(), String> {
-        let Own { chain, valid, roots } = &self.own;
+        let Own { chain, valid, roots, .. } = &self.own;
         let (from, until) = (valid.start(), valid.end());
         if !(from.timestamp()..=until.timestamp()).contains(&(now.as_secs() as i64)) {
             return Err(format!("tls.crt is valid only from {from} until {until}"));

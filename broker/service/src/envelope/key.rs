@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::fs::File;
 use std::io::Read;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
@@ -48,6 +49,8 @@ pub struct SigningKey {
     rsa: Box<dyn rustls::sign::Signer>,
     /// Never empty. The first belongs to the key.
     certificates: Vec<Certificate>,
+    /// Of the first certificate.
+    validity_ms: RangeInclusive<u64>,
 }
 
 impl SigningKey {
@@ -70,7 +73,13 @@ impl SigningKey {
             ),
             _ => bad_certificate(),
         })?;
-        Ok(Self { files: files.clone(), rsa, certificates: pair.cert.iter().map(Certificate::new).collect() })
+        let validity_ms = cmq_net::tls::validity_ms(&pair.cert[0]).ok_or_else(bad_certificate)?;
+        let certificates = pair.cert.iter().map(Certificate::new).collect();
+        Ok(Self { files: files.clone(), rsa, certificates, validity_ms })
+    }
+
+    pub(super) fn validity_ms(&self) -> RangeInclusive<u64> {
+        self.validity_ms.clone()
     }
 
     pub(super) fn files(&self) -> &KeyFiles {

@@ -1,5 +1,6 @@
 //! SNS message signatures, with a key that can be rotated while the broker runs.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use cmq_base::file_watch::{self, FileWatcher};
@@ -20,6 +21,8 @@ struct Keyring {
     key: Option<Arc<SigningKey>>,
     /// Newest first. Messages that were signed before a rotation still refer to these.
     retired: Vec<Certificate>,
+    /// Why the latest change of the files is not taken.
+    refusal: Option<String>,
 }
 
 impl Signer {
@@ -38,7 +41,10 @@ impl Signer {
                 (watcher, change) = file_watch::look(watcher).await;
                 match change {
                     Some(Ok(key)) => signer.install(key),
-                    Some(Err(error)) => tracing::error!("{error}; the previous key stays in use"),
+                    Some(Err(error)) => {
+                        signer.0.send_modify(|keyring| keyring.refusal = Some(error.to_string()));
+                        tracing::error!("{error}; the previous key stays in use");
+                    }
                     None => {}
                 }
             }
@@ -48,6 +54,7 @@ impl Signer {
     fn install(&self, key: SigningKey) {
         tracing::info!(certificate = %key.certificates()[0].path, "SNS signing key loaded");
         self.0.send_modify(|keyring| {
+            keyring.refusal = None;
             if let Some(previous) = keyring.key.replace(Arc::new(key)) {
                 keyring.retired.insert(0, previous.certificates()[0].clone());
                 keyring.retired.truncate(RETIRED_MAX);
@@ -60,6 +67,16 @@ impl Signer {
         let keyring = self.0.borrow();
         let mut known = keyring.key.as_ref()?.certificates().iter().chain(&keyring.retired);
         known.find(|certificate| certificate.path == path).map(|certificate| certificate.pem.clone())
+    }
+
+    /// The Unix milliseconds in which the certificate of its key is valid.
+    pub(crate) fn validity_ms(&self) -> Option<RangeInclusive<u64>> {
+        self.0.borrow().key.as_deref().map(SigningKey::validity_ms)
+    }
+
+    /// Why the latest change of its files is not taken. None: it is.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        self.0.borrow().refusal.clone()
     }
 
     /// Whether it signs anything.

@@ -2,10 +2,11 @@
 
 use std::collections::HashSet;
 
-use cmq_admin::problems::{ProblemList, staleness};
+use cmq_admin::problems::staleness;
 use cmq_metrics::node::NodeFigures;
 use cmq_metrics::problems::ProblemFigures;
 
+use super::ProblemQuery;
 use crate::types::ServiceError;
 use crate::{Service, view};
 
@@ -18,9 +19,9 @@ impl Service {
     ) -> Result<ProblemFigures, ServiceError> {
         let (cluster, survey) =
             (self.cluster(String::new()).await?, self.overseers.problems.survey(&self.core).await?);
-        let of_brokers = self.problems_of_brokers(&cluster).await?;
-        let of_survey = if staleness(&cluster).is_some() { &[] } else { survey.problems() };
-        let list = ProblemList::new(&Vec::from_iter(of_brokers.iter().chain(of_survey)), shown_max);
+        let current = staleness(&cluster).is_none().then_some(&*survey);
+        let all = ProblemQuery { limit: shown_max, ..ProblemQuery::default() };
+        let list = self.list_problems(&cluster, current, &all).await?;
         let mut figures = ProblemFigures::new(&list, view::removals(survey.removals()));
 
         let queues: HashSet<&str> = shown.queues.shown.iter().map(|queue| &*queue.name).collect();

@@ -1,32 +1,34 @@
-//! Which quotas refuse sends.
+//! Which quotas refuse calls.
 
 use std::collections::HashMap;
 
 use cmq_metrics::quotas::{QuotaStats, Resource};
 
-/// A rate quota refuses only at moments, so it stays a problem for this long after a refusal.
-const REFUSAL_SHOWN_MS: u64 = 5 * 60_000;
+use crate::refusals::REFUSAL_SHOWN_MS;
 
-/// For each namespace with a rate quota: the sends that this broker has refused, and when a survey last saw that count grow.
+/// For each quota of each namespace: the calls that this broker has refused, and when a survey last saw that count grow.
 #[derive(Debug, Default)]
-pub(super) struct Refusals(HashMap<String, (u64, u64)>);
+pub(super) struct Refusals(HashMap<(String, Resource), (u64, u64)>);
 
 impl Refusals {
-    /// Takes the current state of all quotas, and returns those that refuse sends.
+    /// Takes the current state of all quotas, and returns those that refuse calls.
     pub(super) fn refusing<'a>(&mut self, quotas: &'a [QuotaStats], now_ms: u64) -> Vec<&'a QuotaStats> {
-        let refused =
-            quotas.iter().filter(|quota| quota.resource == Resource::SendRate && quota.refusals > 0);
+        let key = |quota: &QuotaStats| (quota.namespace.clone(), quota.resource);
         let seen = |quota: &QuotaStats| {
-            let unchanged = self.0.get(&quota.namespace).filter(|(refusals, _)| *refusals == quota.refusals);
-            (quota.namespace.clone(), unchanged.copied().unwrap_or((quota.refusals, now_ms)))
+            let unchanged = self.0.get(&key(quota)).filter(|(refusals, _)| *refusals == quota.refusals);
+            (key(quota), unchanged.copied().unwrap_or((quota.refusals, now_ms)))
         };
-        self.0 = refused.map(seen).collect();
-        let refuses = |quota: &&QuotaStats| match quota.resource {
-            Resource::Backlog => quota.used >= Some(quota.limit),
-            Resource::SendRate => {
-                self.0.get(&quota.namespace).is_some_and(|(_, grew_ms)| now_ms < grew_ms + REFUSAL_SHOWN_MS)
+        self.0 = quotas.iter().filter(|quota| quota.refusals > 0).map(seen).collect();
+        let refuses = |quota: &&QuotaStats| {
+            let is_used_up = quota.used >= Some(quota.limit);
+            let has_refused =
+                self.0.get(&key(quota)).is_some_and(|(_, grew_ms)| now_ms < grew_ms + REFUSAL_SHOWN_MS);
+            match quota.resource {
+                Resource::Backlog => is_used_up,
+                Resource::SendRate => has_refused,
+                // A team may well have all the queues that it was granted.
+                Resource::Queues => is_used_up && has_refused,
             }
-            Resource::Queues => false,
         };
         quotas.iter().filter(refuses).collect()
     }

@@ -9,7 +9,6 @@ use cmq_admin::schedules::QueueSchedules;
 use cmq_admin::topics::SubscriptionStatus;
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::ledger::{RemovalCause, Removals};
-use cmq_metrics::quotas::{QuotaStats, Resource};
 
 use crate::replica::{BlockedGroups, QueueReading};
 use crate::room::Room;
@@ -17,7 +16,7 @@ use crate::types::stored;
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
-const DAY_MS: u64 = 24 * HOUR_MS;
+pub(super) const DAY_MS: u64 = 24 * HOUR_MS;
 /// The age from which a backlog is a problem. The alert `CmqQueueOldestMessage` has the same threshold.
 const BACKLOG_AGE_MAX_MS: u64 = HOUR_MS;
 /// A loss stays listed for a week, so that one in a holiday is seen after it.
@@ -144,6 +143,14 @@ impl Findings {
             let summary = format!("{name} is suspended, and misses new messages. It has missed {missed}.");
             let remedy = "Make room: let its target take the backlog, consume the queues of its namespace, or redrive its parked messages.";
             self.add(ProblemKind::SubscriptionSuspended, name, status.missed, summary, remedy);
+        }
+        if status.draining {
+            let held = row.backlog + status.parked;
+            let messages = count(held, "message");
+            let summary =
+                format!("{name} misses new messages, because its manifest is gone. It holds {messages}.");
+            let remedy = "Apply its manifest again, or let it deliver them: it is deleted when it is empty.";
+            self.add(ProblemKind::Closed, name, held, summary, remedy);
         }
         if let Some(failure) = &row.failure {
             let summary = format!("{name} is failing: {}.", failure.last_error);
@@ -290,31 +297,13 @@ impl Findings {
         }
     }
 
-    /// Adds a quota that refuses sends.
-    pub(super) fn add_quota(&mut self, QuotaStats { namespace, resource, limit, refusals, .. }: &QuotaStats) {
-        let (reason, remedy) = if *resource == Resource::SendRate {
-            (format!("exceeds its quota of {} a second", count(*limit, "message")), "Send less")
-        } else {
-            (format!("has reached its backlog quota of {}", count(*limit, "byte")), "Consume its messages")
-        };
-        let summary = format!("Sends are refused, because namespace {namespace} {reason}.");
-        let remedy = format!("{remedy}, or have the quota raised.");
-        self.add(
-            ProblemKind::QuotaExceeded,
-            &Subject::namespace(Some(namespace)),
-            *refusals,
-            summary,
-            remedy,
-        );
-    }
-
     fn add_old_backlog(&mut self, subject: &Subject, messages: u64, age_ms: u64, cause: &str, remedy: &str) {
         let (messages, age) = (count(messages, "message"), duration(age_ms));
         let summary = format!("{subject} has {messages} waiting for up to {age}; {cause}.");
         self.add(ProblemKind::OldBacklog, subject, age_ms, summary, remedy);
     }
 
-    fn add(
+    pub(super) fn add(
         &mut self,
         kind: ProblemKind,
         subject: &Subject,
@@ -325,7 +314,7 @@ impl Findings {
         self.found.push((weight, ListedProblem::new(kind, subject.clone(), summary, remedy)));
     }
 
-    fn since(&self, stamp_ms: u64) -> u64 {
+    pub(super) fn since(&self, stamp_ms: u64) -> u64 {
         self.now_ms.saturating_sub(stamp_ms)
     }
 }
@@ -355,12 +344,12 @@ pub(super) fn throttled_volume(cluster: &Cluster) -> Option<ListedProblem> {
     Some(ListedProblem::new(ProblemKind::VolumeThrottled, subject, summary, remedy))
 }
 
-fn count(number: u64, noun: &str) -> String {
+pub(super) fn count(number: u64, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// In the largest unit of which it has at least two, rounded down.
-fn duration(milliseconds: u64) -> String {
+pub(super) fn duration(milliseconds: u64) -> String {
     let units = [(DAY_MS, "day"), (HOUR_MS, "hour"), (MINUTE_MS, "minute")];
     let (length, unit) =
         units.into_iter().find(|(length, _)| milliseconds >= 2 * length).unwrap_or((1_000, "second"));

@@ -18,6 +18,7 @@ use super::quotas::Refusals;
 use super::rules::{Deleted, Findings};
 use crate::Core;
 use crate::replica::{BlockedGroups, QueueReading};
+use crate::topics::Topic;
 use crate::triage::{CALL_LOOKS_MAX, is_stuck};
 use crate::types::ServiceError;
 
@@ -92,6 +93,7 @@ impl Survey {
         }
         let (deleted, removals) = survey_deleted(core).await?;
         findings.check_deleted(deleted.values());
+        survey_refusals(core, &mut findings);
         let (quotas, now_ms) = (core.quotas.stats(), findings.now_ms());
         refusals.refusing(&quotas, now_ms).into_iter().for_each(|quota| findings.add_quota(quota));
         Ok(Self { taken: Instant::now(), problems: findings.into_sorted(), holders, deleted, removals })
@@ -144,6 +146,7 @@ async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
             groups,
             dead_letter_queues.contains(&queue.id),
         );
+        findings.check_intake(&subject, &queue.attributes, &reading.counts);
         if queue.is_retained() {
             findings.add_retained(&Subject::queue(queue.tenant(), &queue.name), &reading);
         }
@@ -156,6 +159,10 @@ async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
 async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holder>, ServiceError> {
     let (subscriptions, now_ms) = (core.subscription_overviews().await?, findings.now_ms());
     let mut topics = core.directory.topics().topics();
+    findings.check_catalogue(core.directory.len(), topics.len(), subscriptions.len());
+    for topic in topics.iter().filter(|topic| topic.is_leaving()) {
+        findings.add_closed_topic(&subject_of_topic(topic));
+    }
     topics.retain(|topic| topic.settings.fifo.is_some());
     let mut hidden = Vec::from_iter(topics.iter().map(|topic| topic.id));
     hidden.extend(subscriptions.iter().flat_map(|one| one.queues()));
@@ -164,8 +171,7 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     let mut holders = Vec::new();
     for topic in &topics {
         consume_budget().await;
-        let (subject, parts) =
-            (Subject::topic(topic.entry().namespace(), &topic.name, None), [readings[&topic.id]]);
+        let (subject, parts) = (subject_of_topic(topic), [readings[&topic.id]]);
         findings.check_retention(&subject, &parts, "Repair the subscription that holds up the topic.");
         holders.push(Holder::new(topic.id, subject, &topic.entry().attributes, &parts, now_ms));
     }
@@ -180,6 +186,23 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     }
     findings.check_pushes(subscriptions.iter().map(|one| &one.status));
     Ok(holders)
+}
+
+fn subject_of_topic(topic: &Topic) -> Subject {
+    Subject::topic(topic.entry().namespace(), &topic.name, None)
+}
+
+/// It leaves out deleted queues, and the hidden ones of subscriptions, whose status tells of their failures.
+fn survey_refusals(core: &Core, findings: &mut Findings) {
+    let subject_of_place = |id| match core.directory.topics().topic_by_id(id) {
+        Some(topic) => Some(subject_of_topic(&topic)),
+        None => core.directory.find_id(id).map(|queue| Subject::queue(queue.namespace(), &queue.name)),
+    };
+    for (limit, at_ms) in core.refusals.at(findings.now_ms()) {
+        if let Some(subject) = limit.place().map_or_else(|| Some(Subject::default()), subject_of_place) {
+            findings.add_refusal(&subject, limit, at_ms);
+        }
+    }
 }
 
 async fn survey_deleted(core: &Core) -> Result<(BTreeMap<QueueId, Deleted>, Removals), ServiceError> {

@@ -28,6 +28,9 @@ use crate::topics::SubscriptionKey;
 use crate::topics::testing::{endpoint, message, publish, queue, subscribe, topic};
 use crate::types::{IfInUse, Outgoing};
 
+mod limits;
+mod sources;
+
 const HOUR_MS: u64 = 3_600_000;
 
 /// A broker with three shards and a manual clock.
@@ -297,9 +300,15 @@ fn no_state_of_a_subscription_hides_another() {
     };
     assert_eq!(of(&status), []);
     (status.suspended_since_ms, status.parked, status.filtered) = (Some(0), 1, 1);
+    status.draining = true;
     assert_eq!(
         of(&status),
-        [ProblemKind::SubscriptionSuspended, ProblemKind::Parked, ProblemKind::FilterMatchesNothing]
+        [
+            ProblemKind::SubscriptionSuspended,
+            ProblemKind::Parked,
+            ProblemKind::FilterMatchesNothing,
+            ProblemKind::Closed
+        ]
     );
 }
 
@@ -316,14 +325,18 @@ fn a_missed_tick_is_a_problem_for_a_day_and_a_refused_one_while_it_lasts() {
 }
 
 #[test]
-fn a_quota_is_a_problem_while_it_refuses_sends() {
+fn a_quota_is_a_problem_while_it_refuses_calls() {
     let mut seen = quotas::Refusals::default();
     let mut refuses = |resource, used, refusals, minute: u64| {
         let quota = [QuotaStats { namespace: "shop".into(), resource, limit: 10, used, refusals }];
         !seen.refusing(&quota, minute * 60_000).is_empty()
     };
     assert_eq!([9, 10].map(|used| refuses(Resource::Backlog, Some(used), 1, 0)), [false, true]);
-    assert!(!refuses(Resource::Queues, Some(10), 1, 0));
+    let queues = [(10, 0, 0), (10, 1, 0), (9, 1, 1), (10, 1, 5)];
+    assert_eq!(
+        queues.map(|(used, refusals, minute)| refuses(Resource::Queues, Some(used), refusals, minute)),
+        [false, true, false, false]
+    );
     let rate = [(0, 0), (1, 1), (1, 5), (1, 6), (2, 7)];
     assert_eq!(
         rate.map(|(refusals, minute)| refuses(Resource::SendRate, None, refusals, minute)),

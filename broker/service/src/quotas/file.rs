@@ -73,7 +73,7 @@ impl QuotaFile {
                     None => {}
                     Some(Ok(file)) => file.apply(&service, &metrics),
                     Some(Err(error)) => {
-                        metrics.reloads.refused();
+                        metrics.reloads.refused_because(&error);
                         tracing::error!(%error, "the changed quotas are invalid, and the old ones stay in force");
                     }
                 }

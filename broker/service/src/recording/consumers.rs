@@ -2,7 +2,7 @@
 //!
 //! A row is sent whole, so the caller's next call makes up for a message that was lost.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use cmq_admin::trace::Consumer;
 use cmq_engine::attributes::QueueId;
@@ -80,6 +80,10 @@ impl Row {
         self.leases.iter().filter(move |(_, until_ms)| *until_ms > now_ms).map(|(key, _)| *key)
     }
 
+    fn is_active(&self, now_ms: u64) -> bool {
+        self.idle_ms(now_ms) < IDLE_MS || self.held(now_ms).next().is_some()
+    }
+
     fn idle_ms(&self, now_ms: u64) -> u64 {
         now_ms.saturating_sub(self.last_call_ms)
     }
@@ -128,7 +132,7 @@ impl Table {
         self.queues.retain(|_, rows| {
             rows.retain(|_, row| {
                 let row = row.lock();
-                row.is_unsent || row.idle_ms(now_ms) < IDLE_MS || row.held(now_ms).next().is_some()
+                row.is_unsent || row.is_active(now_ms)
             });
             !rows.is_empty()
         });
@@ -187,6 +191,12 @@ impl Consumers {
         let mut rows = Vec::from_iter(self.peers.lock().values().flat_map(|table| table.rows(queue)));
         rows.extend(self.own().rows(queue));
         rows
+    }
+
+    /// The callers of a queue at all brokers that have called lately, or whose lease has not run out.
+    pub(crate) fn count(&self, queue: QueueId, now_ms: u64) -> usize {
+        let active = self.rows(queue).into_iter().filter(|(_, row)| row.is_active(now_ms));
+        BTreeSet::from_iter(active.map(|(caller, _)| caller)).len()
     }
 
     /// Encodes changed rows for [`Consumers::merge`].

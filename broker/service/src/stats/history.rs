@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use cmq_admin::History;
-use cmq_admin::triage::Mark;
+use cmq_admin::triage::{Mark, MarkedHistory};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 
@@ -162,13 +162,23 @@ impl Recorder {
         self.terms.iter().zip(&sample.terms).filter(|(known, term)| known.is_some() && term > known).count()
     }
 
-    /// The wall clock when the recording began.
-    pub(super) fn since_ms(&self) -> Option<u64> {
-        Some(self.since_ms?.1)
+    /// The [`Recorder::history`] of `queues`, with the [`Recorder::marks`] up to `now`.
+    pub(super) fn marked_history(
+        &self,
+        queues: Option<&[QueueId]>,
+        now: &Sample,
+        span: Span,
+        name_of: impl Fn(QueueId) -> Option<String>,
+    ) -> MarkedHistory {
+        let (mut history, span) = (MarkedHistory::default(), self.span_for(span));
+        history.samples = self.history(queues, span);
+        history.since_ms = self.since_ms.map_or(now.wall_ms, |(_, wall_ms)| wall_ms);
+        history.marks = self.marks(now, span, name_of);
+        history
     }
 
     /// The finest span that has all that is known of `wanted`.
-    pub(super) fn span_for(&self, wanted: Span) -> Span {
+    fn span_for(&self, wanted: Span) -> Span {
         if self.samples <= Span::Hour.samples_max() { Span::Hour } else { wanted }
     }
 
@@ -194,12 +204,7 @@ impl Recorder {
     }
 
     /// The marks of the queues in `now`, with what has happened since the last point.
-    pub(super) fn marks(
-        &self,
-        now: &Sample,
-        span: Span,
-        name_of: impl Fn(QueueId) -> Option<String>,
-    ) -> Vec<Mark> {
+    fn marks(&self, now: &Sample, span: Span, name_of: impl Fn(QueueId) -> Option<String>) -> Vec<Mark> {
         // By end, start and kind: the count, and the largest part of it with its queue.
         let mut marks: BTreeMap<_, (u64, Option<(u32, QueueId)>)> = BTreeMap::new();
         let now_ms = now.wall_ms.max(self.end_ms);

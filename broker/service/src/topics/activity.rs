@@ -15,6 +15,7 @@ use parking_lot::{Mutex, MutexGuard};
 use super::FailureCause;
 use super::bounds::{Allowance, Intake, Usage};
 use super::matches::Tally;
+use super::throughput::Throughput;
 use record::HealthRecord;
 
 /// Characters of an error that the status keeps.
@@ -107,6 +108,7 @@ pub(super) struct Activity {
     own: Counters,
     /// Of the whole broker.
     all: Arc<Counters>,
+    pub(super) throughput: Throughput,
     parked_queue: OnceLock<Arc<QueueEntry>>,
     /// Of a topic: held from the check of a namespace's share until its subscription is stored.
     ///
@@ -140,6 +142,7 @@ impl Activity {
         Self {
             own: Counters::default(),
             all,
+            throughput: Throughput::default(),
             parked_queue: OnceLock::new(),
             admission: AssertUnwindSafe::default(),
             state: Mutex::default(),
@@ -148,6 +151,7 @@ impl Activity {
 
     pub(super) fn published(&self, messages: usize) {
         self.count(|counters| &counters.published, messages);
+        self.throughput.add(messages);
     }
 
     /// The counts of another filter start anew.
@@ -162,6 +166,7 @@ impl Activity {
 
     pub(super) fn delivered(&self, messages: usize, now_ms: u64) {
         self.count(|counters| &counters.delivered, messages);
+        self.throughput.add(messages);
         self.clear_failure(now_ms);
     }
 

@@ -189,7 +189,7 @@ impl Index {
         self.topic_by_id(subscription.entry.role.topic()?)
     }
 
-    pub(super) fn topic_by_id(&self, id: QueueId) -> Option<Arc<Topic>> {
+    pub(crate) fn topic_by_id(&self, id: QueueId) -> Option<Arc<Topic>> {
         self.read().topics.get(&id).cloned()
     }
 

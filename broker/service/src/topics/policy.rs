@@ -35,7 +35,8 @@ impl Topic {
         DRAINING.read(&self.labels)
     }
 
-    pub(crate) fn is_leaving(&self) -> bool {
+    /// Whether it refuses publishes, and only delivers its last messages.
+    pub fn is_leaving(&self) -> bool {
         self.is_closed() || self.is_draining()
     }
 

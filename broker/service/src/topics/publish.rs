@@ -75,7 +75,7 @@ impl Service {
             ));
         }
         if !self.core.limiter.send(topic.id) {
-            return Err(ServiceError::QueueRate.into());
+            return Err(self.core.refuse_for_rate(topic.id).into());
         }
         let mut subscriptions = self.core.index().subscriptions_of(&topic);
         subscriptions.retain(|subscription| !subscription.settings.is_pending && !subscription.is_draining());

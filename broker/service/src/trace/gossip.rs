@@ -1,4 +1,4 @@
-//! What brokers tell each other outside the log: notes, consumers, and the counts of filters.
+//! What brokers tell each other outside the log: notes, consumers, the counts of filters, and the throughput of topics.
 //!
 //! Nothing is repeated. Each message counts the batches of notes before it, so a loss becomes a gap of the trace.
 //! A reader ignores what follows the parts that it knows.
@@ -17,6 +17,8 @@ use crate::recording::store::Cause;
 
 /// Ticks between two heartbeats, which carry the counts of filters.
 const HEARTBEAT_TICKS: u64 = 20;
+/// Ticks between two reports of throughput. They must be frequent next to the five seconds over which the console takes a rate.
+const THROUGHPUT_TICKS: u64 = 4;
 /// A broker that is silent for so long may have taken its last notes with it.
 const SILENCE_MS: u64 = 15_000;
 /// Notes that are stored under one lock.
@@ -70,9 +72,11 @@ impl Gossip {
         let rows = recorder.consumers().take_unsent();
         let matches =
             if is_heartbeat && !others.is_empty() { self.core.match_report().await } else { Vec::new() };
+        let is_due = self.ticks.is_multiple_of(THROUGHPUT_TICKS) && !others.is_empty();
+        let throughput = if is_due { self.core.throughput_report().await } else { Vec::new() };
         self.batches += u64::from(notes.lost > 0);
-        let (mut out, parts) = (Writer::default(), [notes.chunk.bytes(), &rows, &matches]);
-        out.int(self.batches).blob(parts[0]).blob(parts[1]).blob(parts[2]);
+        let (mut out, parts) = (Writer::default(), [notes.chunk.bytes(), &rows, &matches, &throughput]);
+        out.int(self.batches).blob(parts[0]).blob(parts[1]).blob(parts[2]).blob(parts[3]);
         self.batches += u64::from(!parts[0].is_empty());
         (is_heartbeat && self.batches > 0 || parts.iter().any(|part| !part.is_empty())).then_some(out.bytes)
     }
@@ -100,6 +104,10 @@ impl Gossip {
         }
         if !matches.is_empty() {
             self.core.take_match_report(peer, matches);
+        }
+        // The message of an older broker ends before this part.
+        if !from.is_empty() {
+            self.core.take_throughput_report(from.blob()?)?;
         }
         recorder.consumers().merge(peer, rows)
     }

@@ -703,6 +703,96 @@ spec:
               paused:
                 description: "Deprecated: use the annotation `cmq.dev/paused`. While this is true, the operator changes only the Broker's status."
                 type: boolean
+              people:
+                description: >-
+                  Lets people sign in with OpenID Connect, and gives them roles. The Service
+                  `BROKER-cmq-console` then serves the console on port 9328, in plain HTTP for an
+                  Ingress; `networkPolicy` lets every pod reach that port. Adding or removing it
+                  restarts the pods; other changes take effect in about a minute. Needs an image of 0.5.0
+                  or later. Not in the `spec.broker` of a Queue.
+                properties:
+                  caBundle:
+                    description: "CA certificates in PEM, by which the pods trust the issuer. Default: public CAs."
+                    maxLength: 65536
+                    minLength: 1
+                    type: string
+                  clientId:
+                    description: >-
+                      The client that you registered for the console. Tokens must have it as their
+                      audience.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  groupsClaim:
+                    description: "The claim that lists a person's groups. Default: `groups`."
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  issuer:
+                    description: The issuer's URL, exactly as the claim `iss` of its tokens has it.
+                    maxLength: 1024
+                    pattern: ^https://[^\s/?#@]+(/[^\s?#]*)?$
+                    type: string
+                  jwks:
+                    description: "The issuer's JSON Web Key Set, for pods that cannot reach it. Update it when the issuer rotates its keys. Default: the pods fetch the keys."
+                    maxLength: 65536
+                    minLength: 1
+                    type: string
+                  nameClaim:
+                    description: "The claim that names a person in the audit log. Default: `email`."
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                  roles:
+                    description: >-
+                      The roles of groups. A person has the highest role of their groups, and without
+                      one is refused.
+                    items:
+                      description: The role of one group.
+                      properties:
+                        group:
+                          description: A value of the claim `groupsClaim`.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        namespace:
+                          description: "The namespace whose queues and topics the role is for. Default: the whole Broker. Kubernetes drops a null, so quote the value in a template."
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        role:
+                          description: "`view` sees all but the content of messages. `read` also sees that. `operate` also sends, receives, purges, redrives and undoes. `admin` also erases the trash, and changes queues and topics."
+                          enum:
+                          - view
+                          - read
+                          - operate
+                          - admin
+                          type: string
+                      required:
+                      - group
+                      - role
+                      type: object
+                    maxItems: 256
+                    type: array
+                  scopes:
+                    description: "The scopes that the console asks for, with `openid` among them. Default: `openid`, `email` and `profile`."
+                    items:
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                required:
+                - clientId
+                - issuer
+                - roles
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .roles
+                  message: people needs at least one role
+                  reason: FieldValueInvalid
+                  rule: self.roles.size() > 0
               placement:
                 default:
                   spread: Prefer
@@ -2637,8 +2727,37 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              deadlines:
+                description: >-
+                  When each certificate and key ends. While a person has to act, the condition
+                  `CertificatesReady` has the reason `DeadlineNear`.
+                items:
+                  description: The time at which a certificate or key ends.
+                  properties:
+                    name:
+                      description: "What ends: `InternalCertificate`, `InternalAuthority`, `ClientCertificate`, `ClientAuthority` or `SnsSigningCertificate` expires. At `ClientAuthorityChange`, a new CA begins to sign for the client port. At `FormerIssuer`, ServiceAccount tokens with the issuer's former name are refused."
+                      maxLength: 63
+                      type: string
+                    time:
+                      description: When it ends.
+                      format: date-time
+                      maxLength: 1024
+                      type: string
+                    warningTime:
+                      description: >-
+                        From when a person has to act, unless it was renewed by then. Left out if
+                        nobody has to.
+                      format: date-time
+                      maxLength: 1024
+                      type: string
+                  required:
+                  - name
+                  - time
+                  type: object
+                maxItems: 16
+                type: array
               endpoints:
-                description: "The ports that are served in the cluster: `client`, and `admin` with `/metrics`."
+                description: "The ports that are served in the cluster: `client`, `admin` with `/metrics`, and with `spec.people` also `people`."
                 items:
                   description: A port that is served in the cluster.
                   properties:

@@ -440,6 +440,32 @@ groups:
             For 10 minutes, {{ $labels.job }} has refused sends of {{ with $labels.tenant }}namespace {{ . }}{{ else }}a namespace{{ end }}.
           runbook_url: docs/runbooks.md#cmqquotarefusessends
 
+      # The wait lets a planned deletion drain.
+      - alert: CmqClosed
+        expr: max by (namespace, job, tenant, queue, topic, subscription) (cmq_problems{kind="closed"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A queue, topic or subscription takes no new messages.
+          description: >-
+            Nobody declares {{ or $labels.queue $labels.topic "a queue without series" }}{{ with $labels.subscription }}/{{ . }}{{ end }}
+            ({{ $labels.job }}) any more, and it still has messages.
+          runbook_url: docs/runbooks.md#cmqclosed
+
+      # A single refusal is a problem for 5 minutes, so the wait is longer.
+      - alert: CmqLimitReached
+        expr: max by (namespace, job, tenant, queue, topic) (cmq_problems{kind="limit_reached"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A limit refuses calls.
+          description: >-
+            For 10 minutes, {{ or $labels.queue $labels.topic $labels.tenant "the broker" }} ({{ $labels.job }}) has been at a limit.
+            `cmq status` names it.
+          runbook_url: docs/runbooks.md#cmqlimitreached
+
       - alert: CmqPushesPaused
         expr: max by (namespace, job, tenant) (cmq_problems{kind="pushes_paused"}) > 0
         for: 15m
@@ -631,17 +657,13 @@ groups:
           runbook_url: docs/runbooks.md#cmqbacklogquotanearlyfull
 
       - alert: CmqCertificateExpiring
-        expr: >-
-          cmq_tls_certificate_expiry_timestamp_seconds > 0
-          and cmq_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: max by (namespace, job, instance) (cmq_problems{kind=~"certificate_expiring|certificate_invalid"}) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ends soon.
-          description: >-
-            The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) ends at Unix time
-            {{ $value | printf "%.0f" }}, and nobody renewed it.
+          summary: A certificate of {{ $labels.instance }} expires soon, or is not valid.
+          description: Nobody has renewed a certificate of {{ $labels.instance }} ({{ $labels.job }}). `cmq status` names it.
           runbook_url: docs/runbooks.md#cmqcertificateexpiring
 
       - alert: CmqCertificateNotApplied
@@ -654,6 +676,31 @@ groups:
             The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) changed and was refused.
             The old one stays in use.
           runbook_url: docs/runbooks.md#cmqcertificatenotapplied
+
+      # Only for the files that have no alert of their own.
+      - alert: CmqFilesRefused
+        expr: >-
+          max by (namespace, job, instance) (cmq_problems{kind="files_refused"}) > 0
+          unless on (namespace, job, instance) (
+          cmq_manifests_refused == 1 or cmq_tls_refused == 1
+          or cmq_access_keys_refused == 1 or cmq_issuer_keys_refused == 1 or cmq_deny_list_refused == 1)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Changed files of {{ $labels.instance }} were refused.
+          description: The old ones stay in use on {{ $labels.instance }} ({{ $labels.job }}). `cmq status` names the file and the fault.
+          runbook_url: docs/runbooks.md#cmqfilesrefused
+
+      - alert: CmqSignInAtRisk
+        expr: max by (namespace, job, instance) (cmq_problems{kind="issuer_unreachable"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Broker {{ $labels.instance }} cannot fetch the keys of the issuer of people.
+          description: After a restart of {{ $labels.instance }} ({{ $labels.job }}) or a rotation of the keys, nobody can sign in there.
+          runbook_url: docs/runbooks.md#cmqsigninatrisk
 
       # A pod without an address is no target of Prometheus. The wait leaves time for a new node to start.
       # In a roll one pod after the other is missing, so the wait begins anew with each step.
@@ -751,6 +798,16 @@ groups:
           summary: The CA of Broker {{ $labels.object_namespace }}/{{ $labels.name }} is lost.
           description: Restore its Secret, or rotate with overlap by the annotation cmq.dev/rotate-certificates. Until then no change reaches its queues.
           runbook_url: docs/runbooks.md#cmqauthoritymissing
+
+      - alert: CmqDeadlineNear
+        expr: min by (broker_namespace, broker, deadline) (cmq_operator_deadline_timestamp_seconds{near="true"})
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The deadline {{ $labels.deadline }} of Broker {{ $labels.broker_namespace }}/{{ $labels.broker }} needs a person.
+          description: It is at {{ $value | humanizeTimestamp }}. The condition CertificatesReady of the Broker says what to do.
+          runbook_url: docs/runbooks.md#cmqdeadlinenear
 
       # These series come from `cmq work`, whose pods are in the namespace of their team.
       - alert: CmqWorkerFailing

@@ -882,28 +882,133 @@ tests:
               description: Restore the manifests of a (cmq) to cancel it.
               runbook_url: docs/runbooks.md#cmqmanifestsdropmessages
 
-  - name: certificates that end soon
+  - name: a certificate that expires soon, one that has expired, and one that is renewed
     interval: 1m
     input_series:
-      # 15 days after the beginning; c does not speak TLS.
-      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="a", port="admin"}
-        values: 1296000x1600
-      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="b", port="admin"}
-        values: 7776000x1600
-      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="c", port="client"}
-        values: 0x1600
+      - series: cmq_problems{job="cmq", instance="a", kind="certificate_expiring"}
+        values: 1x20
+      - series: cmq_problems{job="cmq", instance="b", kind="certificate_invalid"}
+        values: 1x20
+      - series: cmq_problems{job="cmq", instance="c", kind="certificate_expiring"}
+        values: 1x4 stale
     alert_rule_test:
-      - eval_time: 23h
-        alertname: CmqCertificateExpiring
-        exp_alerts: []
-      - eval_time: 26h
+      - {eval_time: 9m, alertname: CmqCertificateExpiring, exp_alerts: []}
+      - eval_time: 11m
         alertname: CmqCertificateExpiring
         exp_alerts:
-          - exp_labels: {severity: warning, job: cmq, instance: a, port: admin}
+          - exp_labels: {severity: warning, job: cmq, instance: a}
             exp_annotations:
-              summary: The certificate of the admin port of a ends soon.
-              description: The certificate of the admin port of a (cmq) ends at Unix time 1296000, and nobody renewed it.
+              summary: A certificate of a expires soon, or is not valid.
+              description: Nobody has renewed a certificate of a (cmq). `cmq status` names it.
               runbook_url: docs/runbooks.md#cmqcertificateexpiring
+          - exp_labels: {severity: warning, job: cmq, instance: b}
+            exp_annotations:
+              summary: A certificate of b expires soon, or is not valid.
+              description: Nobody has renewed a certificate of b (cmq). `cmq status` names it.
+              runbook_url: docs/runbooks.md#cmqcertificateexpiring
+
+  - name: the notice of a new CA, and a deadline that needs nobody
+    interval: 1m
+    input_series:
+      - series: cmq_operator_deadline_timestamp_seconds{broker_namespace="shop", broker="orders", deadline="ClientAuthorityChange", near="true"}
+        values: 7776000x20
+      - series: cmq_operator_deadline_timestamp_seconds{broker_namespace="shop", broker="orders", deadline="FormerIssuer", near="false"}
+        values: 90000x20
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CmqDeadlineNear, exp_alerts: []}
+      - eval_time: 16m
+        alertname: CmqDeadlineNear
+        exp_alerts:
+          - exp_labels: {severity: warning, broker_namespace: shop, broker: orders, deadline: ClientAuthorityChange}
+            exp_annotations:
+              summary: The deadline ClientAuthorityChange of Broker shop/orders needs a person.
+              description: It is at 1970-04-01 00:00:00 +0000 UTC. The condition CertificatesReady of the Broker says what to do.
+              runbook_url: docs/runbooks.md#cmqdeadlinenear
+
+  - name: an issuer of people that stays down, and one that comes back
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="issuer_unreachable"}
+        values: _x5 1x30
+      - series: cmq_problems{job="cmq", instance="b", kind="issuer_unreachable"}
+        values: 1x9 stale
+    alert_rule_test:
+      - {eval_time: 19m, alertname: CmqSignInAtRisk, exp_alerts: []}
+      - eval_time: 21m
+        alertname: CmqSignInAtRisk
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, instance: a}
+            exp_annotations:
+              summary: Broker a cannot fetch the keys of the issuer of people.
+              description: After a restart of a (cmq) or a rotation of the keys, nobody can sign in there.
+              runbook_url: docs/runbooks.md#cmqsigninatrisk
+
+  - name: refused files, with and without an alert of their own
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="files_refused"}
+        values: _x4 1x9
+      - series: cmq_access_keys_refused{job="cmq", instance="a"}
+        values: 0x14
+      - series: cmq_problems{job="cmq", instance="b", kind="files_refused"}
+        values: 1x14
+      - series: cmq_access_keys_refused{job="cmq", instance="b"}
+        values: 1x14
+    alert_rule_test:
+      - {eval_time: 3m, alertname: CmqFilesRefused, exp_alerts: []}
+      - eval_time: 8m
+        alertname: CmqFilesRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, instance: a}
+            exp_annotations:
+              summary: Changed files of a were refused.
+              description: The old ones stay in use on a (cmq). `cmq status` names the file and the fault.
+              runbook_url: docs/runbooks.md#cmqfilesrefused
+
+  - name: a closed queue that stays, and one that drains
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="closed", tenant="shop", queue="orders"}
+        values: 1x20
+      - series: cmq_problems{job="cmq", instance="b", kind="closed", tenant="shop", queue="orders"}
+        values: 1x20
+      - series: cmq_problems{job="cmq", instance="a", kind="closed", queue="old"}
+        values: 1x9 stale
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CmqClosed, exp_alerts: []}
+      - eval_time: 16m
+        alertname: CmqClosed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: orders}
+            exp_annotations:
+              summary: A queue, topic or subscription takes no new messages.
+              description: Nobody declares orders (cmq) any more, and it still has messages.
+              runbook_url: docs/runbooks.md#cmqclosed
+
+  - name: limits that last, and a single refusal
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="limit_reached", tenant="shop", queue="orders"}
+        values: 1x20
+      - series: cmq_problems{job="cmq", instance="a", kind="limit_reached"}
+        values: 1x20
+      - series: cmq_problems{job="cmq", instance="b", kind="limit_reached", queue="once"}
+        values: 1x5 stale
+    alert_rule_test:
+      - {eval_time: 9m, alertname: CmqLimitReached, exp_alerts: []}
+      - eval_time: 11m
+        alertname: CmqLimitReached
+        exp_alerts:
+          - exp_labels: {severity: warning, job: cmq, tenant: shop, queue: orders}
+            exp_annotations:
+              summary: A limit refuses calls.
+              description: For 10 minutes, orders (cmq) has been at a limit. `cmq status` names it.
+              runbook_url: docs/runbooks.md#cmqlimitreached
+          - exp_labels: {severity: warning, job: cmq}
+            exp_annotations:
+              summary: A limit refuses calls.
+              description: For 10 minutes, the broker (cmq) has been at a limit. `cmq status` names it.
+              runbook_url: docs/runbooks.md#cmqlimitreached
 
   - name: a certificate that was refused
     interval: 1m

@@ -81,7 +81,6 @@ pub(super) fn stays(leaf: &Pair, authorities: &Authorities, now: Timestamp) -> b
 }
 
 fn works(leaf: &str, bundle: &str, now: Timestamp) -> bool {
-    let mut authorities = bundle.split_inclusive("-----END CERTIFICATE-----\n");
     certificate::read(leaf).is_ok_and(|facts| now < facts.not_after)
-        && authorities.any(|authority| certificate::signed_by(leaf, authority))
+        && certificate::each(bundle).any(|authority| certificate::signed_by(leaf, authority))
 }

@@ -7,7 +7,7 @@ use cmq_crds::current::backup::Restore;
 use cmq_crds::current::{Broker, BrokerSpec};
 use kube::ResourceExt;
 
-use super::{overrides, pod};
+use super::{overrides, people, pod};
 use crate::broker::cluster::Told;
 use crate::broker::refusal::Refusal;
 use crate::common_metadata;
@@ -91,6 +91,11 @@ impl<'a> Model<'a> {
         if self.spec.stopped && !self.is_at_risk { 0 } else { self.spec.replicas }
     }
 
+    /// The address on which a pod listens to all.
+    pub(super) fn any_address(&self) -> &'static str {
+        if self.settings.ipv6 { "[::]" } else { "0.0.0.0" }
+    }
+
     /// The broker's image.
     pub(crate) fn image(&self) -> &str {
         self.spec.image.as_deref().unwrap_or(&self.settings.broker_image)
@@ -119,6 +124,7 @@ pub(crate) fn check(spec: &BrokerSpec) -> Result<(), Refusal> {
         }
     }
     common_metadata::check(spec).map_err(invalid)?;
+    people::check(spec).map_err(invalid)?;
     overrides::check(spec).map_err(invalid)
 }
 
@@ -191,6 +197,18 @@ mod tests {
             let checked = validate(&broker, &settings, Told::default());
             assert_eq!(checked.is_ok(), right, "{spec}");
             assert!(checked.err().is_none_or(|r| r.message.starts_with("spec.memory is ")), "{spec}");
+        }
+    }
+
+    #[test]
+    fn the_port_of_people_is_reserved_only_for_them() {
+        let roles = json!([{ "group": "a", "role": "view" }]);
+        let people = json!({ "issuer": "https://login.example.com", "clientId": "cmq", "roles": roles });
+        for port in [json!({ "containerPort": 9328 }), json!({ "containerPort": 80, "name": "people" })] {
+            let template = json!({ "spec": { "containers": [{ "name": "side", "ports": [port] }] } });
+            assert!(check(&broker(json!({ "podTemplate": template })).spec).is_ok());
+            let refusal = check(&broker(json!({ "podTemplate": template, "people": people })).spec);
+            assert!(refusal.unwrap_err().message.contains("containers[side].ports: 9328"), "{port}");
         }
     }
 

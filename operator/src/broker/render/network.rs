@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelecto
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::Model;
-use super::common_meta;
+use super::{common_meta, people};
 use crate::labels;
 use crate::names::{ADMIN_PORT_NAME, CLIENT_PORT_NAME, PEER_PORT_NAME};
 
@@ -40,7 +40,7 @@ pub(crate) fn disruption_budget(model: &Model<'_>) -> PodDisruptionBudget {
 }
 
 /// Closes the pods' ports to all except clients, each other, the operator, backups and monitoring. Probes come from the node, which no policy
-/// keeps out.
+/// keeps out. Outgoing connections, such as those to the issuer of `spec.people`, are not restricted.
 pub(crate) fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     let wanted = model.spec.network_policy.as_ref()?;
     let pods_here = |labels: Option<BTreeMap<String, String>>| NetworkPolicyPeer {
@@ -62,16 +62,20 @@ pub(crate) fn policy(model: &Model<'_>) -> Option<NetworkPolicy> {
     let clients = std::iter::once(pods_here(None)).chain(selected(wanted.clients.as_ref())).chain(outside);
     let backups = model.spec.backup.as_ref().map(|_| pods_here(Some(labels::of_backups(model.name))));
     let admins = std::iter::once(operator).chain(backups).chain(selected(wanted.monitoring.as_ref()));
+    let mut ingress = vec![
+        rule(CLIENT_PORT_NAME, clients.collect()),
+        rule(PEER_PORT_NAME, vec![pods_here(Some(labels::selector(model.name)))]),
+        rule(ADMIN_PORT_NAME, admins.collect()),
+    ];
+    // The port of people takes only their ID tokens, and an Ingress controller may run anywhere, also on the network of a node.
+    let from_all = |(name, _)| NetworkPolicyIngressRule { from: None, ..rule(name, Vec::new()) };
+    ingress.extend(people::port(model.spec).map(from_all));
     Some(NetworkPolicy {
         metadata: common_meta(model),
         spec: Some(NetworkPolicySpec {
             pod_selector: Some(labels::label_selector(model.name)),
             policy_types: Some(vec!["Ingress".into()]),
-            ingress: Some(vec![
-                rule(CLIENT_PORT_NAME, clients.collect()),
-                rule(PEER_PORT_NAME, vec![pods_here(Some(labels::selector(model.name)))]),
-                rule(ADMIN_PORT_NAME, admins.collect()),
-            ]),
+            ingress: Some(ingress),
             egress: None,
         }),
     })

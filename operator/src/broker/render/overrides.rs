@@ -71,16 +71,8 @@ fn check_container(container: &Value, list: &str) -> Result<(), String> {
             }
         }
     }
-    for port in entries_of(container, "ports") {
-        let (number, port_name) = (port.get("containerPort").and_then(Value::as_i64), self::name(port));
-        let taken = PORTS
-            .into_iter()
-            .any(|(own_name, own)| number == Some(own.into()) || port_name == Some(own_name));
-        if taken {
-            return Err(format!(
-                "{at}.ports: {CLIENT_PORT} to {ADMIN_PORT} and their names are the broker's"
-            ));
-        }
+    if PORTS.into_iter().any(|port| has_port(container, port)) {
+        return Err(format!("{at}.ports: {CLIENT_PORT} to {ADMIN_PORT} and their names are the broker's"));
     }
     for variable in entries_of(container, "env").filter(|_| own) {
         if let Some(name) = self::name(variable).filter(|name| pod::OWN_VARIABLES.contains(name)) {
@@ -94,6 +86,20 @@ fn check_container(container: &Value, list: &str) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// The field of the first container in the overrides that has the name or the number of a port.
+pub(super) fn user_of_port(spec: &BrokerSpec, port: (&str, i32)) -> Option<String> {
+    let patch = &spec.pod_template.as_ref()?.spec;
+    ["containers", "initContainers"].into_iter().find_map(|list| {
+        let container = entries(patch, list).find(|container| has_port(container, port))?;
+        Some(format!("{AT}.{list}[{}]", name(container).unwrap_or_default()))
+    })
+}
+
+fn has_port(container: &Value, (port_name, number): (&str, i32)) -> bool {
+    entries_of(container, "ports")
+        .any(|port| port["containerPort"] == number || name(port) == Some(port_name))
 }
 
 /// Whether one path is the other, or lies below it.

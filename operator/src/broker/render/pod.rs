@@ -17,7 +17,8 @@ use serde_json::{Map, Value, json};
 
 use super::Model;
 use super::{
-    config, console, overrides, policy, push, region, restore, scheduling, self_service, store, volume_cap,
+    config, console, overrides, people, policy, push, region, restore, scheduling, self_service, store,
+    volume_cap,
 };
 use crate::common_metadata;
 use crate::labels::{self, RESTART_AT};
@@ -76,7 +77,9 @@ pub(crate) fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
     self_service::mark_pod(model.spec, &mut metadata);
     // After the overrides, because a patch replaces the arguments as a whole.
     if let Some(broker) = spec.containers.iter_mut().find(|container| container.name == CONTAINER) {
-        for flag in policy::all_flags(model.spec).chain(region::flag(model.spec)) {
+        for flag in
+            policy::all_flags(model.spec).chain(region::flag(model.spec)).chain(people::address_flag(model))
+        {
             broker.args.get_or_insert_default().push(flag);
         }
         volume_cap::add(model, broker);
@@ -258,7 +261,7 @@ fn container(model: &Model<'_>) -> Container {
             ..Lifecycle::default()
         }),
         liveness_probe: Some(probe("/livez", 10, 5, 6)),
-        ports: Some(ports()),
+        ports: Some(ports(model)),
         readiness_probe: Some(probe("/readyz", 5, 3, 2)),
         startup_probe: Some(probe("/livez", 2, 2, STARTUP_PROBES)),
         volume_mounts: Some(mounts(model)),
@@ -266,15 +269,17 @@ fn container(model: &Model<'_>) -> Container {
     }
 }
 
-fn ports() -> Vec<ContainerPort> {
+fn ports(model: &Model<'_>) -> Vec<ContainerPort> {
     PORTS
+        .into_iter()
+        .chain(people::port(model.spec))
         .map(|(name, number)| ContainerPort {
             name: Some(name.into()),
             container_port: number,
             protocol: Some("TCP".into()),
             ..ContainerPort::default()
         })
-        .into()
+        .collect()
 }
 
 fn probe(path: &str, period_seconds: i32, timeout_seconds: i32, failures: i32) -> Probe {
@@ -293,7 +298,7 @@ fn probe(path: &str, period_seconds: i32, timeout_seconds: i32, failures: i32) -
 }
 
 fn environment(model: &Model<'_>) -> Vec<EnvVar> {
-    let every = if model.settings.ipv6 { "[::]" } else { "0.0.0.0" };
+    let every = model.any_address();
     let access = model.spec.access_keys().map(|keys| &keys.key);
     [
         ("CMQ_DATA_DIR", Some(DATA_DIR.to_owned())),

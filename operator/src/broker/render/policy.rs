@@ -1,4 +1,4 @@
-//! ServiceAccounts, the deny list, quotas, naming, the audit log and the pause of pushes, as flags of the broker.
+//! ServiceAccounts, the deny list, quotas, people, naming, the audit log and the pause of pushes, as flags of the broker.
 //!
 //! An older image would ignore environment variables, and serve everybody. With a flag that it does not know, it exits.
 
@@ -13,6 +13,7 @@ use super::pod::{CONFIG_DIR, broker_of};
 pub(super) const VOLUME: &str = "cmq-policy";
 pub(crate) const DENY_FILE: &str = "deny.yaml";
 pub(crate) const QUOTAS_FILE: &str = "quotas.yaml";
+pub(crate) const PEOPLE_FILE: &str = "people.yaml";
 const NAMING_FLAG: &str = "--naming=per-namespace";
 const PUSH_PAUSED_FLAG: &str = "--push-paused";
 
@@ -26,6 +27,7 @@ pub(crate) fn flags(spec: &BrokerSpec) -> Vec<String> {
         (!spec.quotas.is_empty(), format!("--quotas={CONFIG_DIR}/{VOLUME}/{QUOTAS_FILE}")),
         (spec.audit == Some(Audit::Changes), "--audit=changes".into()),
         (spec.audit == Some(Audit::All), "--audit=all".into()),
+        (spec.sharing.people.is_some(), people_flag()),
     ];
     flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag)).collect()
 }
@@ -51,7 +53,7 @@ pub(crate) fn qualifies_names(pod: &PodSpec) -> bool {
 
 /// Whether the pods mount [`VOLUME`].
 pub(crate) fn needs_secret(spec: &BrokerSpec) -> bool {
-    has_deny_file(spec) || !spec.quotas.is_empty()
+    has_deny_file(spec) || !spec.quotas.is_empty() || spec.sharing.people.is_some()
 }
 
 /// Whether a pod has all flags that the spec asks for.
@@ -69,6 +71,11 @@ pub(crate) fn reads_denials(pod: &PodSpec) -> bool {
     has_flag(pod, &deny_flag())
 }
 
+/// Whether people sign in to a pod.
+pub(crate) fn admits_people(pod: &PodSpec) -> bool {
+    has_flag(pod, &people_flag())
+}
+
 /// With ServiceAccounts the file exists from the start, so that the first denial needs no restart.
 fn has_deny_file(spec: &BrokerSpec) -> bool {
     spec.access.as_ref().is_some_and(|access| access.service_accounts.is_some() || !access.deny.is_empty())
@@ -76,6 +83,10 @@ fn has_deny_file(spec: &BrokerSpec) -> bool {
 
 fn deny_flag() -> String {
     format!("--deny={CONFIG_DIR}/{VOLUME}/{DENY_FILE}")
+}
+
+fn people_flag() -> String {
+    format!("--people={CONFIG_DIR}/{VOLUME}/{PEOPLE_FILE}")
 }
 
 fn identity_flag() -> String {

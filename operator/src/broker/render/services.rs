@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{Service, ServiceAccount, ServicePort, ServiceSp
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::Model;
-use super::{annotated_meta, common_meta, meta};
+use super::{annotated_meta, common_meta, meta, people};
 use crate::labels;
 use crate::names::{self, CLIENT_PORT, CLIENT_PORT_NAME, PORTS};
 
@@ -55,6 +55,22 @@ pub(crate) fn client(model: &Model<'_>) -> Service {
         }),
         ..Service::default()
     }
+}
+
+/// Where an Ingress finds the console. It is apart from the client Service, whose load balancer must not publish plain HTTP.
+pub(crate) fn console(model: &Model<'_>) -> Option<Service> {
+    let (name, number) = people::port(model.spec)?;
+    Some(Service {
+        metadata: meta(model, names::console_service(model.name)),
+        spec: Some(ServiceSpec {
+            selector: Some(labels::selector(model.name)),
+            ports: Some(vec![port(name, number)]),
+            // Each broker has its own counters, and the console computes rates from successive responses.
+            session_affinity: Some("ClientIP".into()),
+            ..ServiceSpec::default()
+        }),
+        ..Service::default()
+    })
 }
 
 fn port(name: &str, number: i32) -> ServicePort {

@@ -49,6 +49,10 @@ async fn queues_are_ranked_across_pages() {
         json!([4, 5, 5])
     );
     assert_eq!(broker.get("history?queue=a").await["stepMs"], 60_000);
+    broker.call("PUT topics/news", json!({})).await;
+    assert_eq!(broker.get("history?topic=news").await["stepMs"], 60_000);
+    assert_eq!(broker.refused("GET", "history?topic=a", "").await, "404 topic_not_found");
+    assert_eq!(broker.refused("GET", "history?topic=news&queue=a", "").await, "400 invalid_parameter");
     assert_eq!(broker.get("cluster").await["members"][0]["leadsShards"], json!([1, 2]));
     broker.end().await;
 }

@@ -1,6 +1,7 @@
 //! Two teams on the console's port. All that belongs to `bank` has that word in its name or body.
 
 mod forwards;
+mod people;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -293,6 +294,8 @@ async fn a_dead_letter_does_not_follow_its_source_out_of_the_namespace() {
     }
     teams.broker.service.purge_queue("bank").await.unwrap();
     assert_eq!(teams.as_shop("GET history", "").await.1["marks"], json!([]));
+    assert_eq!(teams.as_shop("GET history?topic=shop", "").await.0, "200");
+    assert_eq!(teams.as_shop("GET history?topic=bank", "").await.0, "topic_not_found");
     assert_eq!(teams.ask(KEY, &line, "").await.0, "200");
     teams.end().await;
 }

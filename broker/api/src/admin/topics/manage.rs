@@ -27,7 +27,8 @@ pub(in crate::admin) async fn create(call: Call) -> Result<WithCreator<TopicRow>
     let settings =
         TopicSettings { fifo, content_based_deduplication, filter_type, ..TopicSettings::default() };
     call.service()?.create_topic(call.path("topic"), settings, Labels::default()).await?;
-    super::get(call).await
+    let topic = call.service()?.topic(call.path("topic")).await?;
+    Ok(super::rows(&call, &[topic]).await?.remove(0))
 }
 
 pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {

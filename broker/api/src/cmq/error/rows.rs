@@ -1,5 +1,5 @@
-//! Every error that a call can cause: one row of the protocol's table each. `docs/cmq.md` has the same rows, and those that
-//! no call can cause.
+//! Every error that a call can cause: one row of the protocol's table each. `docs/generate` copies the rows and their
+//! comments into the manual.
 
 use std::borrow::Cow;
 
@@ -28,7 +28,8 @@ macro_rules! rows {
 rows! {
     /// The name breaks the rule for names.
     QUEUE_NAME = 4000 10020 "queue name format error";
-    /// The service refuses what no other row is for.
+    /// A change of a declared object, a subscription that does not exist, a new queue with `--api-queues deny`, `QueryQueueRoute`,
+    /// or a FIFO dead-letter queue for a standard queue.
     REFUSED = 4000 10110 "request parameters error";
     /// A message without a byte.
     BODY_EMPTY = 4000 10120 "message body can't be empty";
@@ -38,11 +39,11 @@ rows! {
     KEY_FORMAT = 4000 10310 "error: parameter %s key format error";
     /// A parameter that may stand once stands twice, or with a number.
     REPEATED = 4000 10330 "parameter %s is NOT a repeatable parameter";
-    /// A value outside its range.
+    /// A value outside its range, or a `maxTimeToLive` that is not below `msgRetentionSeconds`.
     OUT_OF_RANGE = 4000 10350 "parameter %s value or length is out of range";
     /// A value that is not a number, or not UTF-8.
     WRONG_TYPE = 4000 10360 "parameter %s error type";
-    /// More elements than a batch may have.
+    /// A batch of more than 16.
     BATCH_SIZE = 4000 10370 "%s parameter batch size is out of range";
     /// A gap in the numbers of an array parameter.
     GAP = 4000 10380 "%s parameter is not consequent";
@@ -75,14 +76,14 @@ rows! {
     QUEUE_FORMAT = 4000 10640 "notifyContentFormat of protocol queue must be SIMPLIFIED";
     /// A sixth `filterTag`.
     FILTER_TAGS = 4000 10670 "too many filterTag";
-    /// A rewind to a time that cannot be.
+    /// A rewind to a time more than `rewindSeconds` ago, or in the future.
     REWIND_TIME = 4000 10680
         "invalid rewind time, you can get the vaild range of that via GetQueueAttributes";
     /// A sixth `bindingKey`.
     BINDING_KEYS = 4000 10680 "too many bindingKey";
     /// A routing key or binding key with more than 15 dots.
     KEY_WORDS = 4000 10691 "too many delimeters";
-    /// A delay that no message can have.
+    /// A delay of over 3,600 seconds, or one that is not below `msgRetentionSeconds`.
     DELAY = 4000 10692 "delay seconds is out of range";
     /// Deleted messages would be kept longer than messages live.
     REWIND_ABOVE_RETENTION = 4000 10700 "rewindSeconds cannot be greater than msgRetentionSeconds";
@@ -96,7 +97,7 @@ rows! {
     DEAD_LETTER_POLICY = 4000 10720 "dead-letter policy error";
     /// A sixth `msgTag`.
     MESSAGE_TAGS = 4000 10720 "too many msgTag";
-    /// The named dead-letter queue does not exist.
+    /// The dead-letter queue does not exist, is the queue itself, or is being deleted.
     DEAD_LETTER_QUEUE_MISSING = 4000 10730 "dead-letter queue missing";
     /// A dead-letter queue may not have one itself.
     DEAD_LETTER_NESTING = 4000 10740 "dead-letter nesting";
@@ -106,27 +107,27 @@ rows! {
     DEAD_LETTER_QUEUE_LACKING = 4000 10760 "dead-letter policy lacks deadLetterQueue";
     /// `deadLetterPolicy` has no rule, or one that does not exist.
     DEAD_LETTER_RULE = 4000 10770 "policy must be 0 or 1";
-    /// The dead-letter queue is used by as many queues as allowed.
+    /// A seventh source of one dead-letter queue.
     DEAD_LETTER_SOURCES = 4000 10780 "dead-letter queue bound too often";
-    /// A queue of this name, or of one that differs only in case, exists.
+    /// A queue of this name, or of one that differs only in case, exists. The same attributes do not help.
     QUEUE_EXISTS = 4000 4460 "queue is already existed,case insensitive";
-    /// The caller's key is known and the signature is not that of the request.
+    /// A wrong signature, a signed send that could be cut from another, or `CreateQueue` with a key that may not create.
     AUTHENTICATION_FAILED = 4100 10030 "authentication failed";
     /// No such key.
     SECRET_ID_UNKNOWN = 4100 10270 "secret id is not existed";
     /// A body is larger than the queue allows.
     MESSAGE_TOO_LARGE = 4400 10230 "exceed maximum message size";
-    /// The queue holds as many messages as it may.
+    /// The queue holds `maxMsgHeapNum` messages.
     HEAP_FULL = 4410 10240 "reach maximum retention number of message";
-    /// More calls a second than a queue takes.
+    /// More sends or receives than `--queue-rate`.
     QUEUE_RATE = 4420 10250 "qps throttling";
-    /// The handle was not made here, or no longer holds.
+    /// The handle is made up, is of another queue, has timed out or was replaced by a later receive, or its message is deleted.
     HANDLE = 4430 10260 "receipt handle is invalid";
     /// No queue of this name.
     QUEUE_MISSING = 4440 10100 "queue is not existed, or deleted";
     /// Any call about a topic that does not exist.
     TOPIC_MISSING = 4440 10600 "topic is not existed, or deleted";
-    /// As many queues as the broker takes.
+    /// One more than 10,000 queues.
     QUEUES = 4450 10220 "number of queues has reached the limit";
     /// One more than 10,000 topics.
     TOPICS = 4450 10610 "number of topics has reached the limit";
@@ -134,7 +135,7 @@ rows! {
     TOPIC_EXISTS = 4460 10550 "topic is already existed";
     /// The bodies of a batch are larger than a batch may be.
     BATCH_TOO_LARGE = 4470 10300 "total message size exceed 1MB";
-    /// More management calls a second than the broker takes.
+    /// More management calls than `--manage-rate`.
     MANAGE_RATE = 4480 10460 "exceed interface frequency limit, please slow down";
     /// `Subscribe` with a name in use.
     SUBSCRIPTION_EXISTS = 4490 10470 "subscribtion is already existed";
@@ -142,7 +143,7 @@ rows! {
     SUBSCRIPTIONS = 4500 10480 "number of subscription has reached the limit";
     /// White space in a URL.
     ENDPOINT_BLANK = 4510 10570 "url connot contain any blank characters";
-    /// A bound of the broker is reached, or it met a bug.
+    /// A limit of the broker, a full disk, a stop, a signed call that is repeated, or a bug.
     INTERNAL = 6000 10050 "server internal error";
     /// Some, not all, handles of a batch were refused.
     DELETE_PARTLY_FAILED = 6010 10150 "delete message partially failed";
@@ -153,12 +154,12 @@ rows! {
         "topic has no subscription, please create a subscription before publishing message";
     /// A publish that no filter matches.
     NO_MATCH = 6030 10730 "no bindingKey or filterTag matches the routingKey or msgTag";
-    /// The name was in use until a moment ago.
+    /// `CreateQueue` within `--recreate-wait` of the deletion.
     TOO_SOON = 6040 10660
         "it will take some time to release resources of previous queue, please try again later";
-    /// The queue keeps no deleted messages.
+    /// `RewindQueue` where `rewindSeconds` is 0.
     REWIND_OFF = 6050 10670 "your queue cannot be rewinded";
-    /// As many messages are out or delayed as the queue allows.
+    /// A receive without a wait beyond `maxInFlight`, or a delayed send beyond `maxDelayed`.
     IN_FLIGHT_OR_DELAYED = 6070 10690 "too many unacked(inactive) messages or delayed messages";
     /// No message within the waiting time.
     NO_MESSAGE = 7000 10200 "no message";

@@ -64,13 +64,14 @@ impl WebApplication {
         Ok(Self { url, queue_name: queue_name.to_owned(), transport, responded_at: Rc::default() })
     }
 
-    /// Succeeds at any response, because some servers open their port before they load the application. `OPTIONS *` asks about the
-    /// server as a whole, and so matches no route of a job.
+    /// Waits for a response, because some servers open their port before they load the application. `OPTIONS *` asks about the server as
+    /// a whole, and so matches no route of a job. Any status will do, except those by which a proxy says that its backend is down.
     async fn probe(&self) -> Result<()> {
         let mut url = self.url.clone().into_parts();
         url.path_and_query = Some(PathAndQuery::from_static("*"));
         let request = Request::options(Uri::from_parts(url)?).header("user-agent", PROBE_USER_AGENT);
-        self.transport.send(request.body(Bytes::new())?).await?;
+        let status = self.transport.send(request.body(Bytes::new())?).await?.status();
+        ensure!(!matches!(status.as_u16(), 502..=504), "status {status}");
         self.responded_at.set(Some(Instant::now()));
         Ok(())
     }

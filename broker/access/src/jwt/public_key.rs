@@ -15,7 +15,7 @@ const MODULUS_BYTES: RangeInclusive<usize> = 256..=1_024;
 /// The first byte of an uncompressed point in SEC 1.
 const UNCOMPRESSED: u8 = 4;
 
-pub(super) struct PublicKey {
+pub(crate) struct PublicKey {
     id: String,
     algorithm: &'static str,
     material: Material,
@@ -29,7 +29,7 @@ enum Material {
 
 impl PublicKey {
     /// None: the key is malformed, or not for signatures of a supported algorithm.
-    pub(super) fn from_jwk(jwk: &Jwk) -> Option<Self> {
+    pub(crate) fn from_jwk(jwk: &Jwk) -> Option<Self> {
         let algorithm = jwk.usable_algorithm()?;
         let material = match algorithm {
             "RS256" => rsa(jwk)?,
@@ -41,16 +41,16 @@ impl PublicKey {
         Some(Self { id: jwk.kid.clone(), algorithm, material, fingerprint })
     }
 
-    pub(super) fn id(&self) -> &str {
+    pub(crate) fn id(&self) -> &str {
         &self.id
     }
 
     /// Names the key in session tokens. Unlike the id it is short, and changes with the key.
-    pub(super) fn fingerprint(&self) -> u64 {
+    pub(crate) fn fingerprint(&self) -> u64 {
         self.fingerprint
     }
 
-    pub(super) fn verifies(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
+    pub(crate) fn verifies(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
         algorithm == self.algorithm
             && match &self.material {
                 Material::Rsa(key) => key.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature).is_ok(),

@@ -1,0 +1,73 @@
+//! A broker that is to become a member. The cluster needs its peer address, and the id of its volume.
+
+use anyhow::{Context, Result, ensure};
+use cmq_admin::MembersAnswer;
+use http::uri::Authority;
+
+use super::state::State;
+use crate::client::{Path, classify_repeatable};
+use crate::retry::{self, Retry};
+use crate::target::Target;
+
+/// The volume of the broker at a peer address: the `given` one, or else what its admin port says.
+pub(super) async fn volume(
+    target: &Target,
+    state: &State,
+    address: &str,
+    given: Option<&String>,
+) -> Result<String> {
+    if let Some(volume) = given {
+        return Ok(volume.clone());
+    }
+    let (host, port) = split(address).context("this member has no peer address; pass --address")?;
+    let client = target.connect_to_admin_port(
+        &format!("{host}:{}", port.saturating_add(1)),
+        "Start it with --join on an empty directory. If its admin port is elsewhere, pass the volume id from its log with --volume.",
+    )?;
+    // A broker that was just started does not listen yet.
+    let answer: MembersAnswer = Retry::new(retry::BRIEF)
+        .run(async || client.get(&Path::new(["members"])).await.map_err(classify_repeatable))
+        .await
+        .with_context(|| format!("cannot ask the broker at {address} for its volume"))?;
+    let is_empty = answer.node == 0 && !answer.distrusts_data;
+    // A command that is run again finds the broker that it has added.
+    let is_member = state.wanted().any(|member| member.volume == answer.volume);
+    ensure!(
+        is_empty || is_member,
+        "the broker at {address} has data, and is no member of this cluster; check the address, or start it with --join on an \
+         empty directory"
+    );
+    Ok(answer.volume)
+}
+
+pub(super) fn parse_address(text: &str) -> Result<String> {
+    let (host, port) = split(text).context("expected the peer address HOST:PORT, such as 10.0.0.4:9325")?;
+    Ok(format!("{host}:{port}"))
+}
+
+pub(super) fn parse_volume(text: &str) -> Result<String> {
+    let volume =
+        cmq_admin::long_id(text).context("expected 32 hexadecimal digits, as in the broker's log")?;
+    Ok(format!("{volume:032x}"))
+}
+
+fn split(address: &str) -> Option<(String, u16)> {
+    let authority: Authority = address.parse().ok().filter(|_| !address.contains('@'))?;
+    let port = authority.port_u16().filter(|port| *port > 0 && !authority.host().is_empty())?;
+    Some((authority.host().into(), port))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_address_is_a_host_and_a_port() {
+        for address in ["10.0.0.4:9325", "[::1]:9325", "n4.example.com:1"] {
+            assert_eq!(parse_address(address).unwrap(), address);
+        }
+        for text in ["", "10.0.0.4", ":9325", "n4:0", "n4:70000", "http://n4:9325", "me@n4:9325", "n4:1/x"] {
+            parse_address(text).unwrap_err();
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! What the parts of the process report.
+
+use cmq_admin::problems::CertificateLife;
+use cmq_base::wall_clock;
+use serde_json::{from_value, json};
+
+use super::*;
+use crate::Scope;
+
+const DAY_MS: u64 = 24 * HOUR_MS;
+
+fn empty_report() -> Report {
+    Sources::default().report(&Cluster::default())
+}
+
+#[test]
+fn the_notice_of_a_certificate_follows_its_life() {
+    let at = |life_ms: u64, now_ms: u64| {
+        let mut report = empty_report();
+        report.certificate(CertificateName::Peer, Some(1..=life_ms));
+        report.problems_of_certificates(now_ms).next().map(|problem| problem.kind)
+    };
+    let (expiring, invalid) = (Some(ProblemKind::CertificateExpiring), Some(ProblemKind::CertificateInvalid));
+    assert_eq!([1, 19, 21, 24].map(|hour| at(DAY_MS, hour * HOUR_MS)), [None, None, expiring, expiring]);
+    assert_eq!([60, 74, 76].map(|day| at(90 * DAY_MS, day * DAY_MS)), [None, None, expiring]);
+    assert_eq!([3_619, 3_621].map(|day| at(3_650 * DAY_MS, day * DAY_MS)), [None, expiring]);
+    assert_eq!([0, DAY_MS + 1].map(|now_ms| at(DAY_MS, now_ms)), [invalid, invalid]);
+}
+
+#[test]
+fn the_reason_for_a_refusal_is_one_short_line() {
+    let summary = |reason: &str| {
+        let mut report = empty_report();
+        report.watched_files("--deny", Some(reason.into()));
+        report.problems.remove(0).summary
+    };
+    assert!(summary("a\u{1b}b.\n").ends_with(r"the old ones: a\u{1b}b."));
+    assert!(summary("first\nsecond").ends_with(": first (the log has more)."));
+    assert!(summary(&"é".repeat(10_000)).chars().count() < 600);
+}
+
+#[tokio::test]
+async fn a_team_sees_the_certificates_and_no_files() {
+    let stage = Stage::start().await;
+    let service = &stage.node.service;
+    service.add_problem_source(|report| {
+        report.watched_files("--quotas", Some("namespace bank is listed twice".into()));
+        report.certificate(CertificateName::Client, Some(0..=wall_clock::now_ms() - DAY_MS));
+    });
+    let list = stage.list(20).await;
+    assert_eq!(kinds(&list.problems), [ProblemKind::FilesRefused, ProblemKind::CertificateInvalid]);
+    assert!(list.problems.iter().all(|problem| problem.subject.member.as_deref() == Some("broker")));
+
+    let team = service.within(Arc::new(Scope::of_console("shop")));
+    let query = ProblemQuery { limit: 20, ..ProblemQuery::default() };
+    let list = team.problems("broker".into(), &query).await.unwrap();
+    assert_eq!((kinds(&list.problems), list.certificates.len()), (vec![ProblemKind::CertificateInvalid], 1));
+    stage.node.end().await;
+}
+
+#[test]
+fn the_lists_of_older_and_newer_brokers_are_read() {
+    let mut list = json!({"problems": [], "omitted": [], "stale": false, "blockedMessages": 0});
+    assert_eq!(from_value::<ProblemList>(list.clone()).unwrap(), ProblemList::default());
+    list["certificates"] = json!([{"name": "unheard_of", "notBeforeMs": 1, "notAfterMs": 2}]);
+    let known = [CertificateLife::new(CertificateName::Other, 1..=2)];
+    assert_eq!(from_value::<ProblemList>(list).unwrap().certificates, known);
+}

@@ -1,0 +1,3 @@
+#![cfg_attr(fuzzing, no_main)]
+
+cmq_fuzz::target!("id_token");

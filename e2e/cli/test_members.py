@@ -1,0 +1,189 @@
+"""`cmq members`, with the commands of docs/cluster.md. Each test has its own loopback addresses, and so the manual's ports."""
+
+import contextlib
+import itertools
+import os
+import random
+import re
+import subprocess
+import threading
+from pathlib import Path
+
+import pytest
+from botocore.exceptions import BotoCoreError, ClientError
+from support import BROKER, CMQ, NEGATIVE, ROOT, at_terminal, aws_client, until
+
+MANUAL = (ROOT / "docs/cluster.md").read_text()
+
+
+@pytest.fixture
+def net(monkeypatch):
+    """The first three bytes of the test's addresses. `cmq` calls the first one."""
+    net = f"127.{random.randrange(1, 255)}.{random.randrange(255)}."
+    Path("bin").mkdir()
+    Path("bin/cmq").symlink_to(CMQ)
+    Path("bin/cmq-broker").symlink_to(BROKER)
+    monkeypatch.setenv("PATH", f"{Path('bin').resolve()}:{os.environ['PATH']}")
+    monkeypatch.setenv("CMQ_URL", f"http://{net}1:9326")
+    return net
+
+
+@pytest.fixture
+def spawn(net):
+    """Runs the command line of a broker, whose default ports are on the address `host`. All end with the test."""
+    with contextlib.ExitStack() as brokers:
+
+        def spawn(line, host=1):
+            ports = {"CLIENT": 9324, "PEER": 9325, "ADMIN": 9326}
+            defaults = {f"CMQ_{name}_ADDR": f"{net}{host}:{port}" for name, port in ports.items()}
+            with open("brokers.log", "a") as log:
+                process = subprocess.Popen(["bash", "-c", f"exec {line}"], env=os.environ | defaults, stderr=log)
+            brokers.enter_context(process)
+            brokers.callback(process.kill)
+            return process
+
+        yield spawn
+    print(Path("brokers.log").read_text())
+
+
+def block(name, net):
+    [text] = re.findall(f"<!-- ci: {name} -->\n```sh\n(.*?)```", MANUAL, re.DOTALL)
+    return text.replace("127.0.0.1", f"{net}1").replace("10.0.0.", net)
+
+
+def agree_to(script):
+    code, shown = at_terminal(["bash", "-ec", "exec >&2\n" + script], b"y\n" * script.count("cmq members"))
+    assert code == 0, shown
+    return shown
+
+
+def cmq(arguments, code=0):
+    options = {"stdin": subprocess.DEVNULL, "capture_output": True, "text": True, "timeout": 150}
+    result = subprocess.run([CMQ, *arguments.split()], check=False, **options)
+    assert code in (None, result.returncode), result.stdout + result.stderr
+    return result.stdout + result.stderr
+
+
+def rows():
+    """What `cmq members` says of each slot."""
+    return {line[0]: " ".join(line.split()) for line in cmq("members", code=None).splitlines() if line[1:3] == "  "}
+
+
+def start_three(spawn, net):
+    variable, *lines = block("three brokers", net).splitlines()
+    brokers = [spawn(line.replace("$PEERS", variable.removeprefix("PEERS="))) for line in lines]
+    until(lambda: (shown := cmq("members", code=None)).count(" ok\n") == 3 and "has settled" in shown)
+    return brokers
+
+
+@contextlib.contextmanager
+def load(url):
+    """Sends to `orders` without a pause, and yields the bodies that were acknowledged."""
+    sqs, stored, stop = aws_client("sqs", url), [], threading.Event()
+
+    def send():
+        for number in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+            with contextlib.suppress(BotoCoreError, ClientError):
+                sqs.send_message(QueueUrl="orders", MessageBody=f"order-{number}")
+                stored.append(f"order-{number}")
+
+    sender = threading.Thread(target=send)
+    sender.start()
+    try:
+        yield stored
+    finally:
+        stop.set()
+        sender.join()
+
+
+def test_a_lost_volume_is_replaced_under_load(spawn, net):
+    first, _, third = start_three(spawn, net)
+    cmq("queue create orders")
+    with load(f"http://{net}1:9324") as stored:
+        until(lambda: len(stored) > 50)
+        lost = rows()["3"].split()[3]
+        third.kill()
+        third.wait()
+        spawn(block("empty broker", net))
+        until(lambda: "cmq members replace 3" in Path("brokers.log").read_text())
+        before = len(stored)
+        shown = agree_to(block("replace", net))
+        until(lambda: len(stored) > before + 50)
+    assert f"Replace volume {lost} of member 3" in shown and "The cluster has settled" in shown
+    assert lost not in rows()["3"] and " yes 1 shard " in rows()["3"]
+    assert "nothing to change" in cmq("members replace 3")
+
+    # The quorum now needs the new volume.
+    first.kill()
+    peek = f"peek orders --all -o json --url http://{net}1:9526"
+    until(lambda: set(stored) <= set(re.findall(r"order-\d+", cmq(peek, code=None))))
+
+
+def test_a_member_is_added_and_a_step_that_endangers_the_quorum_is_refused(spawn, net):
+    start_three(spawn, net)
+    fourth = spawn(block("fourth broker", net))
+    unconfirmed = cmq(f"members add {net}1:9625", code=1)
+    assert "Add member 4" in unconfirmed and "Pass --yes" in unconfirmed and len(rows()) == 3
+    agree_to(block("add", net))
+    assert [" 3 shards " in row for row in rows().values()] == [True] * 4
+    assert "cannot be removed" in cmq("members layout --shards 2 --yes", code=1)
+    assert "name a member that stays" in cmq("members remove 1 --yes", code=1)
+    assert "there is no member 7" in cmq("members remove 7 --yes", code=1)
+    assert "the operator sets the members" in cmq("members remove 4 -n shop", code=1)
+
+    # The new broker is at another address than the one that the cluster is told.
+    spawn("cmq-broker --data-dir n5 --join", host=5)
+    [volume] = until(lambda: re.findall("[0-9a-f]{32}", cmq(f"members --url http://{net}5:9326", code=1)))
+    shown = cmq(f"members add {net}6:9325 --volume {volume} --yes --timeout 1", code=NEGATIVE)
+    assert f"of waiting for member 5 ({net}6:9325) to respond" in shown
+    cmq("members remove 5 --yes")
+
+    fourth.kill()
+    until(lambda: "unreachable" in rows().get("4", ""))
+    for change in ["remove 3", "layout --shards 5", f"add {net}5:9325", f"replace 3 --address {net}5:9325"]:
+        assert f"endanger the quorum, because member 4 ({net}1:9625)" in cmq(f"members {change} --yes", code=1)
+    cmq(f"members remove {net}1:9625 --yes")
+    assert [" yes 4 shards " in row for row in rows().values()] == [True] * 3
+
+
+def test_a_single_broker_with_tls_grows_to_five_and_shrinks(spawn, net, monkeypatch):
+    certificates = re.search(r"```sh\n(umask.*?)```", MANUAL, re.DOTALL)[1]
+    subprocess.check_call(["bash", "-ec", certificates.replace("10.0.0.3", "10.0.0.{3,4,5}").replace("10.0.0.", net)])
+
+    def start(host, flags="--join"):
+        tls = f"--admin-tls {net}{host} --peer-tls {net}{host}" if flags else ""
+        return spawn(f"cmq-broker --data-dir n{host} {flags} {tls}", host)
+
+    single = start(1, flags="")
+    until(lambda: "Created" in cmq("queue create orders", code=None))
+    cmq("send orders espresso")
+    assert "start it with --join" in cmq("members", code=1)
+    single.terminate()
+    single.wait()
+
+    brokers = {host: start(host) for host in range(1, 6)}
+    monkeypatch.setenv("CMQ_URL", f"https://{net}1:9326")
+    monkeypatch.setenv("CMQ_ADMIN_TLS", "admin")
+    until(lambda: "has settled" in cmq("members", code=None))
+    assert "--own-address" in cmq(f"members add {net}2:9325 --yes", code=1)
+    assert "survives the loss of one broker" in agree_to(block("grow", net))
+    assert [" yes 1 shard " in row for row in rows().values()] == [True] * 3
+    assert "needs 5 members" in cmq("members layout --replication-factor 5 --yes", code=1)
+
+    cmq(f"members add {net}4:9325 {net}5:9325 --zone west,east --yes")
+    assert "2 shards, replication factor 5" in cmq("members layout --shards 2 --replication-factor 5 --yes")
+    assert [" yes 2 shards " in row for row in rows().values()] == [True] * 5
+    cmq("members change 2 --zone north --yes")
+    assert [row.split()[2] for row in rows().values()] == ["-", "north", "-", "west", "east"]
+
+    # The broker that had the data goes, and is stopped as soon as the command allows it.
+    monkeypatch.setenv("CMQ_URL", f"https://{net}5:9326")
+    with subprocess.Popen([CMQ, "members", "remove", "1", "--yes"], stderr=subprocess.PIPE, text=True) as removal:
+        for line in removal.stderr:
+            if "you can stop it" in line:
+                brokers[1].kill()
+    assert removal.returncode == 0 and brokers[1].wait(10) != 0
+    cmq("members layout --replication-factor 3 --yes")
+    assert list(rows()) == ["2", "3", "4", "5"]
+    assert sum(int(row.split()[5]) for row in rows().values()) == 6
+    assert "espresso" in cmq("peek orders")
