@@ -175,7 +175,7 @@ def test_a_draining_topic_and_subscription_are_closed(start):
     replace("manifests.yaml", "# nothing")
     status = listed(broker, "closed", "closed", "pushes_paused")
     assert "news is being deleted, and refuses publishes" in status and "hook misses new messages" in status
-    assert broker.json("topics")[0]["closed"]
+    assert broker.json("topics")[0]["topic"]["closed"]
 
 
 def test_each_refused_file_is_a_problem_until_it_is_corrected(start):
