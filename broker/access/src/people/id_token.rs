@@ -35,9 +35,9 @@ pub enum SignInError {
     Issuer { found: String, expected: String },
     #[error("the token's audience is {found:?}; use an ID token for the client {expected:?}")]
     Audience { found: Vec<String>, expected: String },
-    #[error("the token is valid from {from_s}, and the broker's clock says {now_s}; check the clocks")]
+    #[error("the token is valid only in {} seconds by the broker's clock; check the clocks", from_s - now_s)]
     Early { from_s: u64, now_s: u64 },
-    #[error("the token expired at {expired_s}, and the broker's clock says {now_s}; sign in again")]
+    #[error("the token expired {} seconds ago by the broker's clock; sign in again", now_s - expired_s)]
     Expired { expired_s: u64, now_s: u64 },
     #[error(
         "the broker cannot fetch the key of this token from the issuer: {0}; retry, or use the console key on its own port"

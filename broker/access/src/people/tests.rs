@@ -113,7 +113,7 @@ async fn a_refusal_says_why() {
         (changed(json!({"iss": "https://login.test/"})), "issuer is"),
         (changed(json!({"aud": ["other"]})), "audience is"),
         (changed(json!({"aud": ["cmq", "wiki"], "azp": "wiki"})), "audience is [\"wiki\"]"),
-        (changed(json!({"exp": 1_000})), "expired at 1000"),
+        (changed(json!({"exp": 1_000})), "the token expired"),
         (changed(json!({"exp": null})), "missing field `exp`"),
         (changed(json!({"nbf": u32::MAX})), "check the clocks"),
         (changed(json!({"email": null})), "nameClaim"),
