@@ -117,7 +117,8 @@ impl Members {
             note("There is nothing to change: the cluster has these members, volumes and shards already.");
         } else {
             plan.steps.iter().for_each(note);
-            terminal.confirm(plan.result())?;
+            note(plan.result());
+            terminal.confirm("This changes the cluster.")?;
             // The list replaces the cluster's, so it would undo what somebody else changed while the question was open.
             ensure!(
                 change.plan(target, &client).await?.request == plan.request,
