@@ -175,7 +175,10 @@ mod tests {
         });
         let (status, declared) =
             broker.ask_with("POST", "/api/v1/declare/topics", BY, &request.to_string()).await;
-        assert_eq!((status, &declared["topics"][0]["done"]), (200, &broker.get("topics/t").await));
+        let mut described = broker.get("topics/t").await;
+        let traffic = described.as_object_mut().unwrap().remove("traffic").unwrap();
+        assert_eq!(traffic["published"], 0);
+        assert_eq!((status, &declared["topics"][0]["done"]), (200, &described));
         publish(&broker.service, "t", message("waits")).await.unwrap();
         let row = broker.get("topics/t/subscriptions/shop.orders").await;
         assert_eq!((&row["backlog"], &row["declaredBy"]["namespace"]), (&json!(1), &json!("shop")));
