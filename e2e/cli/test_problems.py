@@ -1,10 +1,12 @@
 """The broker's list of problems, as `cmq status`, the metrics and the alerts show it."""
 
+import contextlib
 import datetime
 import json
 import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 from pathlib import Path
 from threading import Event
 from urllib.request import urlopen
@@ -141,6 +143,29 @@ def test_a_quota_of_queues_is_a_problem_once_it_refuses_one(start):
         start("--quotas=quotas.yaml", "--manifests=manifests.yaml").ready(), "limit_reached", "not_as_declared"
     )
     assert "namespace shop has reached its quota of 1 queue." in status and "is not as its manifest says" in status
+
+
+def test_a_full_port_is_a_problem(start, monkeypatch):
+    """The broker keeps 1,024 descriptors for itself, so two are left for clients."""
+    limited = Path("limited").resolve()
+    limited.write_text(f'#!/bin/sh\nulimit -n 1026\nexec "{BROKER}" "$@"\n')
+    limited.chmod(0o755)
+    monkeypatch.setattr("support.BROKER", limited)
+    broker = start().ready()
+    broker.declare("work")
+    listed(broker)
+    poll = json.dumps({"QueueUrl": f"{broker.client_url}/000000000000/work", "WaitTimeSeconds": 20})
+    headers = {"X-Amz-Target": "AmazonSQS.ReceiveMessage", "Content-Type": "application/x-amz-json-1.0"}
+    with contextlib.ExitStack() as polls:
+
+        def is_listed_after_one_more_poll():
+            connection = polls.enter_context(contextlib.closing(HTTPConnection(broker.address("client"))))
+            with contextlib.suppress(ConnectionError):
+                connection.request("POST", "/", poll, headers)
+            return kinds(broker, code=None) == ["limit_reached"]
+
+        until(is_listed_after_one_more_poll)
+    assert "The client port of test-broker was full" in listed(broker, "limit_reached")
 
 
 def test_each_trouble_with_the_manifests_is_a_problem_until_they_are_restored(start):

@@ -121,7 +121,7 @@ pub async fn serve<H: Handler>(
         };
         is_failing = false;
         let Ok(entered) = callers.enter(peer.ip()) else {
-            metrics.refused.inc();
+            metrics.count_refusal();
             if tls.is_none() {
                 turn_away(stream);
             }

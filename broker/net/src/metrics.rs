@@ -1,5 +1,10 @@
 //! Metrics of ports and their certificates.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+
 use cmq_base::metrics::{IS_REFUSED, NAMESPACE, Reloads, register};
 use prometheus::{Gauge, IntCounter, IntGauge, Opts, Registry};
 
@@ -23,6 +28,9 @@ pub struct PortMetrics {
     /// The certificate.
     pub tls: TlsMetrics,
     connections: IntGauge,
+    started: Instant,
+    /// When the latest connection was refused, counted from `started`.
+    last_refusal_ms: Arc<AtomicU64>,
 }
 
 impl PortMetrics {
@@ -55,7 +63,20 @@ impl PortMetrics {
                     port,
                 )),
             ),
+            started: Instant::now(),
+            last_refusal_ms: Arc::default(),
         }
+    }
+
+    pub(crate) fn count_refusal(&self) {
+        self.last_refusal_ms.store(self.started.elapsed().as_millis() as u64, Relaxed);
+        self.refused.inc();
+    }
+
+    /// The time since the port last refused a connection, if it ever has.
+    pub fn since_refusal(&self) -> Option<Duration> {
+        let last = Duration::from_millis(self.last_refusal_ms.load(Relaxed));
+        (self.refused.get() > 0).then(|| self.started.elapsed().saturating_sub(last))
     }
 
     /// Counts a connection as open until the answer is dropped.

@@ -1,4 +1,4 @@
-//! Has the list of problems show the watched files and the certificates of this process.
+//! Has the list of problems show the watched files, the ports and the certificates of this process.
 
 use cmq_admin::problems::CertificateName;
 use cmq_metrics::Metrics;
@@ -21,6 +21,7 @@ pub(super) fn source(inputs: &Inputs, metrics: &Metrics) -> impl Fn(&mut Report)
     ]
     .map(|(flag, reloads)| (flag, reloads.clone()));
     let [client, admin, peer] = [&inputs.client_tls, &inputs.admin_tls, &inputs.peer_tls].map(Clone::clone);
+    let ports = [("client", metrics.client_port.clone()), ("admin", metrics.admin_port.clone())];
     let access = metrics.access.clone();
     move |report| {
         if access.is_issuer_down() {
@@ -28,6 +29,9 @@ pub(super) fn source(inputs: &Inputs, metrics: &Metrics) -> impl Fn(&mut Report)
         }
         for (flag, reloads) in &files {
             report.watched_files(flag, reloads.refusal());
+        }
+        for (name, port) in &ports {
+            report.refused_connection(name, port.since_refusal());
         }
         report.certificate(CertificateName::Client, client.as_ref().map(Tls::validity_ms));
         report.certificate(CertificateName::Admin, admin.as_ref().map(Tls::validity_ms));

@@ -102,7 +102,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Guarded<S> {
                 (self.owed, self.yields) = (bytes, true);
                 return Poll::Ready(result);
             }
-            self.metrics.refused.inc();
+            self.metrics.count_refusal();
             if self.heads == Heads::Plain {
                 // As much of it as the socket takes: whoever sends half a head may not read.
                 let answer = last_words(

@@ -1,4 +1,4 @@
-//! The problems that only the responding process knows of: its files, its certificates, and what its manifests wait for.
+//! The problems that only the responding process knows of: its files, ports and certificates, and what its manifests wait for.
 //!
 //! Each part of the process adds a source, which is asked for every list. So a problem ends with its cause, and nobody withdraws it.
 
@@ -12,6 +12,7 @@ use cmq_base::text::escape;
 use parking_lot::RwLock;
 
 use super::rules::{DAY_MS, count, duration};
+use crate::refusals::REFUSAL_SHOWN_MS;
 
 /// A certificate is a problem in the last of so many parts of its life. Issuers renew it before its last third.
 const LIFE_PARTS: u64 = 6;
@@ -79,6 +80,16 @@ impl Report {
             format!("{} cannot fetch the keys of the issuer of --people, so sign-ins may fail.", self.member);
         let remedy = "Check the issuer, the network and `caBundle`. The broker's log has the cause.";
         self.problems.push(self.of_member(ProblemKind::IssuerUnreachable, summary, remedy));
+    }
+
+    /// Adds a problem if `port` last refused a connection only a short time `ago`.
+    pub fn refused_connection(&mut self, port: &str, ago: Option<Duration>) {
+        let ago_ms = ago.map(|ago| ago.as_millis() as u64);
+        let Some(ago) = ago_ms.filter(|ms| *ms < REFUSAL_SHOWN_MS).map(duration) else { return };
+        let summary =
+            format!("The {port} port of {} was full, and refused a connection {ago} ago.", self.member);
+        let remedy = "Have fewer clients call or wait at once, or add brokers. If the log warns of open files, raise `ulimit -n`.";
+        self.problems.push(self.of_member(ProblemKind::LimitReached, summary, remedy));
     }
 
     /// Adds a change of the manifests whose grace period has so long `left`.

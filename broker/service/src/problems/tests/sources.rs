@@ -39,6 +39,16 @@ fn the_reason_for_a_refusal_is_one_short_line() {
     assert!(summary(&"é".repeat(10_000)).chars().count() < 600);
 }
 
+#[test]
+fn a_refused_connection_is_a_problem_for_five_minutes() {
+    let after = |seconds: Option<u64>| {
+        let mut report = empty_report();
+        report.refused_connection("client", seconds.map(std::time::Duration::from_secs));
+        kinds(&report.problems)
+    };
+    assert_eq!([None, Some(299), Some(300)].map(after), [vec![], vec![ProblemKind::LimitReached], vec![]]);
+}
+
 #[tokio::test]
 async fn a_team_sees_the_certificates_and_no_files() {
     let stage = Stage::start().await;
