@@ -160,6 +160,10 @@ def test_a_role_in_a_namespace(site, console):
     console.check_accessibility("people-namespace")
     console.follow("Queues")
     expect(console.rows).to_have_text([re.compile("shop-jobs")])
+    console.allow_errors("status of 404")
+    console.open(broker, "queues/bank-jobs")
+    console.shows("This is the namespace shop: choose another scope")
+    console.follow("Show all queues")
 
     issuer.set_roles([role for role in ROLES if "namespace" not in role])
     console.shows("bank-jobs")

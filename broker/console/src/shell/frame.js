@@ -1,5 +1,6 @@
 // What surrounds every page: the top bar, and notices about the broker.
 
+/** @import { Broker } from "../types.js" */
 /** @import { Visit } from "./visit.js" */
 import { errorText, hasCode, hasStatus } from "../core/api.js";
 import { duration } from "../core/format.js";
@@ -58,7 +59,7 @@ function health({ context, outcome: { error } }) {
 
 /** @param {Visit} visit */
 function content({ page, context, outcome: { error, loadedMs } }) {
-  if (hasStatus(error, 404)) return empty("Not found", errorText(error), html`<a href="#/queues">Show all queues</a>`);
+  if (hasStatus(error, 404)) return notFound(error, context?.broker);
   if (context && page.role && !hasRole(context.broker, page.role)) return roleNeeded(context.broker, page.role);
   const age = loadedMs ? `This page is ${duration(Date.now() - loadedMs)} old. ` : "";
   const placeholder = error ? nothing : html`<p class="empty muted">Loading…</p>`;
@@ -67,4 +68,15 @@ function content({ page, context, outcome: { error, loadedMs } }) {
     <div class=${error ? "stack stale" : "stack"}>
       ${context && loadedMs ? page.view(context.broker, context.cluster, context.problems) : placeholder}
     </div>`;
+}
+
+/**
+ * A link does not name its namespace, so a person's other scopes may have what it leads to.
+ * @param {unknown} error
+ * @param {Broker} [broker]
+ */
+function notFound(error, broker) {
+  const hasOtherScopes = broker?.namespace && (broker.person?.scopes.length ?? 0) > 1;
+  const advice = `${errorText(error)}. This is the namespace ${broker?.namespace}: choose another scope to look there.`;
+  return empty("Not found", hasOtherScopes ? advice : errorText(error), html`<a href="#/queues">Show all queues</a>`);
 }
