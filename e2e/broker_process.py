@@ -1,7 +1,5 @@
 """A broker process of any release on loopback, for all suites. Needs only the standard library."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json
@@ -13,16 +11,12 @@ import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any, TypeVar
-
-if TYPE_CHECKING:
-    from typing import Self
+from typing import IO, Any, Self
 
 TIMEOUT_S = 180
-T = TypeVar("T")
 
 
-def until(what: str, condition: Callable[[], T], seconds: float = TIMEOUT_S, pause_s: float = 0.1) -> T:
+def until[T](what: str, condition: Callable[[], T], seconds: float = TIMEOUT_S, pause_s: float = 0.1) -> T:
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < deadline, f"not within {seconds} s: {what}"

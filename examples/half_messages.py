@@ -8,8 +8,6 @@
 Needs boto3, psycopg, DATABASE_URL and the SDK's variables. See docs/transactions.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os
@@ -68,7 +66,7 @@ def settle(db: psycopg.Connection, message: Message, destination: Queue) -> None
     """Forwards or deletes a half message, or leaves it for the next check. `db` must be in autocommit mode."""
     try:
         transaction_id = UUID((message.message_attributes or {})["transaction"]["StringValue"])
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         print(f"message {message.message_id} names no transaction; delete it with `cmq delete`", flush=True)
         return
     try:

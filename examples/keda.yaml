@@ -49,7 +49,7 @@ spec:
       initContainers:
         - name: application
           restartPolicy: Always
-          image: python:3.13-slim
+          image: python:3.15-slim
           command: [python, -u, -c]
           args:
             - |

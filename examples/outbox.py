@@ -8,8 +8,6 @@
 Needs boto3, psycopg, DATABASE_URL and the SDK's variables. See docs/transactions.md.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

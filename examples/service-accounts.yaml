@@ -36,7 +36,7 @@ spec:
   restartPolicy: OnFailure
   containers:
     - name: web
-      image: python:3.13-slim
+      image: python:3.15-slim
       command: [sh, -c, pip install --quiet boto3 && exec python -c "$0"]
       args:
         - |

@@ -25,7 +25,7 @@ spec:
       restartPolicy: OnFailure
       containers:
         - name: producer
-          image: python:3.13-slim
+          image: python:3.15-slim
           command: [sh, -c, pip install --quiet boto3 && exec python -c "$0"]
           args:
             - |
@@ -50,7 +50,7 @@ spec:
       initContainers:
         - name: application
           restartPolicy: Always
-          image: python:3.13-slim
+          image: python:3.15-slim
           command: [python, -u, -c]
           args:
             - |

@@ -52,7 +52,7 @@ class Pair:
                         connection.request(request.command, request.path, body, headers)
                         response = connection.getresponse()
                         return response.status, response.read().decode()
-                except (OSError, http.client.HTTPException):
+                except OSError, http.client.HTTPException:
                     return 502, ""
 
             action = request.headers.get("X-Amz-Target", request.path.split("/")[-1])

@@ -14,7 +14,7 @@ from workers import ATTRIBUTES, JOBS, Queue, lines
 @pytest.fixture(params=["python", "node", "go", "java", "rust"])
 def runtime(request):
     if request.param == "python":
-        return ["--lambda", "--", "env", "AWS_EXECUTION_ENV=AWS_Lambda_python3.13", *JOBS[2:]]
+        return ["--lambda", "--", "env", "AWS_EXECUTION_ENV=AWS_Lambda_python3.15", *JOBS[2:]]
     command = os.environ.get(f"{request.param.upper()}_HANDLER") or pytest.skip("`.ci/run work` builds this handler")
     return ["--lambda", "--", *shlex.split(command)]
 

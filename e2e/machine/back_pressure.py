@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Keeps a real volume full for minutes, and proves that its tables are still merged.
 
-    sudo e2e/machine/back_pressure.py [--broker target/release/cmq-broker] [--minutes 5]
+    sudo .venv/bin/python e2e/machine/back_pressure.py [--broker target/release/cmq-broker] [--minutes 5]
 
 Producers send whenever they may, and two queues are consumed at different speeds, so that most tables have to be rewritten.
 A broker that puts merges off here never has room for them again: its runs pile up until it ends. At last all that was

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Fills a real small volume under a real broker, and proves that nothing acknowledged is lost.
 
-    sudo e2e/machine/full_disk.py [--broker target/release/cmq-broker]
+    sudo .venv/bin/python e2e/machine/full_disk.py [--broker target/release/cmq-broker]
 
 Makes an ext4 file system of about the smallest size in a file, mounts it by a loop device, and then: fills it until sends
 are refused, receives and deletes meanwhile, kills the broker in that state, lets a foreign file eat the reserve until the

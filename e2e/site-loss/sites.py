@@ -80,7 +80,7 @@ class Site:
         until("all brokers vote", is_settled)
         self._serve_from(self._brokers)
 
-    def move_from(self, other: "Site", queue: str, cli: Path) -> None:
+    def move_from(self, other: Site, queue: str, cli: Path) -> None:
         source = f"{other._url('client')}/000000000000/{queue}"
         run(cli, "--url", self._url("admin"), "move", "--from", source, queue, "--yes")
 
@@ -89,7 +89,7 @@ class Site:
         headers = {"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": f"AmazonSQS.{action}"}
         try:
             status, response = next(self._turns).request("client", "POST", "/", json.dumps(parameters), headers)
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             return None
         assert status in (200, 503), f"{action}: {response}"
         return json.loads(response) if status == 200 else None

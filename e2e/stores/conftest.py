@@ -37,7 +37,7 @@ def serving(command, directory, first_call, **variables):
                 try:
                     first_call()
                     break
-                except (AzureError, BotoCoreError, ClientError):
+                except AzureError, BotoCoreError, ClientError:
                     assert process.poll() is None and time.monotonic() < deadline, f"{command[0]} did not start"
                     time.sleep(0.2)
             yield
