@@ -9,7 +9,7 @@ build_access() (
     mkdir -p "$SDKS_BUILT"
     exec 9>"$SDKS_BUILT/lock"
     flock 9
-    "$SDKS_BUILT/python/bin/pip" --version &>/dev/null || python3 -m venv --clear "$SDKS_BUILT/python"
+    need_venv_at "$SDKS_BUILT/python"
     "$SDKS_BUILT/python/bin/pip" install --quiet --disable-pip-version-check --requirement "$SNS_SDKS/requirements.txt"
     cargo build --locked --quiet --manifest-path "$SDKS/rust/Cargo.toml" --target-dir "$SDKS_BUILT/cargo"
     install_node "$SDKS/node" "$SDKS_BUILT/node"

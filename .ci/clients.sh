@@ -21,7 +21,7 @@ build_clients() (
     flock 9
     for protocol in "" -query; do
         venv="$SDKS_BUILT/python$protocol"
-        "$venv/bin/pip" --version &>/dev/null || python3 -m venv --clear "$venv"
+        need_venv_at "$venv"
         "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$SDKS/requirements$protocol.txt"
     done
     "$SDKS_BUILT/python/bin/pip" install --quiet --disable-pip-version-check --requirement e2e/clients/python/requirements.txt \
@@ -37,7 +37,7 @@ build_clients() (
 
 build_api3_clients() {
     local built="$SDKS_BUILT/api3"
-    "$built/python/bin/pip" --version &>/dev/null || python3 -m venv --clear "$built/python"
+    need_venv_at "$built/python"
     # These packages have all products of the vendor, and the test loads two.
     "$built/python/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$API3_SDKS/requirements.txt"
     built=$(realpath "$built")

@@ -33,7 +33,7 @@ step_console_flows() {
 }
 
 need_console_tools() {
-    command -v npm >/dev/null || fail "the console's checks need npm and Node.js 20.19 or later"
+    need_node
     npm --prefix broker/console ci --ignore-scripts --no-audit --no-fund --loglevel=error
 }
 

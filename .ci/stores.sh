@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # Backups against other people's programs: SeaweedFS as S3, Azurite as Azure Blob Storage, and age.
 
-STORE_PACKAGES=(seaweedfs=4.18 age=1.3.1 nodejs=22)
-AZURITE_VERSION=3.37.0
+STORE_PACKAGES=(seaweedfs=4.18 age=1.3.1)
+AZURITE_VERSION=3.38.0
 
 step_stores() {
     local tools=$PWD/target/tools/stores wanted="${STORE_PACKAGES[*]} azurite=$AZURITE_VERSION"
@@ -11,10 +11,10 @@ step_stores() {
             skip "SeaweedFS, Azurite and age, for there is no micromamba"
             return
         fi
+        need_node
         rm -rf "$tools"
         micromamba create --quiet --yes --prefix "$tools" --channel conda-forge "${STORE_PACKAGES[@]}"
-        PATH=$tools/bin:$PATH npm install --global --prefix "$tools" --ignore-scripts --no-audit --no-fund --loglevel=error \
-            "azurite@$AZURITE_VERSION"
+        npm install --global --prefix "$tools" --ignore-scripts --no-audit --no-fund --loglevel=error "azurite@$AZURITE_VERSION"
         echo "$wanted" >"$tools/installed"
     fi
     need_broker

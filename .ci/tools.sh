@@ -2,12 +2,14 @@
 
 # The version whose configuration deny.toml is.
 CARGO_DENY_VERSION=0.20.2
+NODE_VERSION=26
 
 need_basics() {
     command -v cargo >/dev/null || fail "Rust is missing"
     command -v cc >/dev/null || fail "a C compiler is missing"
     cargo fmt --version >/dev/null 2>&1 || rustup component add rustfmt
     cargo clippy --version >/dev/null 2>&1 || rustup component add clippy
+    need_python
     local packages=()
     command -v curl >/dev/null || packages+=(curl)
     command -v openssl >/dev/null || packages+=(openssl)
@@ -24,13 +26,30 @@ install_packages() {
     DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -q -y --no-install-recommends "$@"
 }
 
+need_python() {
+    local wanted
+    wanted="$(<.python-version)"
+    python3 -c "import sys; sys.exit(sys.version_info < (${wanted/./, }))" || fail "python3 must be Python $wanted or later"
+}
+
+need_node() {
+    command -v npm >/dev/null && node -e "process.exit(parseInt(process.versions.node) < $NODE_VERSION ? 1 : 0)" ||
+        fail "this step needs npm and Node.js $NODE_VERSION or later"
+}
+
 need_venv() {
-    [[ -x .venv/bin/pip ]] || python3 -m venv .venv
+    need_venv_at .venv
+}
+
+# need_venv_at DIR: makes a virtual environment, unless a working one of the same Python is there.
+need_venv_at() {
+    [[ $("$1/bin/pip" --version 2>/dev/null) == *"(python $(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")'))" ]] ||
+        python3 -m venv --clear "$1"
 }
 
 # need_package_tools DIR: installs the linters and the SDK for the npm package, unless they are up to date.
 need_package_tools() {
-    command -v npm >/dev/null || fail "the npm package's checks need npm and Node.js 20.19 or later"
+    command -v npm >/dev/null || fail "the npm package's checks need npm and Node.js"
     cmp -s "$1"/{package-lock.json,node_modules/.installed} && return
     npm --prefix "$1" ci --ignore-scripts --no-audit --no-fund --loglevel=error
     cp "$1"/{package-lock.json,node_modules/.installed}

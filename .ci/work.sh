@@ -42,11 +42,11 @@ build_java_handler() {
     export JAVA_HANDLER="java -cp '$built:$built/*' com.amazonaws.services.lambda.runtime.api.client.AWSLambda Jobs::handle"
 }
 
-# The client needs Node.js 22 or later. Its install script would compile curl for minutes, so its addon is linked to a ready libcurl.
+# The client's install script would compile curl for minutes, so its addon is built with conda-forge's Node.js headers and libcurl.
 build_node_handler() {
-    local built="$HANDLERS_BUILT/node" prefix="$HANDLERS_BUILT/node-24"
+    local built="$HANDLERS_BUILT/node" prefix="$HANDLERS_BUILT/node-$NODE_VERSION"
     local client="$built/node_modules/aws-lambda-ric"
-    [[ -x $prefix/bin/node ]] || micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge nodejs=24 libcurl
+    [[ -x $prefix/bin/node ]] || micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "nodejs=$NODE_VERSION" libcurl
     PATH="$prefix/bin:$PATH" npm_config_ignore_scripts=true install_node "$HANDLERS/node" "$built"
     if [[ ! -f $client/rapid-client.node ]]; then
         command -v c++ >/dev/null || install_packages g++
