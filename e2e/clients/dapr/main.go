@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dapr/components-contrib/metadata"
 	"github.com/dapr/components-contrib/pubsub"
 	"github.com/dapr/components-contrib/pubsub/aws/snssqs"
 	"github.com/dapr/kit/logger"
@@ -29,7 +28,7 @@ func main() {
 		properties[name] = value
 	}
 	component := snssqs.NewSnsSqs(logger.NewLogger("snssqs"))
-	check(component.Init(ctx, pubsub.Metadata{Base: metadata.Base{Properties: properties}}))
+	check(component.Init(ctx, pubsub.Metadata{Properties: properties}))
 	check(component.Subscribe(ctx, pubsub.SubscribeRequest{Topic: topic}, func(_ context.Context, message *pubsub.NewMessage) error {
 		fmt.Printf("handled %s of %s\n", message.Data, message.Topic)
 		return nil

@@ -97,8 +97,7 @@ func equal[T comparable](got, want T) {
 }
 
 func refused[E error](_ any, err error) {
-	var want E
-	if !errors.As(err, &want) {
+	if want, ok := errors.AsType[E](err); !ok {
 		log.Panicf("got %v, want %T", err, want)
 	}
 }

@@ -87,8 +87,7 @@ func limits() {
 // refused returns a check of a call's results. New programs look at the type of an error, and older ones at its code.
 func refused[T smithy.APIError](code string) func(any, error) {
 	return func(_ any, err error) {
-		var typed T
-		if !errors.As(err, &typed) || typed.ErrorCode() != code {
+		if typed, ok := errors.AsType[T](err); !ok || typed.ErrorCode() != code {
 			log.Panicf("%v instead of %T with the code %s", err, typed, code)
 		}
 	}
