@@ -3,6 +3,9 @@
   <groupId>dev.cmq</groupId>
   <artifactId>handler</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>com.amazonaws</groupId>

@@ -1,20 +1,17 @@
-import java.util.Scanner;
 import software.amazon.awssdk.services.sqs.SqsClient;
 import software.amazon.awssdk.services.sqs.model.SqsException;
 
 /** The Java program of sdk_test.py. */
-public class Sender {
-    public static void main(String[] arguments) {
-        var url = System.getenv("QUEUE_URL");
-        try (var sqs = SqsClient.create(); var lines = new Scanner(System.in)) {
-            while (lines.hasNextLine()) {
-                lines.nextLine();
-                try {
-                    sqs.sendMessage(request -> request.queueUrl(url).messageBody("java"));
-                    System.out.println(sqs.receiveMessage(request -> request.queueUrl(url)));
-                } catch (SqsException error) {
-                    System.out.println(error.getMessage());
-                }
+void main() {
+    var url = System.getenv("QUEUE_URL");
+    try (var sqs = SqsClient.create(); var lines = new Scanner(System.in)) {
+        while (lines.hasNextLine()) {
+            lines.nextLine();
+            try {
+                sqs.sendMessage(request -> request.queueUrl(url).messageBody("java"));
+                IO.println(sqs.receiveMessage(request -> request.queueUrl(url)));
+            } catch (SqsException error) {
+                IO.println(error.getMessage());
             }
         }
     }

@@ -3,16 +3,19 @@
   <groupId>dev.cmq</groupId>
   <artifactId>access-test</artifactId>
   <version>0</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sqs</artifactId>
-      <version>2.59.7</version>
+      <version>2.61.10</version>
     </dependency>
     <dependency>
       <groupId>software.amazon.awssdk</groupId>
       <artifactId>sts</artifactId>
-      <version>2.59.7</version>
+      <version>2.61.10</version>
     </dependency>
   </dependencies>
 </project>

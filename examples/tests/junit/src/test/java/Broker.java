@@ -1,8 +1,6 @@
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -14,6 +12,8 @@ import java.time.Duration;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import tools.jackson.databind.JsonNode;
+import tools.jackson.databind.ObjectMapper;
 
 /** Gives each test a broker of its own. A failed test shows its log. */
 final class Broker implements BeforeEachCallback, AfterEachCallback {
@@ -42,16 +42,18 @@ final class Broker implements BeforeEachCallback, AfterEachCallback {
   }
 
   URI url() {
-    return URI.create(started.get("url").asText());
+    return URI.create(started.get("url").asString());
   }
 
   /** Returns when all that became due has happened. */
   void advance(Duration by) throws IOException, InterruptedException {
-    var url = URI.create(started.get("adminUrl").asText() + "/api/v1/clock?advance=" + by.toMillis() + "ms");
+    var url = URI.create(started.get("adminUrl").asString() + "/api/v1/clock?advance=" + by.toMillis() + "ms");
     var request = HttpRequest.newBuilder(url)
       .header("X-Requested-By", "test")
       .POST(HttpRequest.BodyPublishers.noBody());
-    var response = HttpClient.newHttpClient().send(request.build(), BodyHandlers.ofString());
-    assertEquals(200, response.statusCode(), response.body());
+    try (var http = HttpClient.newHttpClient()) {
+      var response = http.send(request.build(), BodyHandlers.ofString());
+      assertEquals(200, response.statusCode(), response.body());
+    }
   }
 }

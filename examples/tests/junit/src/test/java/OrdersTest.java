@@ -28,7 +28,7 @@ class OrdersTest {
       assertEquals(1, sqs.receiveMessage(receive).messages().size());
       assertEquals(0, sqs.receiveMessage(receive).messages().size());
       cmq.advance(Duration.ofMinutes(15));
-      assertEquals("espresso", sqs.receiveMessage(receive).messages().get(0).body());
+      assertEquals("espresso", sqs.receiveMessage(receive).messages().getFirst().body());
     }
   }
 }
