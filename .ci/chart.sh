@@ -1,7 +1,7 @@
 # The chart: generated files, lint, what it renders, and the Dockerfile's lint. None of it needs a cluster.
 
 HADOLINT_VERSION=2.15.1
-PYYAML_VERSION=6.0.3
+PYYAML_VERSION=6.0.5
 HELM_MODULE=helm.sh/helm/v4/cmd/helm@v4.3.0
 
 step_chart() {

@@ -2,7 +2,7 @@
 # Rust programs written for the last release still compile: cargo-semver-checks compares each library crate with it.
 
 # It must know the rustdoc JSON format of the compiler.
-SEMVER_CHECKS_VERSION=0.51.0
+SEMVER_CHECKS_VERSION=0.52.0
 
 step_semver() {
     local baseline file broken=()

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The step `publishing` of verify: uploads the release twice to registries on loopback, and reads it back as a user would.
 
-VERDACCIO_VERSION=6.2.9
+VERDACCIO_VERSION=6.10.4
 
 step_publishing() {
     local version release="$SCRATCH/release"
@@ -9,7 +9,7 @@ step_publishing() {
     cp --recursive "${dist:?}" "$release"
     add_architecture
     need_venv
-    .venv/bin/pip install "$TWINE" pypiserver==2.4.2
+    .venv/bin/pip install "$TWINE" pypiserver==2.4.3
     images_and_chart_come_back
     wheel_comes_back
     npm_packages_come_back
