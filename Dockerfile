@@ -7,7 +7,7 @@
 #
 # Both bases can be others, such as mirrors; the second needs the C library and certificates, nothing else.
 # .ci/release/image replaces a build stage with a program that is built already.
-ARG RUST_IMAGE=docker.io/library/rust:1.95-bookworm
+ARG RUST_IMAGE=docker.io/library/rust:1.100-bookworm
 ARG BASE_IMAGE=gcr.io/distroless/cc-debian13:nonroot
 
 FROM ${RUST_IMAGE} AS source

@@ -72,6 +72,6 @@ jobs:
       # Trusted publishing needs npm 11.5.1 or later.
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: gh release download "$GITHUB_REF_NAME" --dir dist
       - run: .ci/release/publish dist npm https://registry.npmjs.org/

@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 120
     # The programs must not need a newer C library than the base image has. buildah needs the privileges.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     env:
       STORAGE_DRIVER: vfs
@@ -33,7 +33,7 @@ jobs:
           version: v4.3.0
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - name: Install the tools
         run: |
           git config --global --add safe.directory "$PWD"
@@ -54,7 +54,7 @@ jobs:
     continue-on-error: true
     timeout-minutes: 90
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
+      RUSTUP_TOOLCHAIN: "1.100"
       PROTOC: ${{ github.workspace }}/.cargo/protoc
       # The wheel's tag follows from this.
       MACOSX_DEPLOYMENT_TARGET: "11.0"

@@ -13,7 +13,7 @@ use crate::uninstall;
 /// Does it, and prints what came of it.
 pub fn run(action: &Action) -> ExitCode {
     // Another library may have set it already; any will do.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = crate::pki::crypto_provider().install_default();
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return failed(&[format!("cannot start: {error}")]),

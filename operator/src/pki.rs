@@ -10,3 +10,9 @@ pub mod rotation;
 pub mod store;
 
 pub use identity::{IdentityError, Source, identity};
+
+/// The cipher suites, key exchanges and signature algorithms of `ring`, which the brokers use too.
+#[expect(deprecated, reason = "the post-quantum key exchange that ring lacks needs a second C library")]
+pub(crate) fn crypto_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}

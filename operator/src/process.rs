@@ -79,7 +79,7 @@ pub fn run_with(config: &Config, options: Options) -> ExitCode {
         LogFormat::Json => lines.json().flatten_event(true).init(),
     }
     // Another library may have set it already; any will do.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = crate::pki::crypto_provider().install_default();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let result = runtime.map_err(ProcessError::Start).and_then(|runtime| {
         let result = runtime.block_on(work(config, options));

@@ -22,6 +22,7 @@ pub mod sigv4;
 #[doc(hidden)]
 pub mod testing;
 pub mod text;
+pub mod tls;
 pub mod wall_clock;
 
 // Its released name.

@@ -33,7 +33,7 @@ impl Memory {
 
 impl AnswerMemory for Memory {
     fn take(&self, bytes: usize) -> bool {
-        self.0.fetch_update(Relaxed, Relaxed, |free| free.checked_sub(bytes)).is_ok()
+        self.0.try_update(Relaxed, Relaxed, |free| free.checked_sub(bytes)).is_ok()
     }
 
     fn take_from_others(&self, bytes: usize) -> bool {

@@ -49,7 +49,7 @@ pub fn normalize_pem(pem: &[u8]) -> Vec<u8> {
     // Comments between the sections may be in any encoding.
     let text = decode(pem).unwrap_or_else(|_| String::from_utf8_lossy(pem).into_owned());
     let text = text.replace('\u{feff}', "").replace("----------BEGIN", "-----\n-----BEGIN");
-    text.lines().flat_map(|line| line.trim().bytes().chain([b'\n'])).collect()
+    text.lines().flat_map(|line| line.trim().bytes().chain(*b"\n")).collect()
 }
 
 /// Escapes the characters that would start a line, control a terminal or reverse the direction of text.

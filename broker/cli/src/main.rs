@@ -54,7 +54,7 @@ const PIPE_CLOSED: u8 = 141;
 #[tokio::main(worker_threads = 2)]
 async fn main() -> ExitCode {
     let Cli { command, target, terminal } = Cli::parse();
-    _ = rustls::crypto::ring::default_provider().install_default();
+    _ = std::sync::Arc::unwrap_or_clone(cmq_base::tls::provider()).install_default();
     match command.run(&target, &terminal).await {
         Ok(Outcome::Success) => ExitCode::SUCCESS,
         Ok(Outcome::Negative) => NEGATIVE.into(),

@@ -44,7 +44,9 @@ impl Transport {
     pub(crate) fn new(url: &Uri, tls: &Tls) -> Result<Self> {
         let config = match url.scheme_str() {
             Some("https") => tls.config()?,
-            _ => ClientConfig::builder().with_root_certificates(RootCertStore::empty()).with_no_client_auth(),
+            _ => cmq_base::tls::client_config()
+                .with_root_certificates(RootCertStore::empty())
+                .with_no_client_auth(),
         };
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
@@ -106,7 +108,7 @@ impl Tls {
             Self::Mutual(directory) => read_pem(&directory.join("ca.crt"))?,
             Self::Forwarded { ca, .. } => parse_pem(ca, "ca.crt")?,
         });
-        let builder = ClientConfig::builder().with_root_certificates(roots);
+        let builder = cmq_base::tls::client_config().with_root_certificates(roots);
         if let Self::Forwarded { certificate, key, .. } = self {
             let key = parse_pem::<PrivateKeyDer<'static>>(key, "tls.key")?.remove(0);
             return Ok(builder.with_client_auth_cert(parse_pem(certificate, "tls.crt")?, key)?);

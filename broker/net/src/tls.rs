@@ -15,7 +15,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::crypto::CryptoProvider;
-use rustls::crypto::ring;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoClientAuth, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
@@ -142,7 +141,7 @@ impl fmt::Debug for Tls {
 
 impl State {
     fn new(files: &Files, peers: Peers) -> Result<Self, Error> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = cmq_base::tls::provider();
         let chain = files.chain()?;
         let leaf = chain[0].clone();
         let own = Own::new(files, chain.clone(), peers)?;

@@ -40,7 +40,7 @@ pub(super) async fn serve(cluster: Arc<Cluster>, listener: TcpListener) {
     let mut connections = JoinSet::new();
     // The newest connection of each broker, with its number. The end of one that was replaced says nothing of the broker.
     let newest = Arc::new(Mutex::new(BTreeMap::<NodeId, (u64, SocketAddr)>::new()));
-    for number in 0_u64.. {
+    for number in 0..=u64::MAX {
         while connections.try_join_next().is_some() {}
         let Ok((stream, from)) = listener.accept().await else {
             // Most likely there is no descriptor left.

@@ -173,8 +173,5 @@ pub(super) fn trusting(pem: &str) -> Result<Arc<ClientConfig>, String> {
 }
 
 fn tls_config(roots: RootCertStore) -> Arc<ClientConfig> {
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .expect("ring supports the default versions");
-    Arc::new(config.with_root_certificates(roots).with_no_client_auth())
+    Arc::new(cmq_base::tls::client_config().with_root_certificates(roots).with_no_client_auth())
 }

@@ -185,7 +185,7 @@ impl Service {
             if has(home, &qualified) {
                 return qualified.into();
             }
-            own = Some(qualified).filter(|_| !self.directory.scope().is_some_and(Scope::uses_stored_names));
+            own = (!self.directory.scope().is_some_and(Scope::uses_stored_names)).then_some(qualified);
         }
         match split(name) {
             Some((tenant, short)) if find(&self.core, name).is_none() => {

@@ -1,5 +1,7 @@
 //! Backups that are encrypted with age. The `age` program has its turn in `e2e/stores`.
 
+#![expect(deprecated, reason = "the keys of backups are X25519 keys, as age-keygen makes them")]
+
 use std::fs;
 use std::path::{Path, PathBuf};
 

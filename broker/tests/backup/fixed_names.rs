@@ -1,5 +1,7 @@
 //! What a backup does with the file that has its name.
 
+#![expect(deprecated, reason = "the keys of backups are X25519 keys, as age-keygen makes them")]
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;

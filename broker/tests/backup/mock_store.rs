@@ -10,7 +10,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use cmq_broker::replication::copy::format::{Beginning, Block, BlockWriter};
 use cmq_broker::storage::Tree;
 use percent_encoding::percent_decode_str;
-use rustls::crypto::ring;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
@@ -231,7 +230,7 @@ impl MockStore {
         let identity = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         std::fs::write(certificate, identity.cert.pem()).unwrap();
         let key = PrivatePkcs8KeyDer::from(identity.signing_key.serialize_der());
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let config = ServerConfig::builder_with_provider(cmq_base::tls::provider());
         let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let config =
             Arc::new(config.with_single_cert(vec![identity.cert.der().clone()], key.into()).unwrap());

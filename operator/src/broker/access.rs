@@ -129,7 +129,7 @@ fn end_of_former_issuer(tokens: &TokenPolicy) -> Option<Deadline> {
 
 fn new_signing_key() -> String {
     let mut bytes = [0; SIGNING_KEY_BYTES];
-    let random = rustls::crypto::ring::default_provider().secure_random;
+    let random = crate::pki::crypto_provider().secure_random;
     random.fill(&mut bytes).expect("the system has a source of random bytes");
     bytes.map(|byte| format!("{byte:02x}")).concat()
 }

@@ -64,7 +64,7 @@ async fn add_owner(
 
 fn random_key() -> String {
     let mut bytes = [0; 16];
-    let random = rustls::crypto::ring::default_provider().secure_random;
+    let random = crate::pki::crypto_provider().secure_random;
     random.fill(&mut bytes).expect("the system has a source of random bytes");
     format!("{:032x}", u128::from_le_bytes(bytes))
 }

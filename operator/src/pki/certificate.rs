@@ -192,7 +192,7 @@ pub fn can_serve(pair: &Pair) -> bool {
     ) else {
         return false;
     };
-    CertifiedKey::from_der(vec![leaf], key, &rustls::crypto::ring::default_provider()).is_ok()
+    CertifiedKey::from_der(vec![leaf], key, &crate::pki::crypto_provider()).is_ok()
 }
 
 /// Whether a key belongs to a certificate.

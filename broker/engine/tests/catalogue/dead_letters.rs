@@ -99,7 +99,7 @@ fn the_last_redrives_are_remembered() {
     catalogue.apply(&create("dead").into(), 0).0.unwrap();
     for number in 0..=REDRIVES_MAX as u64 {
         let progress = RedriveProgress { number, total: 10 + number, moved: number, ..Default::default() };
-        let ended = Some(progress).filter(|_| number > 0);
+        let ended = (number > 0).then_some(progress);
         let (name, target, rate) = ("dead".into(), None, None);
         let command = CatalogueCommand::Redrive { name, target, rate, shards: 1, ended };
         assert_eq!(catalogue.apply(&command, 100 + number).0, queue(0));

@@ -125,7 +125,7 @@ impl Port {
     fn take(&self, resource: Resource, amount: usize) -> bool {
         let Ok(amount) = isize::try_from(amount) else { return false };
         let take = |free: isize| (free >= amount).then(|| free - amount);
-        self.free[resource as usize].fetch_update(Relaxed, Relaxed, take).is_ok()
+        self.free[resource as usize].try_update(Relaxed, Relaxed, take).is_ok()
     }
 
     fn give_back(&self, resource: Resource, amount: usize) {

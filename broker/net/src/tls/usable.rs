@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use rustls::RootCertStore;
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
-use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::ParsedCertificate;
 use x509_parser::certificate::X509Certificate;
@@ -105,7 +104,7 @@ impl State {
         }
         let Some(verifier) = self.verifier.as_ref().filter(|_| self.client.is_some()) else { return Ok(()) };
         let (leaf, others, now) = (&chain[0], &chain[1..], UnixTime::since_unix_epoch(now));
-        let algorithms = ring::default_provider().signature_verification_algorithms.all;
+        let algorithms = cmq_base::tls::provider().signature_verification_algorithms.all;
         let as_server =
             |leaf| verify_server_cert_signed_by_trust_anchor(&leaf, roots, others, now, algorithms);
         let as_client = verifier.verify_client_cert(leaf, others, now);

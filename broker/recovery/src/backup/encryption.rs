@@ -5,6 +5,8 @@
 //!
 //! No error repeats the value of a flag or a line of a key file, because either may be a private key.
 
+#![expect(deprecated, reason = "the keys of backups are X25519 keys, as age-keygen makes them")]
+
 use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Cursor, ErrorKind, Read, Write};

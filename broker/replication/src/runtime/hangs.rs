@@ -37,7 +37,7 @@ impl Step {
     }
 
     pub(super) fn look(&self) {
-        let _ = self.looks.fetch_update(Relaxed, Relaxed, |looks| (looks > 0).then_some(looks + 1));
+        let _ = self.looks.try_update(Relaxed, Relaxed, |looks| (looks > 0).then_some(looks + 1));
     }
 
     pub(super) fn hangs(&self) -> bool {

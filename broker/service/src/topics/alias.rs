@@ -13,7 +13,7 @@ impl Directory {
     /// The queue or host of a subscription with a made-up name. None if `TOPIC/ALIAS` could also mean another subscription, because
     /// remedies print it in commands.
     pub(crate) fn alias_of(&self, subscription: &Subscription) -> Option<String> {
-        let alias = Some(short_target(subscription)).filter(|_| is_made_up(&subscription.name))?;
+        let alias = is_made_up(&subscription.name).then(|| short_target(subscription))?;
         let is_plain = alias.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte));
         let is_rival = |other: &Subscription| other.id != subscription.id && answers_to(other, alias);
         (is_plain && !self.topics().any_of_same_topic(subscription, is_rival)).then(|| alias.into())

@@ -145,7 +145,7 @@ impl Index {
                 };
                 let payer = payer.or(topic.namespace());
                 let has_share = allowance.share_bytes.is_some();
-                let outbox = Some(subscription.id).filter(|_| !(has_share && usage.has_pooled_backlog()));
+                let outbox = (!(has_share && usage.has_pooled_backlog())).then_some(subscription.id);
                 let parked = subscription.parked_queue().filter(|_| !has_share);
                 outbox.into_iter().chain(parked.map(|parked| parked.id)).for_each(|id| charge(id, payer));
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use cmq_harness::error::{Error, Result};
 use cmq_harness::http::Connection;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::RootCertStore;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -35,7 +35,7 @@ impl Certificate {
             .map_err(Error::io("cannot write a certificate"))?;
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).expect("rcgen makes well-formed certificates");
-        let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let config = cmq_base::tls::client_config().with_root_certificates(roots).with_no_client_auth();
         Ok(Self { dir, connector: Arc::new(config).into() })
     }
 

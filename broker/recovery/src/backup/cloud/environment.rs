@@ -7,7 +7,6 @@ use std::sync::Arc;
 use cmq_base::flags::whole;
 use hyper::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use rustls::crypto::ring;
 use rustls::{ClientConfig, RootCertStore};
 
 use crate::backup::s3::ATTEMPTS_MAX;
@@ -83,8 +82,11 @@ pub(super) fn proxy() -> io::Result<Option<Intercept>> {
 
 fn parse_proxy(url: &str) -> Option<Intercept> {
     // The matcher only parses the URL here: it has no exceptions, so every destination gives the same.
-    let proxy =
-        Matcher::builder().https(url.to_owned()).build().intercept(&Uri::from_static("https://localhost"))?;
+    let proxy = Matcher::builder()
+        .https(url.to_owned())
+        .build_strict()
+        .ok()?
+        .intercept(&Uri::from_static("https://localhost"))?;
     let authority = proxy.uri().authority()?;
     let is_port_valid = authority.port().is_some() || authority.as_str() == authority.host();
     // With an unencoded `/` or `@`, part of a password would be taken for the host, which errors print.
@@ -104,9 +106,7 @@ pub(super) fn trust(name: &str) -> Result<Arc<ClientConfig>, String> {
         let why = found.errors.first().map(|error| format!(" ({error})")).unwrap_or_default();
         return Err(format!("no authority to trust{why}; name a PEM file in {name}"));
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-    let config = config.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-    Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
+    Ok(Arc::new(cmq_base::tls::client_config().with_root_certificates(roots).with_no_client_auth()))
 }
 
 #[cfg(test)]

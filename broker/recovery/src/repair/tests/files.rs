@@ -34,7 +34,7 @@ fn old_databases_are_deleted_on_request_and_only_beside_a_sound_one() {
     fill(dir);
     std::fs::create_dir(dir.join("damaged-1-copy")).unwrap();
     let left_after = |may, delete_old| {
-        run(&RepairArgs { delete_old, ..arguments(dir, may) });
+        _ = run(&RepairArgs { delete_old, ..arguments(dir, may) });
         old_databases(dir).count()
     };
     let damage = || edit(dir, bad(Tree::State, SHARD.row(&RowKey::Machine)));

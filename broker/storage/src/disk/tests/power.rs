@@ -145,7 +145,7 @@ impl World {
             let (side_file, note) = (Path::new("durable"), NOTE_AT as usize..);
             torn.get_mut(side_file).unwrap()[note.clone()].copy_from_slice(&before[side_file][note]);
         }
-        self.go_on(&torn, Some(older).filter(|_| !is_whole))
+        self.go_on(&torn, (!is_whole).then_some(older))
     }
 
     /// Power fails while rows move: some trees have them already, and the log still starts where it did.
@@ -195,7 +195,7 @@ impl World {
             torn.extend(before.into_iter().filter(|(name, _)| is_table(name)));
         }
         drop(store);
-        (self.go_on(&torn, None), Some(steps).filter(|_| is_done))
+        (self.go_on(&torn, None), is_done.then_some(steps))
     }
 
     fn check(&self) {

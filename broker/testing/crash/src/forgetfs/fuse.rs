@@ -11,11 +11,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use fuser::{
-    BsdFileFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
-    OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
+    Mode, OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
+    ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, TimeOrNow, WriteFlags,
 };
-use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
 use super::Disk;
@@ -88,20 +87,12 @@ impl Filesystem for Adapter {
         &self,
         _: &Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        _: Option<TimeOrNow>,
-        modified: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        changes: SetAttr,
         _: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
+        let SetAttr { mode, uid, gid, size, mtime: modified, .. } = changes;
         let set = || -> Result<FileAttr, Errno> {
             let mut tree = self.disk.tree();
             if let Some(size) = size {
@@ -111,7 +102,7 @@ impl Filesystem for Adapter {
             let path = tree.durable_path(ino.0);
             let inode = tree.inode_mut(ino.0)?;
             if let Some(mode) = mode {
-                inode.perm = (mode & 0o7777) as u16;
+                inode.perm = mode.bits();
             }
             inode.owner = Owner { uid: uid.unwrap_or(inode.owner.uid), gid: gid.unwrap_or(inode.owner.gid) };
             match modified {
@@ -132,14 +123,16 @@ impl Filesystem for Adapter {
 
     fn mkdir(
         &self,
-        request: &Request,
+        _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
+        mode: Mode,
+        umask: Mode,
+        creator: fuser::Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let (owner, perm) = (owner(request), (mode & !umask & 0o7777) as u16);
+        let (owner, perm) = (owner(creator), (mode - umask).bits());
         let kind = Kind::directory(parent.0);
         match self.hand_out(|tree| tree.make(parent.0, name, kind, perm, owner)) {
             Ok(attributes) => reply.entry(&CACHE, &attributes, Generation(0)),
@@ -163,6 +156,7 @@ impl Filesystem for Adapter {
         newparent: INodeNo,
         newname: &OsStr,
         flags: RenameFlags,
+        _: Option<fuser::Owner>,
         reply: ReplyEmpty,
     ) {
         let replace = if flags == RenameFlags::empty() {
@@ -182,7 +176,7 @@ impl Filesystem for Adapter {
         }
     }
 
-    fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
         match self.disk.tree().content(ino.0) {
             Ok(_) => reply.opened(FileHandle(0), FopenFlags::empty()),
             Err(error) => reply.error(code(error)),
@@ -191,15 +185,18 @@ impl Filesystem for Adapter {
 
     fn create(
         &self,
-        request: &Request,
+        _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
-        _: i32,
+        mode: Mode,
+        umask: Mode,
+        _: OpenFlags,
+        _: bool,
+        creator: fuser::Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
-        let (owner, perm) = (owner(request), (mode & !umask & 0o7777) as u16);
+        let (owner, perm) = (owner(creator), (mode - umask).bits());
         let kind = Kind::File(Content::new());
         match self.hand_out(|tree| tree.make(parent.0, name, kind, perm, owner)) {
             Ok(attributes) => {
@@ -264,17 +261,16 @@ impl Filesystem for Adapter {
         _: FileHandle,
         offset: u64,
         length: u64,
-        mode: i32,
+        flags: FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        let flags = FallocateFlags::from_bits_retain(mode.cast_unsigned());
         let grow = |content: &mut Content| match offset.checked_add(length) {
             None => Err(Errno::FBIG),
             Some(end) if flags.is_empty() && end > content.size() => {
                 content.resize(end);
                 Ok(())
             }
-            Some(_) if flags.is_empty() || flags == FallocateFlags::KEEP_SIZE => Ok(()),
+            Some(_) if flags.is_empty() || flags == FallocateFlags::FALLOC_FL_KEEP_SIZE => Ok(()),
             Some(_) => Err(Errno::OPNOTSUPP),
         };
         done(self.disk.tree().content(ino.0).and_then(grow), reply);
@@ -355,8 +351,8 @@ fn file_type(inode: &Inode) -> FileType {
     if inode.as_directory().is_some() { FileType::Directory } else { FileType::RegularFile }
 }
 
-fn owner(request: &Request) -> Owner {
-    Owner { uid: request.uid(), gid: request.gid() }
+fn owner(creator: fuser::Owner) -> Owner {
+    Owner { uid: creator.uid, gid: creator.gid }
 }
 
 fn write_through(path: &Path, inode: &Inode) -> io::Result<()> {

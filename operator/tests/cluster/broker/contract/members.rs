@@ -28,7 +28,7 @@ const SOON: Duration = Duration::from_secs(180);
 #[ignore = "a broker of the test below"]
 fn only_a_broker() {
     let Ok(arguments) = env::var(ARGUMENTS) else { return };
-    cmq_broker::server::run(Config { farewell_ms: 3_000, ..Cli::parse_from(arguments.lines()).serve });
+    _ = cmq_broker::server::run(Config { farewell_ms: 3_000, ..Cli::parse_from(arguments.lines()).serve });
 }
 
 /// A broker in a process of its own.
