@@ -119,7 +119,7 @@ def test_a_batch_waits_for_a_runtime_that_ended_during_the_poll(broker, work):
 
 def test_a_web_application_gets_the_headers_of_beanstalk(broker, work):
     queue, requests = Queue(broker, receives=1), []
-    values = {"kind": "mail", "lines": "a\nb", "large": "x" * 10_000}
+    values = {"kind": "mail 茶", "lines": "a\nb", "large": "x" * 10_000}
     attributes = {name: {"DataType": "String", "StringValue": value} for name, value in values.items()}
     queue.send("200", MessageAttributes=attributes | {"bytes": {"DataType": "Binary", "BinaryValue": b"\0"}})
     queue.send("204", "302", "500", "503")
@@ -133,7 +133,8 @@ def test_a_web_application_gets_the_headers_of_beanstalk(broker, work):
     assert (request.path, headers["queue"], headers["receive-count"]) == ("/jobs", "jobs", "1")
     assert re.fullmatch(r"[\d-]{10}T[\d:]{8}Z", headers["first-received-at"])
     assert f"request_id={headers['x-request-id']} message_id={headers['msgid']} receive_count=1" in log
-    assert {name: value for name, value in headers.items() if name.startswith("attr-")} == {"attr-kind": "mail"}
+    sent = {name: value.encode("latin-1").decode() for name, value in headers.items() if name.startswith("attr-")}
+    assert sent == {"attr-kind": "mail 茶"}
 
 
 def test_a_response_that_breaks_off_deletes_nothing(broker, work):

@@ -265,7 +265,7 @@ impl Client {
             .header("x-requested-by", "cmq")
             .header(CONTENT_TYPE, "application/json");
         if let Some(bearer) = bearer {
-            request = request.header(AUTHORIZATION, format!("Bearer {bearer}"));
+            request = request.header(AUTHORIZATION, format!("Bearer {bearer}").into_bytes());
         }
         if let Some(namespace) = self.endpoint.sign_in.as_ref().and_then(|sign_in| sign_in.namespace.as_ref())
         {

@@ -47,9 +47,10 @@ pub(super) fn of_protocol(settings: &PushSettings, message: &PushMessage) -> Hea
     headers
 }
 
-/// Publishers choose tags, so control characters become spaces.
+/// Publishers choose tags, so control characters become spaces. The conversion is from bytes, because that from text takes only ASCII.
 fn value(text: &str) -> HeaderValue {
-    HeaderValue::try_from(text.replace(char::is_control, " ")).expect("only control characters are invalid")
+    HeaderValue::try_from(text.replace(char::is_control, " ").into_bytes())
+        .expect("only control characters are invalid")
 }
 
 /// How an endpoint can tell that a push comes from its broker.
@@ -62,7 +63,7 @@ impl Credentials {
     /// Secrets are trimmed, because those made from a file end with a newline.
     pub(super) fn new(target: &HttpTarget) -> Result<Self, String> {
         let header = |text: &str| {
-            HeaderValue::try_from(text)
+            HeaderValue::from_bytes(text.as_bytes())
                 .map_err(|_| "the authorization secret must be one line, such as `Bearer TOKEN`")
         };
         let key = |text: &str| {

@@ -43,5 +43,5 @@ fn signed_rightly(request: &Request) -> Option<HeaderValue> {
     let signature = hex(&signature);
     let signature = String::from_utf8_lossy(&signature);
     let text = format!("{ALGORITHM} Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
-    HeaderValue::from_str(&text).ok()
+    HeaderValue::from_bytes(text.as_bytes()).ok()
 }

@@ -176,7 +176,7 @@ impl Server {
         json_response()
             .header("lambda-runtime-aws-request-id", invocation.id)
             .header("lambda-runtime-deadline-ms", invocation.deadline.as_millisecond())
-            .header("lambda-runtime-invoked-function-arn", invocation.function_arn)
+            .header("lambda-runtime-invoked-function-arn", invocation.function_arn.into_bytes())
             .header("lambda-runtime-trace-id", invocation.trace_header)
             .body(invocation.event.into())
     }
