@@ -51,7 +51,7 @@ install_java() {
     if command -v mvn >/dev/null && ! cmp -s {"$1","$2"}/pom.xml; then
         rm -rf "$2"
         mvn --quiet --batch-mode --file "$1" -DoutputDirectory="$(realpath -m "$2")" \
-            org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies
+            org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
         cp {"$1","$2"}/pom.xml
     fi
 }

@@ -19,7 +19,7 @@ step_flux() {
     for name in source-controller kustomize-controller helm-controller; do
         [[ -x $built/$name ]] || (
             cd "${CMQ_TEST_CLUSTER%/*}/gitops/flux/$name" || exit
-            export GOTOOLCHAIN=go1.27.3 CGO_ENABLED=0
+            export CGO_ENABLED=0
             go mod download "github.com/fluxcd/$name"
             install -m 644 "$(go list -m -f '{{.Dir}}' "github.com/fluxcd/$name")"/config/crd/bases/*.yaml "$built/crds"
             go build -gcflags='all=-N -l' -o "$built/$name" "github.com/fluxcd/$name"

@@ -14,7 +14,7 @@ step_examples() {
 step_fixtures() {
     local work="$SCRATCH/fixtures"
     need_broker
-    command -v mvn >/dev/null || install_packages maven default-jdk-headless
+    command -v mvn >/dev/null || fail "this step needs Java 25 and Maven 3.10"
     # Maven writes beside the sources.
     cp --recursive examples/tests "$work"
     ln -sr "$BROKER_PROGRAM" "$work/cmq-broker"

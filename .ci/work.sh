@@ -38,7 +38,7 @@ build_go_handler() {
 build_java_handler() {
     local built="$HANDLERS_BUILT/java"
     install_java "$HANDLERS/java" "$built"
-    javac -Xlint -Werror -cp "$built/*" -d "$built" "$HANDLERS/java/Jobs.java"
+    javac --release 25 -Xlint -Werror -cp "$built/*" -d "$built" "$HANDLERS/java/Jobs.java"
     export JAVA_HANDLER="java -cp '$built:$built/*' com.amazonaws.services.lambda.runtime.api.client.AWSLambda Jobs::handle"
 }
 

@@ -58,10 +58,7 @@ def keys_that_end_early(site):
     site.write("token", site.issuer.token("shop/renewed"))
     site.write("signing.key", os.urandom(16).hex())
     until("the old keys have ended", lambda: "ExpiredToken" in refusal(probe.list_queues))
-    # The SDK for Java renews only by the clock, as docs/access.md warns.
-    java = [program for program in programs if program.args[0] == "java"]
-    check(java, "the temporary key has expired")
-    check([program for program in programs if program not in java], "shop/renewed lacks the right receive")
+    check(programs, "shop/renewed lacks the right receive")
 
 
 def keys_that_near_their_end(site):
