@@ -24,7 +24,8 @@ impl Member {
     /// Starts one of the `peers`, and waits until their cluster serves.
     pub(super) async fn start(ports: Ports, peers: &str, setup: &Setup) -> Self {
         let (tests, dir) = (std::env::current_exe().unwrap(), tempfile::tempdir().unwrap());
-        let path = tests.ancestors().nth(2).unwrap().join("cmq-broker");
+        let mut places = tests.ancestors().map(|folder| folder.join("cmq-broker"));
+        let path = places.find(|path| path.is_file()).expect("cmq-broker is built: cargo build --workspace");
         let [recreate, purge] =
             [setup.waits.recreate, setup.waits.purge].map(|wait| wait.as_secs().to_string());
         let mut program = Program::new(path)
