@@ -122,8 +122,11 @@ fn files_that_are_used_again_or_deleted_during_a_check_are_no_finding() {
         while Header::decode(&std::fs::read(&path).unwrap()).unwrap().life == 2 {
             assert!(driven.next < 20, "the check keeps the file");
             store.move_all().unwrap();
-            store.begin_new_life().unwrap();
-            driven.apply(vec![put(100 + driven.next, 3 * PIECE_BYTES)]);
+            // The order of the free files depends on when the committer lets go of its own, so each of them gets a life.
+            for _ in 0..files_in(log_dir(dir.path())).count() {
+                store.begin_new_life().unwrap();
+                driven.apply(vec![put(100 + driven.next, 3 * PIECE_BYTES)]);
+            }
         }
         true
     };
