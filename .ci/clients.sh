@@ -111,7 +111,7 @@ step_clients() {
     ! command -v go >/dev/null || "$python" e2e/clients/dapr/dapr_test.py "$SDKS_BUILT/dapr"
     run_api3_clients
     for pid in "${tofu[@]}"; do
-        wait "$pid" || fail "OpenTofu: $(tail -n 80 "$SCRATCH"/opentofu-*.log)"
+        wait "$pid" || fail "OpenTofu: $(grep -A 12 "Error: " "$SCRATCH"/opentofu-*.log; tail -n 80 "$SCRATCH"/opentofu-*.log)"
     done
 }
 
