@@ -100,13 +100,13 @@ impl AllowPolicy {
         Ok(policy)
     }
 
-    /// Whether a queue may send its dead letters here.
-    pub(super) fn allows(&self, source: &str) -> bool {
+    /// Whether a queue may send its dead letters here. `is_source` tells whether a listed name means that queue.
+    pub(super) fn allows(&self, is_source: impl Fn(&str) -> bool) -> bool {
         match self.redrive_permission {
             Permission::AllowAll => true,
             Permission::DenyAll => false,
             Permission::ByQueue => {
-                self.source_queue_arns.iter().flatten().any(|arn| names::of_arn(arn) == Some(source))
+                self.source_queue_arns.iter().flatten().filter_map(|arn| names::of_arn(arn)).any(is_source)
             }
         }
     }

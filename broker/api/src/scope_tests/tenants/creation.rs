@@ -189,6 +189,27 @@ async fn dead_letters_go_only_where_the_creator_could_send_within_its_namespace(
 }
 
 #[tokio::test]
+async fn a_redrive_allow_policy_lists_short_and_qualified_names() {
+    let site = Site::per_namespace().await;
+    for queue in ["dead", "short", "qualified", "unlisted"] {
+        site.create("tofu", queue, "").await.unwrap();
+    }
+    let listed = ["short", "prod__qualified", "new", "prod__newer", "staging__unlisted"].map(arn);
+    let allow = json!({"redrivePermission": "byQueue", "sourceQueueArns": listed});
+    site.set("tofu", "dead", json!({"RedriveAllowPolicy": allow.to_string()})).await.unwrap();
+    let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": 3});
+    let attributes = json!({"RedrivePolicy": policy.to_string()});
+    for queue in ["short", "qualified"] {
+        site.set("tofu", queue, attributes.clone()).await.unwrap();
+    }
+    for queue in ["new", "newer"] {
+        let call = json!({"QueueName": queue, "Attributes": attributes});
+        site.teams.sqs("tofu", "CreateQueue", call).await.unwrap();
+    }
+    assert_refused(site.set("tofu", "unlisted", attributes).await, "does not allow it");
+}
+
+#[tokio::test]
 async fn quotas_count_created_queues_exactly() {
     let site = Site::per_namespace().await;
     site.limit("[{namespace: prod, queues: 5, backlog: 10}]");

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use cmq_admin::names::split;
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes,
     QueueId, QueueKind, check_delay,
@@ -145,7 +146,16 @@ impl Changes {
             queue => queue?,
         };
         let policy = queue.labels.get(ALLOW_POLICY).map(AllowPolicy::read).transpose()?;
-        if policy.is_none_or(|policy| policy.allows(source)) {
+        let stored = service.stored_queue_name(source);
+        let is_source = |listed: &str| {
+            let meant = match split(listed) {
+                Some(_) => Some(service.stored_queue_name(listed).into_owned()),
+                // The owner of the dead-letter queue wrote the policy, so a short name is one of that namespace.
+                None => queue.tenant().map(|owner| service.declared_queue_name(owner, listed)),
+            };
+            listed == stored || meant.is_some_and(|meant| meant == stored)
+        };
+        if policy.is_none_or(|policy| policy.allows(is_source)) {
             return Ok(());
         }
         match service.find_latest(source).await {
