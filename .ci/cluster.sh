@@ -73,7 +73,7 @@ on_cluster() {
     local cluster="$1" launcher
     # The cluster has no command that stops its API server, so signals do. The launcher stops with its child, and needs SIGCONT too.
     launcher="$(<"$(dirname "$KUBECONFIG")/pid/kube-apiserver")"
-    e2e/run --current --load "$cluster image" --client-runner "$cluster exec" --client-node node-1 \
+    e2e/run --current --load ".ci/load-image $cluster" --client-runner "$cluster exec" --client-node node-1 \
         --broker "$BROKER_PROGRAM" --operator "$OPERATOR_PROGRAM" --suite target/debug/cmq-e2e \
         --growing-class standard --fixed-class fixed --busybox-image cluster.local/busybox:1 \
         --node-stop "$cluster"' stop-node "${NODE#node-}"' --node-start "$cluster"' start-node "${NODE#node-}"' \

@@ -42,11 +42,11 @@ fetch_keda() {
 keda_on_cluster() {
     local cluster="$1"
     load_chart_images "$cluster" charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
-    "$cluster" image cmq-cli:e2e target/debug/cmq
-    "$cluster" image keda-operator:e2e "$KEDA_BUILT/bin/operator"
-    "$cluster" image keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
-    .venv/bin/python e2e/clients/python/load_image.py cmq-e2e-client:e2e "$cluster" image
-    load_function_image "$cluster" image
+    .ci/load-image "$cluster" cmq-cli:e2e target/debug/cmq
+    .ci/load-image "$cluster" keda-operator:e2e "$KEDA_BUILT/bin/operator"
+    .ci/load-image "$cluster" keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
+    .venv/bin/python e2e/clients/python/load_image.py cmq-e2e-client:e2e .ci/load-image "$cluster"
+    load_function_image .ci/load-image "$cluster"
     helm install cmq charts/cmq --namespace cmq-system --create-namespace --wait --timeout 180s >/dev/null
     "$cluster" exec .venv/bin/python -B e2e/keda/scale.py "$KEDA_BUILT/config/minimal"
 }

@@ -89,8 +89,8 @@ upgrade_on_cluster() {
 load_chart_images() {
     local tag
     tag="$(sed -n 's/^appVersion: //p' "$2/Chart.yaml")"
-    "$1" image "cmq-broker:$tag" "$3"
-    "$1" image "cmq-operator:$tag" "$4"
+    .ci/load-image "$1" "cmq-broker:$tag" "$3"
+    .ci/load-image "$1" "cmq-operator:$tag" "$4"
 }
 
 need_ledger() {
