@@ -59,7 +59,7 @@ fn run(flags: &Flags) -> Result<()> {
     let chosen = chosen(flags)?;
     let before = Inventory::take()?;
     let release = Release::new(flags);
-    release.install()?;
+    release.install().inspect_err(|_| artefacts::keep(flags, "install"))?;
     let (sharing, alone): (Vec<_>, Vec<_>) = chosen.into_iter().partition(|area| area.shares);
     let mut summary = run_areas(flags, &release, &sharing, SIDE_BY_SIDE)?;
     summary.extend(run_areas(flags, &release, &alone, 1)?);
