@@ -24,5 +24,6 @@ test_cli() {
     need_broker
     need_venv
     .venv/bin/pip install --quiet --requirement e2e/cli/requirements.txt
-    BROKER_PROGRAM=$BROKER_PROGRAM .venv/bin/python -B -m pytest --quiet -p no:cacheprovider "$@"
+    # The volumes of the tests would add up to many gigabytes.
+    BROKER_PROGRAM=$BROKER_PROGRAM .venv/bin/python -B -m pytest --quiet -p no:cacheprovider -o tmp_path_retention_policy=failed "$@"
 }
