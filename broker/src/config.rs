@@ -158,7 +158,7 @@ pub struct Config {
           value_parser = whole(0..=365 * 86_400_u64))]
     pub manifests_grace: u64,
     /// Spread the messages of each queue over this many shards. The number never shrinks. A cluster begins with this number, and you add
-    /// more through the admin API.
+    /// more with `cmq members layout`.
     #[arg(long, env = "CMQ_SHARDS", value_name = "N", default_value_t = 1, value_parser = whole(1..=SHARDS_MAX))]
     pub shards: u16,
     /// Use this much memory for buffers and caches. The minimum is 64MiB. Connections and --state-memory take more on top of it. Default:

@@ -70,9 +70,12 @@ enum Change {
     Relocate {
         /// Slot or peer address of the member
         member: String,
-        /// Its new peer address
+        /// Its new peer address, at which it must run already
         #[arg(long, value_name = "HOST:PORT", value_parser = parse_address, required_unless_present = "zone")]
         address: Option<String>,
+        /// Volume id of the broker at that address, from its log [default: ask its admin port, the one above its peer port]
+        #[arg(long, value_name = "ID", value_parser = parse_volume, requires = "address")]
+        volume: Option<String>,
         /// Its new zone; the replicas of each shard are spread over the zones
         #[arg(long)]
         zone: Option<String>,
@@ -148,7 +151,12 @@ impl Change {
                     );
                 }
                 if let Some(address) = own_address {
-                    plan.set_own_address(&state, address)?;
+                    let own = state.own()?;
+                    plan.set_own_address(&state, own, address)?;
+                    // With --volume, no admin port is asked.
+                    if volumes.is_empty() {
+                        newcomer::confirm_move(target, own, address, None).await?;
+                    }
                 }
                 for (index, address) in addresses.iter().enumerate() {
                     if let Some(leaving) = state.leaving(address) {
@@ -162,19 +170,21 @@ impl Change {
             Self::Replace { member, address, volume, .. } => {
                 let old = state.find(member)?;
                 let address = address.as_ref().unwrap_or(&old.address);
-                plan.replace(
-                    old,
-                    address,
-                    newcomer::volume(target, &state, address, volume.as_ref()).await?,
-                )?;
+                let is_emptied = volume.is_none() && *address == old.address;
+                let volume = newcomer::volume(target, &state, address, volume.as_ref()).await?;
+                plan.replace(old, address, volume, is_emptied)?;
             }
             Self::Remove { members, .. } => {
                 for member in members {
                     plan.remove(state.find(member)?);
                 }
             }
-            Self::Relocate { member, address, zone, .. } => {
-                plan.relocate(state.find(member)?, address.as_deref(), zone.as_deref())?;
+            Self::Relocate { member, address, volume, zone, .. } => {
+                let old = state.find(member)?;
+                if let Some(address) = address {
+                    newcomer::confirm_move(target, old, address, volume.as_ref()).await?;
+                }
+                plan.relocate(old, address.as_deref(), zone.as_deref())?;
             }
             Self::Layout { shards, replication_factor, .. } => plan.lay_out(*shards, *replication_factor)?,
         }

@@ -1,7 +1,7 @@
-//! A broker that is to become a member. The cluster needs its peer address, and the id of its volume.
+//! A broker at a peer address that the cluster does not have yet. The cluster needs that address, and the id of its volume.
 
 use anyhow::{Context, Result, ensure};
-use cmq_admin::MembersAnswer;
+use cmq_admin::{MemberStatus, MembersAnswer};
 use http::uri::Authority;
 
 use super::state::State;
@@ -19,16 +19,9 @@ pub(super) async fn volume(
     if let Some(volume) = given {
         return Ok(volume.clone());
     }
-    let (host, port) = split(address).context("this member has no peer address; pass --address")?;
-    let client = target.connect_to_admin_port(
-        &format!("{host}:{}", port.saturating_add(1)),
-        "Start it with --join on an empty directory. If its admin port is elsewhere, pass the volume id from its log with --volume.",
-    )?;
-    // A broker that was just started does not listen yet.
-    let answer: MembersAnswer = Retry::new(retry::BRIEF)
-        .run(async || client.get(&Path::new(["members"])).await.map_err(classify_repeatable))
-        .await
-        .with_context(|| format!("cannot ask the broker at {address} for its volume"))?;
+    let remedy = "Start it with --join on an empty directory. If its admin port is elsewhere or asks for a key, pass the volume id \
+                  from its log with --volume.";
+    let answer = ask(target, address, remedy).await?;
     let is_empty = answer.node == 0 && !answer.distrusts_data;
     // A command that is run again finds the broker that it has added.
     let is_member = state.wanted().any(|member| member.volume == answer.volume);
@@ -38,6 +31,41 @@ pub(super) async fn volume(
          empty directory"
     );
     Ok(answer.volume)
+}
+
+/// Fails unless the broker at a member's new peer address has that member's volume. Nothing else would notice a wrong address: open
+/// connections go on, and the quorum is lost only when the brokers restart.
+pub(super) async fn confirm_move(
+    target: &Target,
+    member: &MemberStatus,
+    address: &str,
+    given: Option<&String>,
+) -> Result<()> {
+    let remedy = "Give the peer port, and start the broker there first. If its admin port is not the next higher one or asks for a key, \
+                  pass --volume.";
+    let volume = match given {
+        _ if address == member.address => return Ok(()),
+        Some(volume) => volume.clone(),
+        None => ask(target, address, remedy).await?.volume,
+    };
+    ensure!(
+        volume == member.volume,
+        "the broker at {address} has volume {volume}, but member {} has {}; check the address",
+        member.slot,
+        member.volume
+    );
+    Ok(())
+}
+
+/// What the broker at a peer address says of itself, on the port above it.
+async fn ask(target: &Target, address: &str, remedy: &'static str) -> Result<MembersAnswer> {
+    let (host, port) = split(address).context("this member has no peer address; pass --address")?;
+    let client = target.connect_to_admin_port(&format!("{host}:{}", port.saturating_add(1)), remedy)?;
+    // A broker that was just started does not listen yet.
+    Retry::new(retry::BRIEF)
+        .run(async || client.get(&Path::new(["members"])).await.map_err(classify_repeatable))
+        .await
+        .with_context(|| format!("cannot ask the broker at {address} for its volume"))
 }
 
 pub(super) fn parse_address(text: &str) -> Result<String> {

@@ -16,6 +16,8 @@ pub(super) struct Plan {
     pub(super) awaited: Vec<u8>,
     pub(super) shards: u16,
     pub(super) factor: u8,
+    /// The slot at whose own address another volume has responded. Its own is then surely lost, even if it was heard a moment ago.
+    emptied: Option<u8>,
 }
 
 impl Plan {
@@ -27,12 +29,11 @@ impl Plan {
             awaited: Vec::new(),
             shards: state.answer.shards,
             factor: state.answer.replication_factor,
+            emptied: None,
         }
     }
 
-    pub(super) fn set_own_address(&mut self, state: &State, address: &str) -> Result<()> {
-        let own = state.wanted().find(|member| member.node == state.answer.node);
-        let own = own.context("this broker is being removed; name another member with --url")?;
+    pub(super) fn set_own_address(&mut self, state: &State, own: &MemberStatus, address: &str) -> Result<()> {
         ensure!(
             state.wanted().count() == 1 || own.address == address,
             "--own-address is for a single broker; `cmq members change` changes the address of a member"
@@ -61,7 +62,14 @@ impl Plan {
         Ok(())
     }
 
-    pub(super) fn replace(&mut self, old: &MemberStatus, address: &str, volume: String) -> Result<()> {
+    /// `is_emptied`: the broker at the member's own address has named this volume.
+    pub(super) fn replace(
+        &mut self,
+        old: &MemberStatus,
+        address: &str,
+        volume: String,
+        is_emptied: bool,
+    ) -> Result<()> {
         if volume == old.volume {
             return self.relocate(old, Some(address), None);
         }
@@ -72,6 +80,7 @@ impl Plan {
         );
         let member = self.member(old)?;
         (member.volume, member.address) = (volume, address.into());
+        self.emptied = is_emptied.then_some(old.slot);
         self.steps.push(step);
         self.awaited.push(old.slot);
         Ok(())
@@ -200,6 +209,15 @@ impl Plan {
         };
         let (staying, going): (Vec<_>, Vec<_>) = state.wanted().partition(stays);
         let troubles = Vec::from_iter(staying.iter().filter_map(|it| Some((*it, state.trouble(it)?))));
+        // A wrong address can be the reason why new members have never responded.
+        let moves_only = members.len() == state.wanted().count()
+            && state
+                .wanted()
+                .zip(members)
+                .all(|(old, new)| (&old.volume, &old.zone) == (&new.volume, &new.zone));
+        if moves_only && !going.is_empty() && troubles.iter().all(|(member, _)| member.votes == 0) {
+            return Ok(());
+        }
         let heals = !going.is_empty() && going.iter().all(|member| !member.reachable);
         let obstacle = if heals {
             let is_removal = members.len() == staying.len();
@@ -222,11 +240,11 @@ impl Plan {
             heals || takes_back || state.answer.settled,
             "an earlier change is still in progress, and two at once would endanger the quorum; `cmq members` shows it"
         );
-        // A replaced member loses its vote at once. At its own address, another volume shows that its own is lost.
-        let is_moved = |old: &MemberStatus| {
-            members.iter().any(|new| new.slot == old.slot && new.address != old.address && !is_known(new))
-        };
-        if let Some(healthy) = going.iter().find(|old| state.trouble(old).is_none() && is_moved(old)) {
+        // A replaced member loses its vote at once.
+        let is_replaced =
+            |old: &MemberStatus| members.iter().any(|new| new.slot == old.slot && !is_known(new));
+        let is_healthy = |old: &MemberStatus| state.trouble(old).is_none() && self.emptied != Some(old.slot);
+        if let Some(healthy) = going.iter().find(|old| is_healthy(old) && is_replaced(old)) {
             bail!(
                 "{} is healthy, and the cluster would lack a replica until its successor has copied the data; add the new \
                  broker first, and then remove this one",
@@ -249,7 +267,7 @@ mod tests {
 
     use super::*;
 
-    /// A letter for each member: `o` is well, `u` unreachable, `c` corrupt, `f` full. The first one responds.
+    /// A letter for each member: `o` is well, `u` unreachable, `c` corrupt, `f` full, `n` new and unreachable. The first one responds.
     fn state(members: &str) -> State {
         let mut answer = MembersAnswer {
             volume: "v1".into(),
@@ -262,7 +280,7 @@ mod tests {
         let mut cluster = Cluster::default();
         for (slot, letter) in (1..).zip(members.chars()) {
             let (volume, address, node) = (format!("v{slot}"), format!("n{slot}:1"), u64::from(slot));
-            let (wanted, reachable) = (true, letter != 'u');
+            let (wanted, reachable, votes) = (true, !"un".contains(letter), (letter != 'n').into());
             answer.members.push(MemberStatus {
                 slot,
                 volume,
@@ -270,6 +288,7 @@ mod tests {
                 node,
                 wanted,
                 reachable,
+                votes,
                 ..Default::default()
             });
             let health =
@@ -288,8 +307,10 @@ mod tests {
         let member = |slot| state.find(slot).unwrap();
         let planned = match change.split_once(' ').unwrap() {
             ("add", address) => plan.add(address, "new".into(), String::new()),
-            ("replace", slot) => plan.replace(member(slot), &member(slot).address, "new".into()),
-            ("move", slot) => plan.replace(member(slot), "new:1", "new".into()),
+            ("replace", slot) => plan.replace(member(slot), &member(slot).address, "new".into(), true),
+            ("claim", slot) => plan.replace(member(slot), &member(slot).address, "new".into(), false),
+            ("move", slot) => plan.replace(member(slot), "new:1", "new".into(), false),
+            ("address", slot) => plan.relocate(member(slot), Some("new:1"), None),
             ("shards", shards) => plan.lay_out(shards.parse().ok(), None),
             ("factor", factor) => plan.lay_out(None, factor.parse().ok()),
             (_, slots) => {
@@ -315,6 +336,11 @@ mod tests {
             ("ooo", "remove 1", "name a member that stays"),
             ("ooo", "remove 1 2 3", "at least one member"),
             ("ooo", "replace 3", ""),
+            ("ooo", "claim 3", "is healthy"),
+            ("oou", "claim 3", ""),
+            ("ooo", "address 2", ""),
+            ("onn", "address 1", ""),
+            ("oou", "address 2", "member 3 (n3:1) is unreachable"),
             ("ooo", "move 3", "is healthy"),
             ("ooc", "move 3", ""),
             ("oou", "move 3", ""),

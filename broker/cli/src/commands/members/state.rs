@@ -37,6 +37,12 @@ impl State {
         self.answer.members.iter().filter(|member| member.wanted)
     }
 
+    /// The member that responds.
+    pub(super) fn own(&self) -> Result<&MemberStatus> {
+        let own = self.wanted().find(|member| member.node == self.answer.node);
+        own.context("this broker is being removed; name another member with --url")
+    }
+
     /// The member at this address that is being removed, unless it was replaced or is unreachable.
     pub(super) fn leaving(&self, address: &str) -> Option<&MemberStatus> {
         let has_successor = |old: &MemberStatus| self.wanted().any(|it| it.slot == old.slot);
@@ -70,10 +76,13 @@ impl State {
         let MembersAnswer { members, shards, replication_factor, settled, degraded, .. } = &self.answer;
         let header = ["SLOT", "ADDRESS", "ZONE", "VOLUME", "VOTES", "STORES", "STATE"];
         let mut lines = table(header, members.iter().map(|member| self.row(member)));
-        let progress = match (degraded, settled) {
-            (true, _) => "A replaced volume does not vote yet, so stop no other member.",
-            (false, false) => "A change is in progress.",
-            (false, true) => "The cluster has settled.",
+        let progress = match (degraded, settled, self.wanted().find(|member| !member.reachable)) {
+            (true, ..) => "A replaced volume does not vote yet, so stop no other member.".into(),
+            (false, false, _) => "A change is in progress.".into(),
+            (false, true, Some(member)) => {
+                format!("No change is in progress, but {} is unreachable.", name(member))
+            }
+            (false, true, None) => "The cluster has settled.".into(),
         };
         let shards = count((*shards).into(), "shard");
         lines.extend([
