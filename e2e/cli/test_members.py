@@ -119,6 +119,62 @@ def test_a_lost_volume_is_replaced_under_load(spawn, net):
     until(lambda: set(stored) <= set(re.findall(r"order-\d+", cmq(peek, code=None))))
 
 
+def test_the_status_is_not_ok_until_a_replaced_volume_votes(spawn, net):
+    *_, third = start_three(spawn, net)
+    unknown = "0" * 31 + "1"
+    assert "is healthy" in cmq(f"members replace 3 --volume {unknown} --yes", code=1)
+    third.kill()
+    until(lambda: "#a-volume-is-lost" in cmq("status", code=None))
+    assert f"but member 3 ({net}1:9525) is unreachable" in cmq("members replace 2")
+
+    # No broker has this volume, so it never gets the vote.
+    cmq(f"members replace 3 --volume {unknown} --yes --timeout 1", code=NEGATIVE)
+    assert "A replaced volume does not vote yet" in cmq("status", code=NEGATIVE)
+    spawn(block("empty broker", net))
+    cmq("members replace 3 --yes")
+    until(lambda: "Health:    ok" in cmq("status", code=None))
+
+
+def test_a_member_gets_only_an_address_at_which_it_runs(spawn, net):
+    first, second, _ = start_three(spawn, net)
+    cmq("queue create orders")
+    assert "start the broker there first" in cmq(f"members change 2 --address {net}2:9325 --yes", code=1)
+    spawn("cmq-broker --data-dir n4 --join", host=4)
+    assert "check the address" in cmq(f"members change 2 --address {net}4:9325 --yes", code=1)
+    second.terminate()
+    second.wait()
+    spawn("cmq-broker --data-dir n2 --join", host=2)
+    cmq(f"members change 2 --address {net}2:9325 --yes")
+
+    # The quorum now needs the new address.
+    first.kill()
+    until(lambda: "error" not in cmq(f"send orders espresso --url http://{net}1:9526", code=None))
+
+
+def test_a_wrong_own_address_is_refused_or_can_be_corrected(spawn, net):
+    single = spawn("cmq-broker --data-dir n1")
+    until(lambda: "Created" in cmq("queue create orders", code=None))
+    single.terminate()
+    single.wait()
+    for host in (1, 2):
+        spawn(f"cmq-broker --data-dir n{host} --join", host)
+    until(lambda: "has settled" in cmq("members", code=None))
+    grow = f"members add {net}2:9325 --own-address {net}9:9325 --yes --timeout 1"
+    assert "Give the peer port" in cmq(grow, code=1)
+    [volume] = until(lambda: re.findall("[0-9a-f]{32}", cmq(f"members --url http://{net}2:9326", code=1)))
+    cmq(f"{grow} --volume {volume}", code=NEGATIVE)
+    cmq(f"members change 1 --address {net}1:9325 --yes")
+    until(lambda: cmq("members").count(" ok\n") == 2)
+
+
+def test_a_removed_broker_says_so(spawn, net):
+    start_three(spawn, net)
+    cmq("members remove 3 --yes")
+    status = f"status --url http://{net}1:9526"
+    until(lambda: "(stale)" in cmq(status, code=None))
+    assert "was removed" in (shown := cmq(status, code=NEGATIVE)) and "quorum" not in shown
+
+
 def test_a_member_is_added_and_a_step_that_endangers_the_quorum_is_refused(spawn, net):
     start_three(spawn, net)
     fourth = spawn(block("fourth broker", net))

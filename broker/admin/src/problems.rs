@@ -193,7 +193,7 @@ pub enum ProblemKind {
     MemberCorrupt,
     /// The volume of a member is full.
     MemberDiskFull,
-    /// Another member is far behind.
+    /// Another member is far behind, or a new volume has not got the vote of the one that it replaces.
     MemberLagging,
     /// The oldest message of a queue, topic or subscription is in the last quarter of its retention.
     Expiring,

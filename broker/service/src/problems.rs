@@ -96,7 +96,12 @@ impl Service {
     }
 
     async fn problems_of_brokers(&self, cluster: &Cluster) -> Result<Vec<ListedProblem>, ServiceError> {
+        let members = self.core.replica.members().await?;
+        if members.has_released(self.core.node.id()) {
+            return Ok(vec![rules::removed_broker()]);
+        }
         let mut problems = of_cluster(cluster);
+        problems.extend(members.has_lost_voter.then(rules::lost_voter));
         rules::name_trash(&mut problems, cluster, &self.core.room.latest());
         if self.core.replica.is_throttled().await? {
             problems.extend(rules::throttled_volume(cluster));

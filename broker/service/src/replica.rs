@@ -48,6 +48,14 @@ pub(crate) struct Members {
     pub(crate) replication_factor: Option<u8>,
 }
 
+impl Members {
+    /// Whether a node was removed, and no group needs its vote any more.
+    pub(crate) fn has_released(&self, node: NodeId) -> bool {
+        let is_needed = |it: &Standing| it.seat.node() == node && (it.seat.is_wanted || it.votes > 0);
+        !self.standings.is_empty() && !self.standings.iter().any(is_needed)
+    }
+}
+
 /// These look at the catalogue's header, or once at each group and member.
 impl Replica {
     pub(crate) fn new(node: NodeHandle) -> Self {

@@ -56,7 +56,7 @@ fn of_member(member: &ClusterMember) -> Vec<ListedProblem> {
     use ProblemKind::{MemberCorrupt, MemberDiskFull, MemberLagging, MemberUnreachable};
     let Some(health) = member.health else {
         let remedy = "In Kubernetes, `kubectl describe broker` says whether its pod or volume was refused. Otherwise start it, \
-                      or repair the network.";
+                      or repair the network. If its volume is lost, see docs/cluster.md#a-volume-is-lost.";
         return vec![about(member, MemberUnreachable, "is unreachable", remedy)];
     };
     let checks = [

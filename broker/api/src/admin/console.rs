@@ -169,7 +169,8 @@ impl Console {
             None => return ApiError::starting(),
             Some(own) if own.members.is_lost() || own.members.joined().borrow().is_some() => {
                 "this broker has not reached a quorum since its start. Unless its log shows that it still recovers or \
-                 copies data, start the other members, or repair the network. If their volumes are lost, see docs/recover.md#lost-quorum"
+                 copies data, start the other members, or repair the network. If they run, `cmq members` there shows whether this \
+                 broker was removed. If their volumes are lost, see docs/recover.md#lost-quorum"
             }
             Some(_) => {
                 "this broker is in no cluster yet: start all brokers of --peers, or add it as a member (--join)"

@@ -20,8 +20,8 @@ impl Findings {
                 "{queue} is closed and refuses sends, because its manifest is gone. It holds {}.",
                 messages()
             );
-            let remedy = "Apply its manifest again, or consume its messages: it is deleted when it is empty, and no other queue's \
-                dead-letter queue.";
+            let remedy = "Apply its manifest again, or consume its messages. It is deleted once it is empty, unless it is \
+                another queue's dead-letter queue.";
             self.add(ProblemKind::Closed, queue, held, summary, remedy);
         // A batch is refused as a whole, so a full queue may stay just below its limit.
         } else if held > 0 && held + BATCH_MESSAGES_MAX as u64 > attributes.max_messages {

@@ -332,6 +332,19 @@ pub(super) fn name_trash(problems: &mut [ListedProblem], cluster: &Cluster, room
     }
 }
 
+/// That the responding broker is no member any more. The others stop talking to it, which would look like a lost quorum.
+pub(super) fn removed_broker() -> ListedProblem {
+    let summary = "This broker was removed from its cluster.".into();
+    ListedProblem::new(ProblemKind::BrokerBehind, Subject::default(), summary, "Stop it, and ask a member.")
+}
+
+/// That a group still counts the vote of a volume that is gone, although all members may be reachable.
+pub(super) fn lost_voter() -> ListedProblem {
+    let summary = "A replaced volume does not vote yet.".into();
+    let remedy = "Stop no other member until it has copied the data. `cmq members` shows how far it is.";
+    ListedProblem::new(ProblemKind::MemberLagging, Subject::default(), summary, remedy)
+}
+
 /// That the volume of the responding broker is at its limit. The other voters of its shards write as often.
 pub(super) fn throttled_volume(cluster: &Cluster) -> Option<ListedProblem> {
     let name = &cluster.members.iter().find(|member| member.answering)?.name;
