@@ -116,7 +116,7 @@ def test_files_from_windows_are_read(broker, encoding):
     for mark in ["", "\ufeff"]:
         broker.cmq("send", "work", "--lines", stdin=((mark + text) * 2).encode(encoding))
         broker.cmq("send", "work", "--text", stdin=(mark + text).encode(encoding))
-    warning = broker.cmq("send", "work", stdin=("\ufeff" + text).encode(encoding)).stderr.partition("SQS id: ")[0]
+    warning = broker.cmq("send", "work", stdin=("\ufeff" + text).encode(encoding)).stderr
     assert ("pass --text" in warning) == (encoding == "utf-8")
     assert broker.bodies("work") == [*lines, *lines, text] * 2 + ["\ufeff" + text if warning else text]
     assert "line 2" in broker.error("send", "work", "--lines", stdin="\ufeffa\n🚚".encode(encoding)[:-2])

@@ -68,6 +68,11 @@ impl Terminal {
         self.is_text() && stdout().is_terminal()
     }
 
+    /// Whether notes go to a person's screen, also while a script takes the results.
+    pub(crate) fn shows_notes_to_person(&self) -> bool {
+        self.is_text() && stderr().is_terminal()
+    }
+
     pub(crate) fn is_text(&self) -> bool {
         matches!(self.output, Output::Text)
     }

@@ -116,7 +116,7 @@ impl SendMessages {
             return terminal.show(sent, [format!("{} (CMQ id {})", sent.sqs_id, sent.id)]);
         }
         terminal.show(sent, [&sent.id])?;
-        if terminal.is_text() && !self.lines {
+        if terminal.shows_notes_to_person() && !self.lines {
             note(format_args!("SQS id: {}", sent.sqs_id));
         }
         Ok(())

@@ -45,7 +45,10 @@ pub(super) async fn lines(client: &Client, details: &Details) -> Vec<String> {
         ("Messages", Some(format!("{ready} ready, {in_flight} in flight, {delayed} delayed"))),
         ("Oldest", counts.oldest_age_ms.map(|ms| format!("sent {} ago", age(ms)))),
         ("Consumers", consumers.as_ref().map(describe_consumers)),
-        ("Traffic", Some(format!("{sent} sent, {received} received, {deleted} deleted"))),
+        (
+            "Traffic",
+            Some(format!("{sent} sent, {received} received, {deleted} deleted since this broker started")),
+        ),
         ("Dead letters", Some(dead_letters(client, queue).await)),
         ("Dead letters of", sources(&queue.dead_letter_sources)),
         ("Removed", details.removals.as_deref().map(removals)),
