@@ -58,8 +58,8 @@ async fn a_message_of_next_week_does_not_draw_receives_to_its_shard() {
     broker.sqs("SendMessage", delayed(message("next week"), 300_000)).await.unwrap();
     let bodies = ["1", "2", "3", "4", "5", "6"];
     for body in bodies {
-        // So that each has a stamp of its own.
-        sleep(Duration::from_millis(5)).await;
+        // Among messages that are less than a second apart, a broker prefers the shards that it leads.
+        sleep(Duration::from_millis(1_100)).await;
         broker.sqs("SendMessage", message(body)).await.unwrap();
     }
     let mut received = Vec::new();
