@@ -148,7 +148,7 @@ def test_a_member_gets_only_an_address_at_which_it_runs(spawn, net):
 
     # The quorum now needs the new address.
     first.kill()
-    until(lambda: "error" not in cmq(f"send orders espresso --url http://{net}1:9526", code=None))
+    until(lambda: cmq(f"send orders espresso --url http://{net}1:9526", code=None).strip().isdigit())
 
 
 def test_a_wrong_own_address_is_refused_or_can_be_corrected(spawn, net):
