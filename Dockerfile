@@ -1,9 +1,9 @@
 # syntax=docker/dockerfile:1
 # The images. The cache mounts need BuildKit (Docker's buildx plugin) or buildah:
 #
-#   docker build --target broker   -t cmq-broker:0.5.0 .
-#   docker build --target operator -t cmq-operator:0.5.0 .
-#   docker build --target cli      -t cmq-cli:0.5.0 .
+#   docker build --target broker   -t cmq-broker:0.6.0 .
+#   docker build --target operator -t cmq-operator:0.6.0 .
+#   docker build --target cli      -t cmq-cli:0.6.0 .
 #
 # Both bases can be others, such as mirrors; the second needs the C library and certificates, nothing else.
 # .ci/release/image replaces a build stage with a program that is built already.

@@ -12,10 +12,10 @@ step_containers() {
     need_venv
     .venv/bin/pip install --quiet --requirement e2e/containers/requirements.txt
     if [[ $BROKER_PROGRAM == "$RELEASE_BROKER" ]]; then
-        build_from_source cmq-broker:0.5.0
+        build_from_source cmq-broker:0.6.0
     else
         leave_out "the Dockerfile's cargo build, because BROKER_PROGRAM is set"
-        .ci/release/image broker "$BROKER_PROGRAM" cmq-broker:0.5.0
+        .ci/release/image broker "$BROKER_PROGRAM" cmq-broker:0.6.0
     fi
     # Published ports, firewall rules, mounts and processes end with these namespaces.
     unshare --net --pid --fork --kill-child --mount-proc bash -c \

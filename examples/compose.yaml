@@ -7,7 +7,7 @@
 name: cmq
 services:
   cmq:
-    image: cmq-broker:0.5.0
+    image: cmq-broker:0.6.0
     build:
       context: ..
       target: broker

@@ -65,6 +65,6 @@ spec:
               http.server.ThreadingHTTPServer(("127.0.0.1", 8080), Jobs).serve_forever()
       containers:
         - name: worker
-          image: cmq-cli:0.5.0
+          image: cmq-cli:0.6.0
           args: [work, "--http=http://127.0.0.1:8080/"]
           envFrom: [{secretRef: {name: tasks-binding}}]

@@ -2,8 +2,8 @@ apiVersion: v2
 name: cmq
 description: Operator of CMQ brokers and queues, message queues that speak the protocols of Amazon SQS and Tencent Cloud CMQ
 type: application
-version: 0.5.0
-appVersion: 0.5.0
+version: 0.6.0
+appVersion: 0.6.0
 # Selectable fields of custom resources are on by default from here.
 kubeVersion: ">=1.31.0-0"
 keywords: [message-queue, queue, cmq, operator]
@@ -51,6 +51,6 @@ annotations:
           name: shared
   artifacthub.io/images: |
     - name: operator
-      image: cmq-operator:0.5.0
+      image: cmq-operator:0.6.0
     - name: broker
-      image: cmq-broker:0.5.0
+      image: cmq-broker:0.6.0

@@ -13,7 +13,7 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-IMAGE = "cmq-broker:0.5.0"
+IMAGE = "cmq-broker:0.6.0"
 PORTS = "-p 9324:9324 -p 9326:9326 -p 9327:9327"
 
 

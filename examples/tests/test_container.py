@@ -1,6 +1,6 @@
 """Tests 45 minutes of retries without waiting, with Testcontainers and the broker's manual clock.
 
-docker build --target broker -t cmq-broker:0.5.0 .
+docker build --target broker -t cmq-broker:0.6.0 .
 pip install boto3 pytest testcontainers
 pytest examples/tests/test_container.py
 """
@@ -20,7 +20,7 @@ CONSOLE_KEY = re.compile(r"#key=(\S+)")
 
 class CmqContainer(DockerContainer):
     def __init__(self):
-        super().__init__("cmq-broker:0.5.0", env={"CMQ_CLOCK": "manual"}, ports=[9324, 9327])
+        super().__init__("cmq-broker:0.6.0", env={"CMQ_CLOCK": "manual"}, ports=[9324, 9327])
         self.waiting_for(LogMessageWaitStrategy(CONSOLE_KEY))
 
     def url(self, port):

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 use crate::codec::{DecodeError, Reader, Writer};
 
 /// The versions that this program knows.
-pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=5;
+pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=6;
 
 /// The first version that may be sent [`crate::attributes::AttributesPatch::deduplication_scope`].
 pub const SQS_RULES_SINCE: u32 = 2;

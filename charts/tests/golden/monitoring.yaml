@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
@@ -46,8 +46,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -93,8 +93,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -329,8 +329,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -358,8 +358,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -380,8 +380,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 spec:
   replicas: 1
   strategy:
@@ -402,8 +402,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.5.0
-        helm.sh/chart: cmq-0.5.0
+        app.kubernetes.io/version: 0.6.0
+        helm.sh/chart: cmq-0.6.0
     spec:
       serviceAccountName: cmq-operator
       terminationGracePeriodSeconds: 30
@@ -433,7 +433,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        image: cmq-operator:0.5.0
+        image: cmq-operator:0.6.0
         imagePullPolicy: IfNotPresent
         env:
         - name: CMQ_OPERATOR_NAMESPACE
@@ -453,7 +453,7 @@ spec:
         - name: CMQ_OPERATOR_ADDR
           value: 0.0.0.0:8080
         - name: CMQ_OPERATOR_BROKER_IMAGE
-          value: cmq-broker:0.5.0
+          value: cmq-broker:0.6.0
         - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
           value: IfNotPresent
         ports:
@@ -501,8 +501,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -518,8 +518,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.5.0
-        helm.sh/chart: cmq-0.5.0
+        app.kubernetes.io/version: 0.6.0
+        helm.sh/chart: cmq-0.6.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -540,7 +540,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: uninstall
-        image: cmq-operator:0.5.0
+        image: cmq-operator:0.6.0
         imagePullPolicy: IfNotPresent
         args:
         - uninstall
@@ -590,8 +590,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -619,8 +619,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -644,7 +644,7 @@ spec:
       type: RuntimeDefault
   containers:
   - name: preflight
-    image: cmq-operator:0.5.0
+    image: cmq-operator:0.6.0
     imagePullPolicy: IfNotPresent
     args:
     - preflight
@@ -688,8 +688,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -718,8 +718,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -740,8 +740,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -765,8 +765,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -779,8 +779,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     release: prometheus
 spec:
   selector:

@@ -8,8 +8,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
     rbac.authorization.k8s.io/aggregate-to-admin: 'true'
@@ -47,8 +47,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 rules:
 - apiGroups:
@@ -95,8 +95,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 rules:
 - apiGroups:
@@ -355,8 +355,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
     rbac.authorization.k8s.io/aggregate-to-view: 'true'
     rbac.authorization.k8s.io/aggregate-to-edit: 'true'
@@ -385,8 +385,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -408,8 +408,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 spec:
   replicas: 2
@@ -431,8 +431,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.5.0
-        helm.sh/chart: cmq-0.5.0
+        app.kubernetes.io/version: 0.6.0
+        helm.sh/chart: cmq-0.6.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -538,8 +538,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
   annotations:
     helm.sh/hook: pre-delete
@@ -556,8 +556,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.5.0
-        helm.sh/chart: cmq-0.5.0
+        app.kubernetes.io/version: 0.6.0
+        helm.sh/chart: cmq-0.6.0
         team: platform
       annotations:
         example.com/scrape: 'true'
@@ -637,8 +637,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
   annotations:
     example.com/scrape: 'true'
@@ -714,8 +714,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 spec:
   maxUnavailable: 1
@@ -737,8 +737,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 rules:
 - apiGroups:
@@ -768,8 +768,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -791,8 +791,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
 spec:
   clusterIP: None
@@ -817,8 +817,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
     team: platform
   annotations:
     example.com/role: queues

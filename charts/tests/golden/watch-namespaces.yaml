@@ -9,8 +9,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 spec:
   replicas: 1
   strategy:
@@ -31,8 +31,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.5.0
-        helm.sh/chart: cmq-0.5.0
+        app.kubernetes.io/version: 0.6.0
+        helm.sh/chart: cmq-0.6.0
     spec:
       serviceAccountName: cmq-operator
       terminationGracePeriodSeconds: 30
@@ -62,7 +62,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: operator
-        image: cmq-operator:0.5.0
+        image: cmq-operator:0.6.0
         imagePullPolicy: IfNotPresent
         env:
         - name: CMQ_OPERATOR_NAMESPACE
@@ -84,7 +84,7 @@ spec:
         - name: CMQ_OPERATOR_ADDR
           value: 0.0.0.0:8080
         - name: CMQ_OPERATOR_BROKER_IMAGE
-          value: cmq-broker:0.5.0
+          value: cmq-broker:0.6.0
         - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
           value: IfNotPresent
         ports:
@@ -132,8 +132,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
   annotations:
     helm.sh/hook: pre-delete
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -149,8 +149,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cmq-operator
         app.kubernetes.io/part-of: cmq
-        app.kubernetes.io/version: 0.5.0
-        helm.sh/chart: cmq-0.5.0
+        app.kubernetes.io/version: 0.6.0
+        helm.sh/chart: cmq-0.6.0
     spec:
       serviceAccountName: cmq-operator
       restartPolicy: Never
@@ -171,7 +171,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: uninstall
-        image: cmq-operator:0.5.0
+        image: cmq-operator:0.6.0
         imagePullPolicy: IfNotPresent
         args:
         - uninstall
@@ -223,8 +223,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -248,7 +248,7 @@ spec:
       type: RuntimeDefault
   containers:
   - name: preflight
-    image: cmq-operator:0.5.0
+    image: cmq-operator:0.6.0
     imagePullPolicy: IfNotPresent
     args:
     - preflight
@@ -294,8 +294,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -342,8 +342,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -390,8 +390,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -602,8 +602,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -628,8 +628,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -658,8 +658,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -706,8 +706,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -754,8 +754,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -966,8 +966,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 rules:
 - apiGroups:
   - cmq.dev
@@ -992,8 +992,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1014,8 +1014,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1036,8 +1036,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -1058,8 +1058,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -1083,5 +1083,5 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: cmq-operator
     app.kubernetes.io/part-of: cmq
-    app.kubernetes.io/version: 0.5.0
-    helm.sh/chart: cmq-0.5.0
+    app.kubernetes.io/version: 0.6.0
+    helm.sh/chart: cmq-0.6.0
