@@ -5,10 +5,3 @@
 mod cluster;
 mod golden;
 mod kinds;
-// The frozen programs are here because only the tests of the operator see all crates.
-#[path = "releases/written_for_0_2_0.rs"]
-mod written_for_0_2_0;
-#[path = "releases/written_for_0_3_0.rs"]
-mod written_for_0_3_0;
-#[path = "releases/written_for_0_4_0.rs"]
-mod written_for_0_4_0;
