@@ -1,7 +1,6 @@
 # Other people's SDKs, unmodified, against one shard, three shards and three brokers: SQS, SNS, CMQ and Tencent Cloud API 3.0.
 # The three have production's shape, and the SDKs call them with a team's key or a token.
 
-: "${TOFU_PREFIX:=target/clients/opentofu}"
 SDKS=e2e/clients/sqs
 SNS_SDKS=e2e/clients/sns
 API3_SDKS=e2e/clients/api3
@@ -14,41 +13,34 @@ PRODUCTION="$SCRATCH/production"
 TEAM_ID=AKIDshop
 TEAM_SECRET=not-a-secret
 
-# Installs and compiles the SDKs and their tests. Quick when that is done; waits for another call that is still at work.
-build_clients() (
-    mkdir -p "$SDKS_BUILT"
-    exec 9>"$SDKS_BUILT/lock"
-    flock 9
-    for protocol in "" -query; do
-        venv="$SDKS_BUILT/python$protocol"
-        need_venv_at "$venv"
-        "$venv/bin/pip" install --quiet --disable-pip-version-check --requirement "$SDKS/requirements$protocol.txt"
-    done
-    "$SDKS_BUILT/python/bin/pip" install --quiet --disable-pip-version-check --requirement e2e/clients/python/requirements.txt \
-        --requirement "$SNS_SDKS/requirements.txt"
-    cargo build --locked --quiet --manifest-path "$SDKS/rust/Cargo.toml" --target-dir "$SDKS_BUILT/cargo"
-    ! command -v go >/dev/null || go -C "$SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go" .
-    ! command -v go >/dev/null || go -C "$SNS_SDKS/go" build -buildvcs=false -o "$PWD/$SDKS_BUILT/go-sns" .
-    ! command -v go >/dev/null || go -C e2e/clients/dapr build -buildvcs=false -o "$PWD/$SDKS_BUILT/dapr" .
-    install_node "$SDKS/node" "$SDKS_BUILT/node"
-    install_node "$SNS_SDKS/node" "$SDKS_BUILT/node-sns"
-    build_api3_clients
-)
+# Installs and compiles the SDKs and their tests.
+build_clients() {
+    local api3="$PWD/$SDKS_BUILT/api3"
+    need_group query "$SDKS_BUILT/python-query"
+    build_rust_clients
+    build_go "$SDKS/go" go
+    build_go "$SNS_SDKS/go" go-sns
+    build_go e2e/clients/dapr dapr
+    locked install_node "$SDKS/node" "$SDKS_BUILT/node"
+    locked install_node "$SNS_SDKS/node" "$SDKS_BUILT/node-sns"
+    need_group api3 "$api3/python"
+    locked install_node "$API3_SDKS/node" "$api3/node"
+    build_go "$API3_SDKS/go" api3/go
+    locked install_java "$API3_SDKS/java" "$api3/java"
+}
 
-build_api3_clients() {
-    local built="$SDKS_BUILT/api3"
-    need_venv_at "$built/python"
-    # These packages have all products of the vendor, and the test loads two.
-    "$built/python/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$API3_SDKS/requirements.txt"
-    built=$(realpath "$built")
-    install_node "$API3_SDKS/node" "$built/node"
-    ! command -v go >/dev/null || go -C "$API3_SDKS/go" build -buildvcs=false -o "$built/go" .
-    install_java "$API3_SDKS/java" "$built/java"
+build_rust_clients() {
+    cargo build --locked --quiet --manifest-path "$SDKS/rust/Cargo.toml" --target-dir "$SDKS_BUILT/cargo"
+}
+
+# build_go SOURCE NAME
+build_go() {
+    go -C "$1" build -buildvcs=false -o "$PWD/$SDKS_BUILT/$2" .
 }
 
 # install_java SOURCE TARGET: copies the libraries that a Java test depends on.
 install_java() {
-    if command -v mvn >/dev/null && ! cmp -s {"$1","$2"}/pom.xml; then
+    if ! cmp -s {"$1","$2"}/pom.xml; then
         rm -rf "$2"
         mvn --quiet --batch-mode --file "$1" -DoutputDirectory="$(realpath -m "$2")" \
             org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies
@@ -57,95 +49,85 @@ install_java() {
 }
 
 # install_node SOURCE TARGET: copies a JavaScript test, and installs its packages beside the copy.
-install_node() (
+install_node() {
     mkdir -p "$2"
     cp "$1"/*.{json,mjs} "$2"
-    cd "$2"
-    if command -v npm >/dev/null && ! cmp -s package-lock.json node_modules/.installed; then
-        npm ci --no-audit --no-fund --loglevel=error
-        cp package-lock.json node_modules/.installed
-    fi
-)
+    need_npm "$2"
+}
 
 step_clients() {
     local keys="$SCRATCH/sdk-keys.yaml" id=AKIDexample secret=not-a-secret shape pid tofu=()
-    local python="$SDKS_BUILT/python/bin/python" PATH="$PATH:/usr/sbin"
-    local boto3=("$SDKS_BUILT"/python{,-query}"/bin/python $SDKS/boto3_test.py $CLIENT") others=("$SDKS_BUILT/cargo/debug/sqs-test $CLIENT")
-    local cmq="$python e2e/clients/python/smoke.py $CLIENT"
-    local -x BROKER_PROGRAM=$BROKER_PROGRAM TOFU_PREFIX=$TOFU_PREFIX
-    need_broker
+    local boto3=({python,"$SDKS_BUILT/python-query/bin/python"}" $SDKS/boto3_test.py $CLIENT")
+    local others=("$SDKS_BUILT/cargo/debug/sqs-test $CLIENT" "node $SDKS_BUILT/node/sqs_test.mjs $CLIENT" "$SDKS_BUILT/go $CLIENT")
+    local cmq="python e2e/clients/python/smoke.py $CLIENT"
+    need_programs
     build_clients
-    need_balancer
-    command -v npm >/dev/null && others+=("node $SDKS_BUILT/node/sqs_test.mjs $CLIENT") || leave_out "the SDK for JavaScript, for there is no npm"
-    command -v go >/dev/null && others+=("$SDKS_BUILT/go $CLIENT") || leave_out "the SDK for Go and Dapr, for there is no go"
+    need_conda opentofu=1.11 terraform-provider-aws=6.46
+    local -x TOFU_PREFIX=$CONDA
     printf -- '- id: %s\n  secret: %s\n' "$id" "$secret" >"$keys"
-    if [[ -x $TOFU_PREFIX/bin/tofu ]] || command -v micromamba >/dev/null; then
-        [[ -x $TOFU_PREFIX/bin/tofu ]] ||
-            micromamba create --yes --quiet --prefix "$(realpath -m "$TOFU_PREFIX")" --channel conda-forge opentofu=1.11 terraform-provider-aws=6.46
-        # OpenTofu mostly waits, so it runs beside the SDKs, against brokers of its own.
-        run_opentofu "$keys" "$id" "$secret" &>"$SCRATCH/opentofu-plain.log" &
-        tofu+=("$!")
-        "$python" e2e/clients/opentofu/team_test.py &>"$SCRATCH/opentofu-team.log" &
-        tofu+=("$!")
-    else
-        leave_out "OpenTofu, for there is no micromamba"
-    fi
+    hold ports
+    # OpenTofu mostly waits, so it runs beside the SDKs, against brokers of its own.
+    run_opentofu "$keys" "$id" "$secret" &>"$SCRATCH/opentofu-plain.log" &
+    tofu+=("$!")
+    python e2e/clients/opentofu/team_test.py &>"$SCRATCH/opentofu-team.log" &
+    tofu+=("$!")
     for shape in "--shards 1" "--shards 3"; do
         run_clients "$shape --access-keys $keys" "${boto3[@]/%/ --key $id --secret $secret}" "${others[@]/%/ $id $secret}" \
             "$cmq --secret-id $id --secret-key $secret"
         run_topic_clients "$shape --access-keys $keys" "$id" "$secret" ""
     done
-    shape=$(production_shape "$python")
+    shape=$(production_shape)
     run_clients "$shape" "${boto3[0]} --token" "${boto3[1]} --key $TEAM_ID --secret $TEAM_SECRET" \
         "${boto3[0]} --key $TEAM_ID --secret $TEAM_SECRET signatures." "${others[@]/%/ $TEAM_ID $TEAM_SECRET}" \
         "$cmq --secret-id $TEAM_ID --secret-key $TEAM_SECRET"
     # Only a plain key may subscribe an HTTP endpoint or a missing queue, and these need a test on three brokers too.
     cat "$keys" >>"$PRODUCTION/keys.yaml"
     run_topic_clients "$shape" "$TEAM_ID" "$TEAM_SECRET" --team \
-        "$python $SNS_SDKS/boto3_test.py $CLIENT --token --team" "$python $SNS_SDKS/boto3_test.py $CLIENT $id $secret" \
-        "$python e2e/clients/python/topics.py $CLIENT --secret-id $id --secret-key $secret"
+        "python $SNS_SDKS/boto3_test.py $CLIENT --token --team" "python $SNS_SDKS/boto3_test.py $CLIENT $id $secret" \
+        "python e2e/clients/python/topics.py $CLIENT --secret-id $id --secret-key $secret"
     for shape in "--shards 1" "--shards 3" "--shards 3 $PEERS"; do
         # Other checks of boto3 go beyond these limits.
         run_clients "$shape --purge-wait 60 --recreate-wait 60 --queue-rate 10" "${boto3[@]/%/ queues.purged}" "${others[@]/%/ --limits}"
     done
-    ! command -v go >/dev/null || "$python" e2e/clients/dapr/dapr_test.py "$SDKS_BUILT/dapr"
+    python e2e/clients/dapr/dapr_test.py "$SDKS_BUILT/dapr"
     run_api3_clients
     for pid in "${tofu[@]}"; do
         wait "$pid" || fail "OpenTofu: $(grep -A 12 "Error: " "$SCRATCH"/opentofu-*.log; tail -n 80 "$SCRATCH"/opentofu-*.log)"
     done
 }
 
-need_balancer() {
-    command -v haproxy >/dev/null || (install_packages haproxy) || leave_out "calls to three brokers by turns, for there is no haproxy"
+# A sample of `clients` that needs only Python.
+step_production() {
+    local shape
+    need_programs
+    shape="$(production_shape)"
+    run_clients "$shape $(sns_signing)" \
+        "python $SDKS/boto3_test.py $CLIENT --token queues. dead_letters. move_tasks. tags_and_permissions." \
+        "python $SNS_SDKS/boto3_test.py $CLIENT --token --team" \
+        "python e2e/clients/python/topics.py $CLIENT --secret-id $TEAM_ID --secret-key $TEAM_SECRET --team"
 }
 
-# production_shape PYTHON: writes the files of e2e/clients/production.py to $PRODUCTION, and prints the flags for `run_clients`.
+# Writes the files of e2e/clients/production.py to $PRODUCTION, and prints the flags for `run_clients`.
 production_shape() {
     local flags
-    mkdir -p "$PRODUCTION" && flags=$("$1" e2e/clients/production.py "$PRODUCTION") || return
+    mkdir -p "$PRODUCTION" && flags=$(python e2e/clients/production.py "$PRODUCTION") || return
     cat "$PRODUCTION"/tls.{crt,key} >"$PRODUCTION/balancer.pem"
     echo "$flags $PEERS"
 }
 
 # The test starts brokers of its own.
 run_api3_clients() {
-    local built="$SDKS_BUILT/api3" tool clients=()
-    local -A commands=([npm]="node $built/node/client.mjs" [go]="$built/go" [mvn]="java -cp $built/java/* $API3_SDKS/java/Client.java")
-    for tool in "${!commands[@]}"; do
-        if command -v "$tool" >/dev/null; then clients+=("${commands[$tool]}"); else leave_out "a Tencent Cloud SDK that needs $tool"; fi
-    done
-    timeout 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" "${clients[@]}"
+    local built="$SDKS_BUILT/api3"
+    timeout 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" \
+        "node $built/node/client.mjs" "$built/go" "java -cp $built/java/* $API3_SDKS/java/Client.java"
 }
 
 # run_topic_clients FLAGS ID SECRET TEAM [COMMAND...]: topics by SNS and CMQ. TEAM is `--team` for a team's key, and otherwise empty.
 run_topic_clients() {
-    local python="$SDKS_BUILT/python/bin/python" signing
-    local sns=("$python $SNS_SDKS"/{kombu,opentelemetry}_test.py)
-    ! command -v npm >/dev/null || sns+=("node $SDKS_BUILT/node-sns/sns_test.mjs")
-    ! command -v go >/dev/null || sns+=("$SDKS_BUILT/go-sns")
+    local sns=("python $SNS_SDKS"/{kombu,opentelemetry}_test.py "node $SDKS_BUILT/node-sns/sns_test.mjs" "$SDKS_BUILT/go-sns") signing
     signing=$(sns_signing)
-    run_clients "$1 $signing" "${sns[@]/%/ $CLIENT $2 $3}" "$python $SNS_SDKS/boto3_test.py $CLIENT $2 $3${4:+ $4}" \
-        "$python e2e/clients/python/topics.py $CLIENT --secret-id $2 --secret-key $3${4:+ $4}" "${@:5}"
+    run_clients "$1 $signing" "${sns[@]/%/ $CLIENT $2 $3}" "python $SNS_SDKS/boto3_test.py $CLIENT $2 $3${4:+ $4}" \
+        "python e2e/clients/python/topics.py $CLIENT --secret-id $2 --secret-key $3${4:+ $4}" "${@:5}"
 }
 
 # Makes a key that signs SNS messages, and prints its flags.
@@ -176,19 +158,19 @@ run_clients() {
         local -x TLS_DIR=$PRODUCTION {AWS_CA_BUNDLE,CURL_CA_BUNDLE,NODE_EXTRA_CA_CERTS,SSL_CERT_FILE}="$PRODUCTION/ca.crt"
         local -x AWS_WEB_IDENTITY_TOKEN_FILE="$PRODUCTION/token" AWS_ROLE_ARN=arn:aws:iam::000000000000:role/cmq
     fi
+    need_packages haproxy haproxy
+    hold ports
     echo "--- $flags"
     data="$(mktemp -d -p "$SCRATCH")"
     [[ $flags != *--peers* ]] || for port in 94 95; do
         "$BROKER_PROGRAM" $flags --data-dir "$data/$port" --client-addr "127.0.0.1:${port}24" \
             --peer-addr "127.0.0.1:${port}25" --admin-addr "127.0.0.1:${port}26" &
         peers+=("$!")
-        TAKE_DOWN=(kill -9 "${peers[@]}")
     done
     start_broker echo "$BROKER_PROGRAM $flags --data-dir $data/93"
-    if [[ $flags == *--peers* ]] && command -v haproxy >/dev/null; then
+    if [[ $flags == *--peers* ]]; then
         haproxy -db -f e2e/clients/haproxy.cfg &
         peers+=("$!")
-        TAKE_DOWN=(kill -9 "${peers[@]}")
         url="${url%%:*}://$BALANCER"
         balanced=(9326 9426 9526)
         for server in "${balanced[@]/#/http://127.0.0.1:}" "$url"; do
@@ -208,5 +190,4 @@ run_clients() {
     stop_broker
     # The next run needs their ports.
     ((${#peers[@]} == 0)) || { kill -9 "${peers[@]}" && wait "${peers[@]}"; } 2>/dev/null || true
-    TAKE_DOWN=()
 }

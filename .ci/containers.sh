@@ -3,31 +3,24 @@
 # machine's files, so no registry is needed either.
 
 step_containers() {
-    if ((EUID != 0)); then
-        skip "it needs root"
-        return
-    fi
-    need_broker
+    need_programs
     need_containers
-    need_venv
-    .venv/bin/pip install --quiet --requirement e2e/containers/requirements.txt
     if [[ $BROKER_PROGRAM == "$RELEASE_BROKER" ]]; then
         build_from_source cmq-broker:0.6.0
     else
-        leave_out "the Dockerfile's cargo build, because BROKER_PROGRAM is set"
+        echo "--- BROKER_PROGRAM takes the place of the Dockerfile's cargo build"
         .ci/release/image broker "$BROKER_PROGRAM" cmq-broker:0.6.0
     fi
     # Published ports, firewall rules, mounts and processes end with these namespaces.
     unshare --net --pid --fork --kill-child --mount-proc bash -c \
-        'ip link set lo up && mount -t tmpfs run /run && .venv/bin/python -B -m pytest -q -p no:cacheprovider e2e/containers; exit'
+        'ip link set lo up && mount -t tmpfs run /run && pytest --quiet e2e/containers; exit'
 }
 
 # Installs the tools, gives them a store of their own, and sets BASE_IMAGE.
 need_containers() {
     local store="$SCRATCH/containers"
-    # Each step has a shell of its own, so a second one finds the store without these variables.
+    ((EUID == 0)) || fail "this step needs root"
     export CONTAINERS_STORAGE_CONF="$store/storage.conf" CONTAINERS_CONF="$store/containers.conf" BASE_IMAGE=localhost/stand-in-base
-    [[ ! -d $store ]] || return 0
     hash buildah podman runc iptables ip 2>/dev/null ||
         install_packages buildah podman runc iptables iproute2 containernetworking-plugins
     mkdir "$store"

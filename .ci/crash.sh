@@ -2,16 +2,21 @@
 
 # Several brokers under harm; then the simulator's checker judges what their clients saw.
 cluster_loop() {
-    target/debug/cluster-loop --broker "$BROKER_PROGRAM" --slack 4 --history target/history.jsonl "$@"
-    target/debug/check-history target/history.jsonl
+    target/debug/cluster-loop --broker "$BROKER_PROGRAM" --slack 4 --history "$SCRATCH/history.jsonl" "$@"
+    target/debug/check-history "$SCRATCH/history.jsonl"
+}
+
+step_kills() {
+    local power=(--forget)
+    need_programs
+    [[ -w /dev/fuse ]] || { power=(); skip "loss of power, for there is no /dev/fuse"; }
+    target/debug/kill-loop --broker "$BROKER_PROGRAM" "${power[@]}" --kills 3 --acks 300
 }
 
 step_crash() {
     local loop=target/debug/kill-loop
     local harm=(--kills 2 --pauses 1 --stops 1 --outages 2 --acks 300 --fifo-groups 1000)
-    # The tests were built with planted faults, so this builds nothing after `test`.
-    build_tests
-    need_broker
+    need_programs
 
     echo "--- killed under load"
     "$loop" --broker "$BROKER_PROGRAM" --kills 10
@@ -19,12 +24,7 @@ step_crash() {
     cluster_loop --members 1 --acks 100 --down 0
     echo "--- topics on three brokers, killed, paused and stopped under load"
     cluster_loop --topics --broker-arg=--shards=3 --kills 3 --pauses 1 --stops 1 --outages 2 --acks 300 --connections 5
-    if [[ ! -w /dev/fuse ]]; then
-        echo "--- three brokers, killed, paused and stopped under load"
-        cluster_loop "${harm[@]}"
-        leave_out "loss of power: there is no /dev/fuse"
-        return
-    fi
+    [[ -w /dev/fuse ]] || fail "power cuts need /dev/fuse"
     echo "--- power cut under load, with topics"
     "$loop" --broker "$BROKER_PROGRAM" --topics --forget --kills 5
     echo "--- the same while rows move to the tables, and tables are compacted and rewritten"

@@ -4,7 +4,7 @@
 # Objects of other API groups are only parsed.
 step_examples() {
     local example
-    need_broker
+    need_programs
     for example in examples/*.yaml; do
         # These are no manifests; monitoring.sh and containers.sh check them.
         [[ $example == examples/@(prometheus|compose).yaml ]] || "$BROKER_PROGRAM" check "$example"
@@ -13,17 +13,12 @@ step_examples() {
 
 step_fixtures() {
     local work="$SCRATCH/fixtures"
-    need_broker
-    command -v mvn >/dev/null || fail "this step needs Java 25 and Maven 3.10"
+    need_programs
     # Maven writes beside the sources.
     cp --recursive examples/tests "$work"
     ln -sr "$BROKER_PROGRAM" "$work/cmq-broker"
     local -x PATH="$work:$PATH" CMQ_PUSH_LOOPBACK_ONLY=true
     mvn --quiet --batch-mode --file "$work/junit" test
-    if command -v go >/dev/null; then
-        go -C examples/tests/go vet
-        go -C examples/tests/go test -count=1
-    else
-        leave_out "the example for Go, because go is not installed"
-    fi
+    go -C examples/tests/go vet
+    go -C examples/tests/go test -count=1
 }

@@ -2,23 +2,15 @@
 # KEDA's operator and metrics server, built from its Go module, scale examples/keda.yaml and examples/lambda.yaml on a real cluster.
 
 KEDA_VERSION=2.21.0
-KEDA_BUILT="target/tools/keda-$KEDA_VERSION"
+KEDA_BUILT="$CACHE/keda-$KEDA_VERSION"
 
 step_keda() {
-    if ! command -v go >/dev/null; then
-        skip "KEDA is built with go, which is not installed"
-        return
-    fi
-    build_tests
-    need_ledger
-    .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION" --requirement e2e/cli/handlers/requirements.txt
-    build_keda
+    cached "keda-$KEDA_VERSION" build_keda
     with_cluster keda_on_cluster
 }
 
 # Without optimization and debug information, which only cost build time here.
 build_keda() {
-    [[ ! -x $KEDA_BUILT/bin/operator || ! -x $KEDA_BUILT/bin/adapter ]] || return 0
     fetch_keda "$KEDA_BUILT"
     CGO_ENABLED=0 GOTOOLCHAIN=auto GOGC=400 go -C "$KEDA_BUILT" build -buildvcs=false -trimpath \
         -gcflags=all='-N -l -dwarf=false' -ldflags='-s -w' -o bin/ ./cmd/operator ./cmd/adapter
@@ -28,8 +20,6 @@ build_keda() {
 fetch_keda() {
     local module="github.com/kedacore/keda/v2@v$KEDA_VERSION" scalers="$1/pkg/scalers"
     GOTOOLCHAIN=auto go mod download "$module"
-    rm -rf "$1"
-    mkdir -p "$(dirname "$1")"
     cp -R --no-preserve=mode "$(go env GOMODCACHE)/$module" "$1"
     find "$scalers" -maxdepth 1 -name '*.go' ! -name scaler.go ! -name prometheus_scaler.go -delete
     rm "$scalers"/azure/azure_{data_explorer,eventhub,storage}*.go
@@ -38,17 +28,16 @@ fetch_keda() {
     echo 'const externalMetricType = "External"' >>"$scalers/scaler.go"
 }
 
-# keda_on_cluster CLUSTER: the test, on a cluster that is up and empty.
+# The test, on a cluster that is up and empty.
 keda_on_cluster() {
-    local cluster="$1"
-    load_chart_images "$cluster" charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
-    .ci/load-image "$cluster" cmq-cli:e2e target/debug/cmq
-    .ci/load-image "$cluster" keda-operator:e2e "$KEDA_BUILT/bin/operator"
-    .ci/load-image "$cluster" keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
-    .venv/bin/python e2e/clients/python/load_image.py cmq-e2e-client:e2e .ci/load-image "$cluster"
-    load_function_image .ci/load-image "$cluster"
+    load_chart_images charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
+    "$CLUSTER" image cmq-cli:e2e target/debug/cmq
+    "$CLUSTER" image keda-operator:e2e "$KEDA_BUILT/bin/operator"
+    "$CLUSTER" image keda-metrics-apiserver:e2e "$KEDA_BUILT/bin/adapter"
+    python e2e/clients/python/load_image.py cmq-e2e-client:e2e "$CLUSTER" image
+    load_function_image "$CLUSTER" image
     helm install cmq charts/cmq --namespace cmq-system --create-namespace --wait --timeout 180s >/dev/null
-    "$cluster" exec .venv/bin/python -B e2e/keda/scale.py "$KEDA_BUILT/config/minimal"
+    "$CLUSTER" exec python e2e/keda/scale.py "$KEDA_BUILT/config/minimal"
 }
 
 # load_function_image COMMAND...: Python with `cmq`, Lambda's runtime client and a handler. The command is that of load_image.py.
@@ -57,5 +46,5 @@ load_function_image() {
     while read -r file; do
         files+=("/var/task/${file#"${packages[0]}"/}=$file")
     done < <(find "${packages[0]}"/{awslambdaric,simplejson,runtime_client.*} -name '*.py' -o -name '*.so')
-    .venv/bin/python e2e/clients/python/load_image.py resize:e2e bash -c "exec \"\$@\" ${files[*]@Q}" bash "$@"
+    python e2e/clients/python/load_image.py resize:e2e bash -c "exec \"\$@\" ${files[*]@Q}" bash "$@"
 }

@@ -7,24 +7,22 @@ READY_WITHIN_S=60
 
 step_quickstart() {
     local keys="$SCRATCH/keys.yaml"
-    need_default_ports
-    # Only the build of the tests includes `cmq`.
-    build_tests
-    need_broker
-    local -x AWS_ENDPOINT_URL=$CLIENT AWS_EC2_METADATA_DISABLED=true CMQ_PUSH_LOOPBACK_ONLY=true PATH="$PWD/target/debug:$PATH"
+    need_programs
+    local -x AWS_ENDPOINT_URL=$CLIENT CMQ_PUSH_LOOPBACK_ONLY=true PATH="$PWD/target/debug:$PATH"
+    # A new release of an SDK must not fail a commit that has passed.
+    local -x PIP_CONSTRAINT="$PWD/e2e/clients/python/requirements.txt"
     export CMQ_DATA_DIR="$SCRATCH/data"
 
     start_broker readme_serve
-    readme_block 'first message' | bash -euxo pipefail | grep '<Body>hello</Body>'
+    readme_block 'first message' | as_reader | grep '<Body>hello</Body>'
     curl -fsS -X POST -H 'X-Requested-By: ci' "$ADMIN/api/v1/queues/orders/purge"
     follow_tutorial
 
     echo "--- the SDK of CMQ, without signatures"
-    doc_block docs/cmq.md sdk | bash -euxo pipefail | tee "$SCRATCH/cmq"
+    doc_block docs/cmq.md sdk | as_reader | tee "$SCRATCH/cmq"
     grep -q '^received .* one espresso$' "$SCRATCH/cmq"
-    doc_block docs/cmq.md curl | bash -euxo pipefail | grep '^{"code":0,'
-    .venv/bin/pip install --quiet --requirement e2e/clients/python/requirements.txt
-    .venv/bin/python e2e/clients/python/smoke.py "$CLIENT"
+    doc_block docs/cmq.md curl | as_reader | grep '^{"code":0,'
+    python e2e/clients/python/smoke.py "$CLIENT"
 
     echo "--- stop and start: what was sent is there"
     call SendMessage -d queueName=orders -d msgBody=kept
@@ -38,7 +36,7 @@ step_quickstart() {
     export CMQ_ACCESS_KEYS="$keys"
     start_broker readme_serve
     unset CMQ_ACCESS_KEYS
-    .venv/bin/python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
+    python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
     call ListQueue | grep '"code":4'
     stop_broker
 
@@ -52,14 +50,17 @@ step_quickstart() {
     unset CMQ_DATA_DIR
 
     echo "--- the fixture for pytest"
-    .venv/bin/pip install --quiet --constraint e2e/cli/requirements.txt pytest
     doc_block docs/test-your-app.md pytest >"$SCRATCH/test_app.py"
-    .venv/bin/python -B -m pytest --quiet -p no:cacheprovider "$SCRATCH/test_app.py"
+    run_pytest "$SCRATCH/test_app.py"
+}
+
+# Runs a block of the manual outside the checkout, because it may write files.
+as_reader() {
+    env --chdir "$SCRATCH" bash -euxo pipefail
 }
 
 follow_tutorial() {
-    # A new release of the SDK must not fail a commit that has passed.
-    tutorial_block sdk | PIP_CONSTRAINT=e2e/clients/sqs/requirements.txt bash -euxo pipefail
+    tutorial_block sdk | as_reader
     run_tutorial create
     run_tutorial send | grep '| mocha$'
 
@@ -69,7 +70,6 @@ follow_tutorial() {
     grep -q 'dead letter: from drinks' "$SCRATCH/dead"
     grep -qi 'dead.lettered' "$SCRATCH/dead"
     run_worker redrive grep -x 'made mocha' "$SCRATCH/worker"
-    rm worker.py
 
     run_tutorial topics | tee "$SCRATCH/topics"
     [[ $(grep -c ' received order 42 is paid$' "$SCRATCH/topics") == 2 ]] || fail "the publish did not reach both queues"
@@ -82,16 +82,15 @@ tutorial_script() {
 }
 
 run_tutorial() {
-    tutorial_script "$1" | bash -euxo pipefail
+    tutorial_script "$1" | as_reader
 }
 
 # run_worker NAME CONDITION...: runs a block that ends with the worker, and stops the worker when the condition holds.
 run_worker() {
     local until=$((SECONDS + READY_WITHIN_S)) script worker
     script="$(tutorial_script "$1" | sed 's|^\.venv/bin/python worker|exec &|')"
-    bash -euxo pipefail -c "$script" >"$SCRATCH/worker" &
+    env --chdir "$SCRATCH" bash -euxo pipefail -c "$script" >"$SCRATCH/worker" &
     worker=$!
-    LEFT_RUNNING=("$BROKER" "$worker")
     until "${@:2}" &>/dev/null; do
         kill -0 "$worker" || fail "the worker ended by itself"
         ((SECONDS < until)) || fail "this still fails after $READY_WITHIN_S s: ${*:2}"
@@ -99,18 +98,18 @@ run_worker() {
     done
     kill "$worker"
     wait "$worker" || true
-    LEFT_RUNNING=("$BROKER")
 }
 
 need_default_ports() {
     local port
+    hold ports
     for port in 9324 9326; do
         ! (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null || fail "port $port is in use"
     done
 }
 
-# The README's command. Its own debug build would compile the dependencies again, without the features of the tests. So `full` adds the
-# `--release` that the README offers, and the gate passes the README's flags to the broker that is built. CMQ_DATA_DIR names the directory.
+# The README's command. Its own debug build would compile the dependencies again, without the features of the tests. So `full` adds
+# `--release`, and other runs pass the README's flags to the broker that is built. CMQ_DATA_DIR names the directory.
 readme_serve() {
     if [[ $BROKER_PROGRAM == "$RELEASE_BROKER" ]]; then
         readme_block serve | sed 's/^cargo run/& --release/'
@@ -122,11 +121,11 @@ readme_serve() {
 # start_broker COMMAND...: starts what the command prints, and waits until it is ready. Sets BROKER.
 start_broker() {
     local until=$((SECONDS + READY_WITHIN_S)) script
+    need_default_ports
     script="$("$@")"
     # The shell becomes cargo and cargo the broker, so this is the broker's process.
     bash -c "exec $script" &
     BROKER=$!
-    LEFT_RUNNING=("$BROKER")
     until curl -sf "$ADMIN/readyz" >/dev/null; do
         kill -0 "$BROKER" || fail "the broker ended instead of serving"
         ((SECONDS < until)) || fail "the broker is not ready after $READY_WITHIN_S s"
@@ -138,7 +137,6 @@ start_broker() {
 stop_broker() {
     kill -TERM "$BROKER"
     wait "$BROKER"
-    LEFT_RUNNING=()
 }
 
 # call ACTION [CURL OPTIONS...]

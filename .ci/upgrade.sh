@@ -2,31 +2,33 @@
 # The promises of docs/upgrade.md, against earlier releases. broker/tests/releases opens what they stored.
 
 step_surface() {
-    build_tests
-    need_broker
-    need_venv
-    .venv/bin/pip install --quiet "PyYAML==$PYYAML_VERSION"
-    .venv/bin/python e2e/upgrade/surface.py . "$BROKER_PROGRAM" "$OPERATOR_PROGRAM" target/debug/cmq --check e2e/upgrade/surface-*.txt
+    need_programs
+    python e2e/upgrade/surface.py . "$BROKER_PROGRAM" "$OPERATOR_PROGRAM" target/debug/cmq --check e2e/upgrade/surface-*.txt
 }
 
 step_upgrade() {
-    local release
-    need_broker
-    need_ledger
-    build_releases
-    for release in "${RELEASES[@]}"; do
-        .venv/bin/python e2e/upgrade/roll.py "target/releases/$release/cmq-broker" "$BROKER_PROGRAM"
-    done
-    .venv/bin/python e2e/upgrade/migrate.py "target/releases/$FORMAT_1_RELEASE/cmq-broker" "$BROKER_PROGRAM"
-    test_cli e2e/cli/test_old_broker.py
-    quickstart_on_old_volume "target/releases/$LAST_RELEASE"
-    crash_loops_on_old_volumes "target/releases/$LAST_RELEASE"
+    local old="$CACHE/$LAST_RELEASE"
+    need_programs
+    need_release "$LAST_RELEASE"
+    python e2e/upgrade/roll.py "$old/cmq-broker" "$BROKER_PROGRAM"
+    crash_loops_on_old_volumes "$old"
+    quickstart_on_old_volume "$old"
+}
+
+step_helm_upgrade() {
+    need_release "$LAST_RELEASE"
+    with_cluster upgrade_on_cluster "$CACHE/$LAST_RELEASE"
+}
+
+step_format_1() {
+    need_programs
+    need_release "$FORMAT_1_RELEASE"
+    python e2e/upgrade/migrate.py "$CACHE/$FORMAT_1_RELEASE/cmq-broker" "$BROKER_PROGRAM"
 }
 
 # quickstart_on_old_volume FOLDER: the README's first message at that release, after its kill, and after the finished upgrade.
 quickstart_on_old_volume() {
     local -x CMQ_DATA_DIR="$SCRATCH/old-quickstart" CMQ_PUSH_LOOPBACK_ONLY=true
-    need_default_ports
     start_broker echo "$1/cmq-broker --manifests $1/source/examples/quickstart.yaml"
     send_first_message 1
     kill -KILL "$BROKER"
@@ -51,14 +53,7 @@ send_first_message() {
 # crash_loops_on_old_volumes FOLDER: each broker is of that release until its first fault. The upgrade finishes between later faults.
 crash_loops_on_old_volumes() {
     local -x OLD_BROKER="$1/cmq-broker" NEW_BROKER="$BROKER_PROGRAM" STARTED="$SCRATCH/started"
-    local switching=e2e/upgrade/old-then-new flags=(--topics --broker-arg=--upgrade-wait=0) data=data
-    build_tests
-    if [[ -w /dev/fuse ]]; then
-        flags+=(--forget)
-        data=durable/data
-    else
-        leave_out "loss of power: there is no /dev/fuse"
-    fi
+    local switching=e2e/upgrade/old-then-new flags=(--topics --forget --broker-arg=--upgrade-wait=0) data=durable/data
     target/debug/kill-loop --broker "$switching" "${flags[@]}" --kills 5 --dir "$SCRATCH/old-alone"
     expect_newest_engine "$SCRATCH/old-alone/$data"
     BROKER_PROGRAM=$switching cluster_loop "${flags[@]}" --broker-arg=--shards=3 --kills 3 --pauses 1 --stops 1 --outages 2 \
@@ -69,31 +64,22 @@ crash_loops_on_old_volumes() {
 # expect_newest_engine DATA_DIR: the catalogue and every shard of this volume have finished the upgrade.
 expect_newest_engine() {
     local found newest
-    newest="$(cd e2e/upgrade && python3 -B -c 'import process; print(process.newest_engine_version())')"
+    newest="$(cd e2e/upgrade && python -c 'import process; print(process.newest_engine_version())')"
     found="$("$BROKER_PROGRAM" inspect --data-dir "$1" --output=json | grep -oP '"engineVersion": ?\K\d+' | sort -u)"
     [[ $found == "$newest" ]] || fail "$1 has the engine versions $found, not $newest"
 }
 
-# upgrade_on_cluster CLUSTER COMMIT: `helm upgrade` from that release under load, on a cluster that is up and empty.
+# upgrade_on_cluster FOLDER: `helm upgrade` from that release under load, on a cluster that is up and empty.
 upgrade_on_cluster() {
-    local cluster="$1" old="target/releases/$2"
-    need_ledger
-    need_release "$2"
-    use_cluster "$cluster"
-    load_chart_images "$cluster" "$old/source/charts/cmq" "$old/cmq-broker" "$old/cmq-operator"
-    load_chart_images "$cluster" charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
-    .venv/bin/python e2e/upgrade/helm.py "$old/source/charts/cmq" charts/cmq "$cluster" exec
+    load_chart_images "$1/source/charts/cmq" "$1/cmq-broker" "$1/cmq-operator"
+    load_chart_images charts/cmq "$BROKER_PROGRAM" "$OPERATOR_PROGRAM"
+    python e2e/upgrade/helm.py "$1/source/charts/cmq" charts/cmq "$CLUSTER" exec
 }
 
-# load_chart_images CLUSTER CHART BROKER OPERATOR: loads the programs as the chart's default images.
+# load_chart_images CHART BROKER OPERATOR: loads the programs as the chart's default images.
 load_chart_images() {
     local tag
-    tag="$(sed -n 's/^appVersion: //p' "$2/Chart.yaml")"
-    .ci/load-image "$1" "cmq-broker:$tag" "$3"
-    .ci/load-image "$1" "cmq-operator:$tag" "$4"
-}
-
-need_ledger() {
-    need_venv
-    .venv/bin/pip install --quiet --requirement e2e/clients/python/requirements.txt
+    tag="$(sed -n 's/^appVersion: //p' "$1/Chart.yaml")"
+    "$CLUSTER" image "cmq-broker:$tag" "$2"
+    "$CLUSTER" image "cmq-operator:$tag" "$3"
 }

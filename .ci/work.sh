@@ -5,20 +5,14 @@ HANDLERS=e2e/cli/handlers
 HANDLERS_BUILT="$PWD/target/handlers"
 
 step_work() {
-    need_venv
-    .venv/bin/pip install --quiet --requirement "$HANDLERS/requirements.txt"
-    command -v pkill >/dev/null || install_packages procps
-    build_handlers
-    test_cli e2e/cli/test_work*.py
-}
-
-# Lints and builds each handler, and exports its command for test_work_runtimes.py.
-build_handlers() {
+    need_packages pkill procps
     mkdir -p "$HANDLERS_BUILT"
+    # Each of these lints and builds a handler, and exports its command for test_work_runtimes.py.
     build_rust_handler
-    if command -v go >/dev/null; then build_go_handler; else leave_out "the handler for Go, for there is no go"; fi
-    if command -v mvn >/dev/null; then build_java_handler; else leave_out "the handler for Java, for there is no mvn"; fi
-    if command -v micromamba >/dev/null; then build_node_handler; else leave_out "the handler for Node.js, for there is no micromamba"; fi
+    build_go_handler
+    build_java_handler
+    build_node_handler
+    test_cli e2e/cli/test_work*.py
 }
 
 build_rust_handler() {
@@ -37,24 +31,24 @@ build_go_handler() {
 
 build_java_handler() {
     local built="$HANDLERS_BUILT/java"
-    install_java "$HANDLERS/java" "$built"
+    locked install_java "$HANDLERS/java" "$built"
     javac --release 25 -Xlint -Werror -cp "$built/*" -d "$built" "$HANDLERS/java/Jobs.java"
     export JAVA_HANDLER="java -cp '$built:$built/*' com.amazonaws.services.lambda.runtime.api.client.AWSLambda Jobs::handle"
 }
 
 # The client's install script would compile curl for minutes, so its addon is built with conda-forge's Node.js headers and libcurl.
 build_node_handler() {
-    local built="$HANDLERS_BUILT/node" prefix="$HANDLERS_BUILT/node-$NODE_VERSION"
+    local built="$HANDLERS_BUILT/node"
     local client="$built/node_modules/aws-lambda-ric"
-    [[ -x $prefix/bin/node ]] || micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "nodejs=$NODE_VERSION" libcurl
-    PATH="$prefix/bin:$PATH" npm_config_ignore_scripts=true install_node "$HANDLERS/node" "$built"
+    need_conda "nodejs=$NODE_VERSION" libcurl
+    locked install_node "$HANDLERS/node" "$built"
     if [[ ! -f $client/rapid-client.node ]]; then
-        command -v c++ >/dev/null || install_packages g++
+        need_packages c++ g++
         tar --extract --warning=no-unknown-keyword --file "$client/deps/aws-lambda-cpp.tar.xz" --directory "$client/deps"
         sed 's/@[A-Za-z_-]*@/0/g' "$client/deps/src/version.cpp.in" >"$client/deps/src/version.cpp"
         c++ -std=c++20 -shared -fPIC -w -DAWS_LAMBDA_LOG=0 -o "$client/rapid-client.node" \
-            -I "$client/deps/include" -I "$built/node_modules/node-addon-api" -I "$prefix/include/node" -I "$prefix/include" \
-            "$client/src/native/rapid-client.cc" "$client"/deps/src/{logging,runtime,version}.cpp -L "$prefix/lib" -Wl,-rpath,"$prefix/lib" -lcurl
+            -I "$client/deps/include" -I "$built/node_modules/node-addon-api" -I "$CONDA/include/node" -I "$CONDA/include" \
+            "$client/src/native/rapid-client.cc" "$client"/deps/src/{logging,runtime,version}.cpp -L "$CONDA/lib" -Wl,-rpath,"$CONDA/lib" -lcurl
     fi
-    export NODE_HANDLER="env 'LAMBDA_TASK_ROOT=$built' '$prefix/bin/node' '$client/index.mjs' jobs.handler"
+    export NODE_HANDLER="env 'LAMBDA_TASK_ROOT=$built' '$CONDA/bin/node' '$client/index.mjs' jobs.handler"
 }

@@ -8,7 +8,7 @@ step_publishing() {
     version="$(sed -n 's/^appVersion: //p' "${root:?}/charts/cmq/Chart.yaml")"
     cp --recursive "${dist:?}" "$release"
     add_architecture
-    need_venv
+    need_venv .venv
     .venv/bin/pip install "$TWINE" pypiserver==2.4.3
     images_and_chart_come_back
     wheel_comes_back
@@ -16,8 +16,6 @@ step_publishing() {
     echo changed >>"$release/cmq-$version.tgz"
     if "$root/.ci/release/publish" "$release" chart 127.0.0.1:1 2>refusal; then fail "a changed file was published"; fi
     grep 'not those that were verified' refusal
-    kill "${LEFT_RUNNING[@]}"
-    LEFT_RUNNING=()
 }
 
 # The build of another machine, in name only.
@@ -44,7 +42,6 @@ free_port() {
 # serve URL COMMAND...: starts a registry, and waits until the URL responds.
 serve() {
     "${@:2}" &>registry.log &
-    LEFT_RUNNING+=("$!")
     curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "$1" || fail "$2 does not serve: $(<registry.log)"
 }
 
@@ -53,15 +50,14 @@ images_and_chart_come_back() {
     local -x SSL_CERT_FILE="$PWD/registry.crt" CURL_CA_BUNDLE="$PWD/registry.crt"
     address="127.0.0.1:$(free_port)"
     # Installing the package would start a registry that the whole network can reach.
-    apt-get download -qq docker-registry || { install_packages && apt-get download -qq docker-registry; }
-    dpkg --extract docker-registry_*.deb docker-registry
+    need_unpacked docker-registry docker-registry
     openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=registry -addext subjectAltName=IP:127.0.0.1 -keyout registry.key -out registry.crt 2>/dev/null
     cat >registry.yaml <<END
 version: 0.1
 storage: { filesystem: { rootdirectory: $PWD/registry } }
 http: { addr: "$address", tls: { certificate: registry.crt, key: registry.key } }
 END
-    serve "https://$address/v2/" docker-registry/usr/bin/docker-registry serve registry.yaml
+    serve "https://$address/v2/" docker-registry serve registry.yaml
 
     publish images "$address/team"
     for image in cmq-{broker,operator,cli}; do

@@ -44,9 +44,11 @@ jobs:
         env:
           # The job `kind` covers the step `smoke`.
           CMQ_TEST_CLUSTER: none
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run fixtures workflows
-        env:
-          BROKER_PROGRAM: target/debug/cmq-broker
 
   kind:
     runs-on: ubuntu-24.04

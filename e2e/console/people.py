@@ -12,12 +12,11 @@ from typing import Self
 from urllib.parse import parse_qs, urlencode, urlsplit
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
-from harness import ROOT, free_address, http, wait_until
+from harness import free_address, http, wait_until
 from pods import base64url
 
 CLIENT_ID = "cmq"
 CLIENT_SECRET = "made-up"
-PROXY = ROOT / "target/tools/oauth2-proxy/bin/oauth2-proxy"
 ROLES = [
     *({"group": role, "role": role} for role in ["view", "read", "operate", "admin"]),
     {"group": "shop", "namespace": "shop", "role": "operate"},
@@ -104,7 +103,7 @@ def oauth2_proxy(address: str, issuer: Issuer, upstream: str, renew_after: str) 
         "cookie-refresh": renew_after,
         "request-logging": "false",
     }
-    command = [PROXY, *(f"--{name}={value}" for name, value in flags.items())]
+    command = ["oauth2-proxy", *(f"--{name}={value}" for name, value in flags.items())]
     with subprocess.Popen(command, env={"PATH": os.environ["PATH"]}) as process:
         try:
             wait_for(process, f"http://{address}/ping")

@@ -2,11 +2,12 @@
 
 import json
 import re
+import shutil
 import subprocess
 
 import pytest
 from harness import ROOT, brokers, dead_letter_policy, free_address, http, resource, wait_until
-from people import CLIENT_SECRET, PROXY, ROLES, Issuer, oauth2_proxy
+from people import CLIENT_SECRET, ROLES, Issuer, oauth2_proxy
 from playwright.sync_api import expect
 
 CMQ = ROOT / "target/debug/cmq"
@@ -186,7 +187,7 @@ def test_while_the_issuer_is_down_only_signing_in_fails(site, console):
     console.shows("The issuer does not respond")
 
 
-@pytest.mark.skipif(not PROXY.exists(), reason="the step console_flows installs oauth2-proxy with micromamba")
+@pytest.mark.skipif(not shutil.which("oauth2-proxy"), reason="`.ci/run sign_in` installs oauth2-proxy")
 def test_behind_oauth2_proxy(site, servers, console):
     console.allow_errors("status of 40[13]|net::ERR_")
     address = free_address()

@@ -1,8 +1,8 @@
 """Runs the programs of the Connect panel as it shows them. The SDKs are those that .ci/clients.sh installs."""
 
 import os
-import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -11,7 +11,7 @@ from harness import ROOT
 SDKS = ROOT / "target/clients"
 KEY = {"id": "AKIDexample", "secret": "not-a-secret"}
 RUNNERS = {
-    "Python": ("py", [SDKS / "python/bin/python"]),
+    "Python": ("py", [sys.executable]),
     "JavaScript": ("mjs", ["node"]),
     "Go": ("go", ["go", "-C", Path(__file__).parent / "go", "run"]),
     "curl": ("sh", ["sh"]),
@@ -20,8 +20,6 @@ RUNNERS = {
 
 @pytest.mark.parametrize("language", RUNNERS)
 def test_snippets_send_and_receive(start, console, tmp_path, language):
-    if language == "Go" and not shutil.which("go"):
-        pytest.skip("go is not installed")
     extension, command = RUNNERS[language]
     broker = start(access_keys=[KEY])
     (tmp_path / "node_modules").symlink_to(SDKS / "node/node_modules")
