@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Prints the public surface of a version, one item a line, or checks that it has every item of a release's list.
 
-    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.4.0.txt
+    surface.py SOURCE BROKER OPERATOR CMQ > surface-0.5.0.txt
     surface.py SOURCE BROKER OPERATOR CMQ --check surface-*.txt
 
 Flags and variables come from the programs' help. Routes, response fields and metrics come from a running broker.
 Resource fields and chart values come from their schemas. Annotations, and metrics that need peers or an operator, come
 from tables in the docs, which other tests compare with the code. So does the OpenAPI description. The JSON of `cmq` comes
-from running each command, and log targets come from the sources.
+from running each command.
 """
 
 import argparse
@@ -73,9 +73,7 @@ def schema_fields(schema, path, root):
 
 
 def reference(source: Path, name: str) -> str:
-    """Releases up to 0.3.0 keep their reference directly in the folder of the manual."""
-    folder = source / "docs/reference"
-    return ((folder if folder.is_dir() else folder.parent) / name).read_text()
+    return (source / "docs/reference" / name).read_text()
 
 
 def declared(source):
@@ -124,21 +122,6 @@ def openapi(source: Path) -> Iterator[str]:
                     yield from openapi_fields(content.get("schema"), f"{label} {name} ", schemas)
 
 
-def log_targets(source: Path) -> Iterator[str]:
-    """The target of an event is the path of its module, unless it names one by a literal or a constant of its file."""
-    event = r'\b(?:error|warn|info|debug|trace|event)!\(\s*(?:target: (?:"([^"]+)"|(\w+)))?'
-    for manifest in [source / "operator/Cargo.toml", source / "broker/Cargo.toml", *source.glob("broker/*/Cargo.toml")]:
-        crate = re.findall(r'^name = "(.*)"', manifest.read_text(), re.MULTILINE)[0].replace("-", "_")
-        for file in manifest.parent.glob("src/**/*.rs"):
-            modules = file.relative_to(manifest.parent / "src").with_suffix("").parts
-            if {"tests", "testing", "fuzzing"}.isdisjoint(modules):
-                text = file.read_text().partition("\nmod tests {")[0]
-                constants = dict(re.findall(r'const (\w+): &str = "(.*)";', text))
-                module = "::".join([crate, *(name for name in modules if name not in ("lib", "main"))])
-                for literal, constant in re.findall(event, text):
-                    yield f"log target {literal or (constants.get(constant, constant) if constant else module)}"
-
-
 class Recorder(Broker):
     """Notes the route and the fields of every response. A request that is not accepted any more fails the run."""
 
@@ -164,6 +147,20 @@ class Recorder(Broker):
         status, body = self.request("admin", method, path)
         self.items.add(f"route {method} {path} {status}")
         return body
+
+    def run(self, cli, label, arguments):
+        environment = {
+            "CMQ_URL": f"http://{self.address('admin')}",
+            "AWS_ACCESS_KEY_ID": "any",
+            "AWS_SECRET_ACCESS_KEY": "any",
+            "AWS_REGION": "us-east-1",
+            "AWS_EC2_METADATA_DISABLED": "true",
+        }
+        command = [cli, *arguments, "-o", "json", "--yes"]
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 0 and done.stdout, done
+        for line in done.stdout.splitlines():
+            self.note(f"output cmq {label}", json.loads(line))
 
 
 def call_queue_routes(broker):
@@ -239,13 +236,6 @@ def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
         foreign.start(program)
         foreign_queue = foreign.sqs("CreateQueue", QueueName="moved")["QueueUrl"]
         foreign.send("moved", ["one"])
-        environment = {
-            "CMQ_URL": f"http://{broker.address('admin')}",
-            "AWS_ACCESS_KEY_ID": "any",
-            "AWS_SECRET_ACCESS_KEY": "any",
-            "AWS_REGION": "us-east-1",
-            "AWS_EC2_METADATA_DISABLED": "true",
-        }
         dead_letter = broker.messages("undelivered")[0]["id"]
         commands = {
             "status": ["status"],
@@ -299,15 +289,11 @@ def cli_output(program: Path, cli: Path, source: Path, work: Path) -> set[str]:
             "trash empty": ["trash", "empty", "purged"],
         }
         for label, arguments in commands.items():
-            command = [cli, *arguments, "-o", "json", "--yes"]
-            done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120, check=False)
-            assert done.returncode == 0 and done.stdout, done
-            for line in done.stdout.splitlines():
-                broker.note(f"output cmq {label}", json.loads(line))
+            broker.run(cli, label, arguments)
         return broker.items
 
 
-def members(program, work):
+def members(program, cli, work):
     with Recorder(work / "member") as broker:
         broker.start(program)
         broker.stop()
@@ -317,6 +303,7 @@ def members(program, work):
         member = {"slot": 1, "volume": volume, "address": broker.address("peer"), "zone": "a"}
         broker.admin("PUT", "/members", {"members": [member], "shards": 1, "replicationFactor": 3})
         broker.admin("GET", "/members")
+        broker.run(cli, "members", ["members"])
         return broker.items
 
 
@@ -327,9 +314,13 @@ def main():
     parser.add_argument("--check", type=Path, nargs="+")
     flags = parser.parse_args()
     with tempfile.TemporaryDirectory() as work:
-        items = {*served(flags.broker, Path(work)), *members(flags.broker, Path(work)), *declared(flags.source)}
+        items = {
+            *served(flags.broker, Path(work)),
+            *members(flags.broker, flags.cmq, Path(work)),
+            *declared(flags.source),
+        }
         items |= cli_output(flags.broker, flags.cmq, flags.source, Path(work))
-    items |= {*command_line(flags.cmq, "cmq"), *openapi(flags.source), *log_targets(flags.source)}
+    items |= {*command_line(flags.cmq, "cmq"), *openapi(flags.source)}
     items |= {*command_line(flags.broker, "cmq-broker"), *command_line(flags.operator, "cmq-operator")}
     # A field that was only seen as null has no type in the list, and may have any.
     typed = {item.partition(": ")[0] for item in items if ": " in item}
@@ -342,7 +333,7 @@ def main():
     for file in flags.check:
         promised = set(file.read_text().splitlines())
         if missing := {item for item in promised - items - typed if item.partition(' = "')[0] not in free}:
-            sys.exit("\n".join([f"These items of {file} are gone. Keep and deprecate them:", *sorted(missing)]))
+            sys.exit("\n".join([f"These items of {file} are gone; see docs/upgrade.md:", *sorted(missing)]))
         print(f"all {len(promised)} items of {file} are still served")
 
 
