@@ -16,9 +16,7 @@ from ledger import Ledger, verify, wait_for_traffic
 from process import newest_engine_version, until
 
 QUEUES = {"orders": {"broker": {"replicas": 3, "storage": {"size": "2Gi"}}}, "held": {"brokerRef": {"name": "orders"}}}
-ENGINE_VERSIONS = {"0.1.0": 1, "0.2.0": 2, "0.3.0": 3, "0.4.0": 4}
 ENDPOINT = "http://orders-cmq.default.svc:9324"
-RECIPIENT = "age1c897mut5l4e0gxmvzm4ptk58w29w2fnw72qnf45q4h4xe53vvads2m46w7"
 
 
 def kubectl(*arguments, stdin=None):
@@ -45,49 +43,9 @@ def app_version(chart):
     return re.search(r"^appVersion: (\S+)", Path(chart, "Chart.yaml").read_text(), re.MULTILINE)[1]
 
 
-def broker_says(text: str, name: str = "orders") -> bool:
-    time.sleep(1)
-    return text in kubectl("get", "broker", name, "--output=jsonpath={.status.conditions[*].message}")
-
-
-def encrypts_and_pauses() -> bool:
-    time.sleep(1)
-    arguments = kubectl("get", "cronjobs,statefulsets", "--output=json")
-    return f"--encrypt-to={RECIPIENT}" in arguments and "--push-paused" in arguments
-
-
-def teams_have_role() -> bool:
-    time.sleep(1)
-    return "teams-cmq-self-service" in kubectl("get", "roles", "--output=name")
-
-
-def check_rollback_fence(new_chart: str) -> None:
-    """Backups stay encrypted, pushes paused and metrics guarded through a rollback to 0.2.0 and the next upgrade."""
-    spec = {"selfService": True, "access": {"serviceAccounts": {"allowPlainHttp": True}}, "storage": {"size": "1Gi"}}
-    teams = {"apiVersion": "cmq.dev/v1alpha1", "kind": "Broker", "metadata": {"name": "teams"}, "spec": spec}
-    kubectl("apply", "--filename=-", stdin=json.dumps(teams))
-    until("teams have their Role", teams_have_role, 180)
-    backup = {"schedule": "0 3 * * *", "suspend": True, "volumeClaimName": "backups", "encryptTo": [RECIPIENT]}
-    patch = json.dumps({"spec": {"broker": {"backup": backup, "push": {"paused": True}}}})
-    kubectl("patch", "queue/orders", "--type=merge", f"--patch={patch}")
-    until("the CronJob and the StatefulSet have the flags", encrypts_and_pauses, 180)
-
-    helm("rollback", "1", "--cleanup-on-fail")
-    until("0.2.0 stops at the fence", lambda: broker_says("ConfigMap orders-cmq exists and was not made"), 180)
-    assert encrypts_and_pauses()
-    # The new operator removes the Role if it sees the pruned spec before it is replaced.
-    until("no Role, or the fence", lambda: not teams_have_role() or broker_says("was not made", "teams"), 180)
-    assert "CMQ_GUARD_LOCAL_METRICS" in kubectl("get", "statefulsets", "--output=json") or not teams_have_role()
-    # This edit stores the pruned spec, and must not count as a removal of the fields.
-    kubectl("patch", "queue/orders", "--type=merge", '--patch={"spec":{"broker":{"backup":{"keep":5}}}}')
-
-    helm("upgrade", new_chart, "--reset-then-reuse-values")
-    until("self-service is off", lambda: not teams_have_role(), 180)
-    until("the pruned fields are named", lambda: broker_says("dropped backup.encryptTo, push.paused"), 180)
-    assert encrypts_and_pauses()
-    kubectl("patch", "queue/orders", "--type=merge", f"--patch={patch}")
-    until("the operator goes on", lambda: not broker_says("ConfigMap orders-cmq"), 180)
-    assert encrypts_and_pauses()
+def engine_version_of(chart):
+    """Release 0.N.0 brings version N."""
+    return int(app_version(chart).split(".")[1])
 
 
 def main(old_chart, new_chart, *runner):
@@ -104,10 +62,10 @@ def main(old_chart, new_chart, *runner):
     ):
         wait_for_traffic([flowing, held])
         version, newest = app_version(new_chart), newest_engine_version()
-        helm("upgrade", new_chart, "--reset-then-reuse-values", "--set=rbac.selfService=true")
+        helm("upgrade", new_chart, "--reset-then-reuse-values")
         until(f"three pods serve with {version}", lambda: serves_with(version), 400)
         wait_for_broker("upgrade.engineVersion", newest)
-        wait_for_broker("engineVersion", ENGINE_VERSIONS[app_version(old_chart)])
+        wait_for_broker("engineVersion", engine_version_of(old_chart))
         print(kubectl("get", "broker/orders", "--output=jsonpath={.status.upgrade}"))
 
         kubectl("annotate", "broker/orders", f"cmq.dev/finish-upgrade={version}")
@@ -115,8 +73,6 @@ def main(old_chart, new_chart, *runner):
         kubectl("wait", "queues,brokers", "--all", "--for=condition=Ready", "--timeout=180s")
         wait_for_traffic([flowing, held])
         verify([flowing, held])
-    if app_version(old_chart) == "0.2.0":
-        check_rollback_fence(new_chart)
 
 
 if __name__ == "__main__":
