@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""roll.py OLD NEW: three brokers under load roll from a release to NEW, back, forward, and finish the upgrade."""
+"""roll.py OLD NEW: three brokers under load roll from the last release to NEW, back, forward, and finish the upgrade."""
 
 import contextlib
 import sys
@@ -10,13 +10,12 @@ import floors
 import parked
 import scenario
 import schedules
+import teams
 import topics
 import trash
+import undos
 from ledger import Ledger, verify, wait_for_traffic
 from process import Broker, newest_engine_version, until
-
-# For so long the undos of the old release stay under way, while the brokers roll.
-HIDDEN_S = 150
 
 
 def roll(brokers, program, ledgers):
@@ -43,8 +42,8 @@ def publish_into_old_queue(brokers):
     assert sorted(third.drain("purged")) == ["after the purge", "published"]
 
 
-def undo_purge_of_old_messages(brokers: list[Broker], had_trash: bool) -> None:
-    """What was removed without a trash is gone. The backlog was stored under the old engine version."""
+def undo_purge_of_old_messages(brokers: list[Broker]) -> None:
+    """The backlog was stored under the old engine version."""
     first, second, third = brokers
 
     def ids() -> list[str]:
@@ -52,21 +51,15 @@ def undo_purge_of_old_messages(brokers: list[Broker], had_trash: bool) -> None:
 
     before = ids()
     first.cmq("ClearQueue", queueName="backlog")
-    assert [len(trash.entries(second, name)) for name in ("purged", "deleted")] == [int(had_trash)] * 2
+    assert [len(trash.entries(second, name)) for name in ("purged", "deleted")] == [1, 1]
     (entry,) = trash.entries(second, "backlog")
     assert entry["messages"] == scenario.BACKLOG
     second.admin("POST", f"/trash/{entry['id']}/undo")
     until("the backlog is back", lambda: ids() == before)
 
 
-def declare_grants(broker):
-    """Returns the codes of the problems."""
-    queue = {
-        "namespace": "shop",
-        "name": "granted",
-        "spec": {"grants": [{"serviceAccount": "web", "rights": ["send"]}]},
-    }
-    return [problem["code"] for problem in broker.admin("POST", "/declare", {"queues": [queue]})["problems"]]
+def declare_grants(broker: Broker, account: str) -> None:
+    scenario.declare(broker, "granted", grants=[{"serviceAccount": account, "rights": ["send"]}])
 
 
 def main(old, new, stack):
@@ -77,26 +70,28 @@ def main(old, new, stack):
         broker.flags.append("--peers=" + ",".join(peer.address("peer") for peer in brokers))
         broker.spawn(old)
     until("the cluster is ready", lambda: all(broker.is_ready() for broker in brokers))
+    # These two take a minute to show anything, which passes during the roll.
+    floors.fill_dead_letters(first)
+    schedules.fill(first)
+    waiting = scenario.describe(first).keys()
+    last.stop()
+    with teams.with_keys(last, old):
+        teams.fill_created(last)
+    last.start(old)
+    teams.fill_retained(first)
     scenario.fill_states(first)
     scenario.fill_sqs(first)
-    at_rest = scenario.describe(first)
-    has_topics, newest = first.engine_version() >= 2, newest_engine_version()
-    has_engine_3, has_trash = first.engine_version() >= 3, first.engine_version() >= 4
-    if has_trash:
-        floors.fill_dead_letters(first)
-        trash.fill_entries(first, HIDDEN_S)
-        trash.begin_undos(first, HIDDEN_S)
-        removed = trash.describe(first)
-    if has_engine_3:
-        schedules.fill(first)
-        parked.fill(first)
-        given_up = parked.describe(first)
-        at_rest["undelivered"] = scenario.describe(first)["undelivered"]
-    if has_topics:
-        topics.fill_outboxes(first)
-        topics.fill_fan_out(first)
-        topics.assert_half_done(first)
-        subscribed = topics.describe(first)
+    trash.fill_entries(first)
+    trash.fill_returned(first)
+    handle = undos.fill_followed(first)
+    parked.fill(first)
+    at_rest = {name: queue for name, queue in scenario.describe(first).items() if name not in waiting}
+    removed, given_up = trash.describe(first), parked.describe(first)
+    undos.fill_long(first)
+    topics.fill_outboxes(first)
+    topics.fill_fan_out(first)
+    topics.assert_half_done(first)
+    subscribed, newest = topics.describe(first), newest_engine_version()
     volumes = [broker.admin("GET", "/members")["volume"] for broker in brokers]
 
     ledgers = []
@@ -105,6 +100,7 @@ def main(old, new, stack):
         ledgers.append(stack.enter_context(Ledger(f"http://{broker.address('client')}", queue, flag)))
     wait_for_traffic(ledgers)
 
+    undos.begin_long(first)
     roll(brokers, new, ledgers)
     scenario.fill_backlogs(first)
     first.admin("PUT", "/queues/load-0/trace", {"trace": True})
@@ -114,10 +110,11 @@ def main(old, new, stack):
 
     roll(brokers[:-1], new, ledgers)
     assert first.admin("POST", "/upgrade/finish", status=409)["error"]["code"] == "members_not_ready"
-    assert declare_grants(first) == ([] if has_topics else ["engine_waits"])
+    declare_grants(first, "web")
     roll([last], new, ledgers)
     until("the upgrade finishes", lambda: first.request("admin", "POST", "/api/v1/upgrade/finish")[0] == 200)
     until("all brokers follow", lambda: all(broker.engine_version() == newest for broker in brokers))
+    ticks = schedules.count_ticks(first)
     wait_for_traffic(ledgers)
     assert last.admin("GET", "/trace?queue=load-0")["events"], "the switch survives a rollback"
     verify(ledgers)
@@ -132,20 +129,25 @@ def main(old, new, stack):
         scenario.assert_contains(scenario.describe(broker), at_rest)
     # A broker that cannot read its data, or diverges, would hide it by fetching a copy under a new volume id.
     assert [broker.admin("GET", "/members")["volume"] for broker in brokers] == volumes
-    if has_topics:
-        scenario.assert_contains(topics.describe(first), subscribed)
-        topics.assert_backlogs_arrive(first)
-    if has_engine_3:
-        scenario.assert_contains(parked.describe(first), given_up)
-        parked.assert_redrives_arrive(first)
-        schedules.assert_each_tick_once(first)
-    if has_trash:
-        scenario.assert_contains(trash.describe(first), removed)
-        trash.assert_all_comes_back(first)
-        floors.assert_dead_letters_stay(first)
+    scenario.assert_contains(topics.describe(first), subscribed)
+    topics.assert_backlogs_arrive(first)
+    scenario.assert_contains(parked.describe(first), given_up)
+    parked.assert_redrives_arrive(first)
+    undos.assert_long_ends(first)
+    undos.assert_handle_follows(first, handle)
+    scenario.assert_contains(trash.describe(first), removed)
+    trash.assert_all_comes_back(first)
+    teams.assert_topic_delivers(first)
+    teams.assert_taken_back(first)
     publish_into_old_queue(brokers)
-    undo_purge_of_old_messages(brokers, has_trash)
-    assert declare_grants(first) == []
+    undo_purge_of_old_messages(brokers)
+    declare_grants(first, "worker")
+    last.stop()
+    with teams.with_keys(last, new):
+        teams.assert_grants_apply(last)
+        teams.assert_creators_apply(last)
+    floors.assert_dead_letters_stay(first)
+    schedules.assert_each_tick_once(first, ticks)
     print("the upgrade is finished, and a topic delivers into a queue of the old release")
 
 

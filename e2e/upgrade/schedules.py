@@ -21,10 +21,13 @@ def fill(broker: Broker) -> None:
         assert any(schedule["missed"] for schedule in broker.admin("GET", "/schedules")["queues"][0]["schedules"])
 
 
-def assert_each_tick_once(broker: Broker) -> None:
-    """Waits for one more tick, which takes up to a minute."""
-    stored = len(broker.messages("reports"))
-    until("the next tick is stored", lambda: len(broker.messages("reports")) > stored)
+def count_ticks(broker: Broker) -> int:
+    return len(broker.messages("reports"))
+
+
+def assert_each_tick_once(broker: Broker, stored: int) -> None:
+    """Waits for more than `stored` ticks, which takes up to a minute from when they were counted."""
+    until("the next tick is stored", lambda: count_ticks(broker) > stored)
     bodies = [message["body"]["text"] for message in broker.messages("reports")]
     ticks = sorted(datetime.strptime(body, "%Y-%m-%dT%H:%M:%S%z") for body in bodies if body != "rare")
     assert ticks == [ticks[0] + timedelta(minutes=at) for at in range(len(ticks))], bodies

@@ -13,8 +13,8 @@ from process import Broker, until
 Json = dict[str, Any]
 
 GROUPS = "abc"
-# Of each group: what both FIFO targets have, what one of them has, and what is published.
-DELIVERED, HALF_DELIVERED, PUBLISHED = 2, 5, 25
+# Of each group: what both FIFO targets have, and what is published.
+DELIVERED, PUBLISHED = 2, 25
 FIFO_TARGETS = ("ahead.fifo", "full.fifo")
 EVENTS = scenario.numbered("event", 5)
 ARN = "arn:aws:{}:us-east-1:000000000000:{}"
@@ -58,7 +58,7 @@ def wait_for_payments(broker: Broker, queue: str, count: int) -> None:
 
 
 def fill_fan_out(broker: Broker) -> None:
-    """Leaves `ahead.fifo` with messages of each group that `full.fifo` lacks. In 0.2.0, more wait behind them."""
+    """Leaves `ahead.fifo` with messages of each group that `full.fifo` lacks."""
     declare(broker, "topics", "payments", topicName="payments.fifo", fifo="Queue", contentBasedDeduplication=True)
     for queue in FIFO_TARGETS:
         declare_target(broker, queue)
@@ -71,22 +71,15 @@ def fill_fan_out(broker: Broker) -> None:
     # The lowest `maxMessages` is a million. A queue is also full when it has no room for one more delayed message.
     declare_target(broker, "full.fifo", delaySeconds=900, maxDelayed=1)
     broker.sqs("SendMessage", "full.fifo", MessageBody="filler", MessageGroupId="filler", MessageDeduplicationId="1")
-    publish_payments(broker, range(DELIVERED, HALF_DELIVERED))
-    wait_for_payments(broker, "ahead.fifo", HALF_DELIVERED)
+    for first in range(DELIVERED, PUBLISHED, 10):
+        publish_payments(broker, range(first, min(first + 10, PUBLISHED)))
+    wait_for_payments(broker, "ahead.fifo", PUBLISHED)
     wait_for_failure(broker, "queue_full")
-    for first in range(HALF_DELIVERED, PUBLISHED, 10):
-        publish_payments(broker, range(first, first + 10))
-    wait_for_payments(broker, "ahead.fifo", delivered_ahead(broker))
-
-
-def delivered_ahead(broker: Broker) -> int:
-    """From engine version 3 on, a full queue does not hold up the other subscribers."""
-    return PUBLISHED if broker.engine_version() >= 3 else HALF_DELIVERED
 
 
 def assert_half_done(broker: Broker) -> None:
     found = [len(broker.messages(queue, "state=ready")) for queue in FIFO_TARGETS]
-    assert found == [delivered_ahead(broker) * len(GROUPS), DELIVERED * len(GROUPS)], found
+    assert found == [PUBLISHED * len(GROUPS), DELIVERED * len(GROUPS)], found
 
 
 def wait_for_failure(broker: Broker, cause: str) -> None:
@@ -152,7 +145,7 @@ def describe(broker: Broker) -> Json:
 
 
 def assert_backlogs_arrive(broker: Broker) -> None:
-    """Repairs the target queues. Repetitions are allowed: engine version 2 recognizes them for five minutes only."""
+    """Repairs the target queues, and takes what arrives."""
     declare_target(broker, "full.fifo")
     scenario.declare(broker, "late")
     assert sorted(first_deliveries(broker, "late", len(EVENTS))) == EVENTS

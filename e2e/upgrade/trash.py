@@ -1,4 +1,4 @@
-"""The trash, which 0.4.0 added: purges and deletions that can be undone, and undos that are under way."""
+"""The trash, which 0.4.0 added: purges and deletions that can be undone, and some that have been."""
 
 import parked
 import scenario
@@ -6,8 +6,8 @@ import topics
 from process import Broker, until
 from topics import Json, in_shop
 
-# These queues get messages back when the clock or a later release lets them, so only their settings are at rest.
-RETURNING = ("returning", "returning.fifo")
+# Delays and visibility timeouts last so long. No check advances the clock as far, or takes as long, unless it means to.
+HIDDEN_S = 3600
 STATES = ["delayed", "in flight", "ready"]
 # The first letter is the group. Group `a` is behind a message in flight, `b` is delayed, and `c` is ready.
 GROUPED = [body for group in "abc" for body in scenario.numbered(group, 3)]
@@ -26,21 +26,26 @@ def undo(broker: Broker, name: str) -> None:
         broker.admin("POST", f"/trash/{entry['id']}/undo")
 
 
-def fill_standard(broker: Broker, queue: str, hidden_s: int) -> None:
+def undo_and_wait(broker: Broker, queue: str) -> None:
+    undo(broker, queue)
+    until(f"the messages of {queue} are back", lambda: not entries(broker, queue))
+
+
+def fill_standard(broker: Broker, queue: str) -> None:
     """Leaves `STATES` in a new queue."""
-    broker.cmq("CreateQueue", queueName=queue, visibilityTimeout=hidden_s)
+    broker.cmq("CreateQueue", queueName=queue, visibilityTimeout=HIDDEN_S)
     broker.send(queue, ["in flight"])
     assert broker.receive(queue)
-    broker.send(queue, ["delayed"], delaySeconds=hidden_s)
+    broker.send(queue, ["delayed"], delaySeconds=HIDDEN_S)
     broker.send(queue, ["ready"])
 
 
-def fill_fifo(broker: Broker, queue: str, hidden_s: int) -> None:
+def fill_fifo(broker: Broker, queue: str) -> None:
     """Leaves `GROUPED` in a new queue."""
-    attributes = {"FifoQueue": "true", "ContentBasedDeduplication": "true", "VisibilityTimeout": str(hidden_s)}
+    attributes = {"FifoQueue": "true", "ContentBasedDeduplication": "true", "VisibilityTimeout": str(HIDDEN_S)}
     broker.sqs("CreateQueue", QueueName=queue, Attributes=attributes)
     for group in "abc":
-        broker.admin("PATCH", f"/queues/{queue}", {"delaySeconds": hidden_s if group == "b" else 0})
+        broker.admin("PATCH", f"/queues/{queue}", {"delaySeconds": HIDDEN_S if group == "b" else 0})
         for body in scenario.numbered(group, 3):
             broker.sqs("SendMessage", queue, MessageBody=body, MessageGroupId=group)
         if group == "a":
@@ -51,13 +56,13 @@ def subscribe(broker: Broker, queue: str = "audit-log") -> None:
     topics.declare(broker, "subscriptions", "audit-log", topic=in_shop("audit"), target={"queue": queue})
 
 
-def fill_entries(broker: Broker, hidden_s: int) -> None:
-    """Leaves an entry of each kind. Delays and visibility timeouts last `hidden_s`."""
-    fill_standard(broker, "cleared", hidden_s)
+def fill_entries(broker: Broker) -> None:
+    """Leaves an entry of each kind."""
+    fill_standard(broker, "cleared")
     broker.send("cleared", scenario.numbered("cleared", scenario.BACKLOG))
     broker.cmq("ClearQueue", queueName="cleared")
 
-    fill_fifo(broker, "dropped.fifo", hidden_s)
+    fill_fifo(broker, "dropped.fifo")
     broker.sqs("DeleteQueue", "dropped.fifo")
 
     topics.declare(broker, "topics", "audit", topicName="audit")
@@ -74,23 +79,12 @@ def fill_entries(broker: Broker, hidden_s: int) -> None:
     until("the copies are in the trash", lambda: len(entries(broker, SUBSCRIPTION)) == 2)
 
 
-def begin_undos(broker: Broker, hidden_s: int) -> None:
-    """Undoes a purge of each of `RETURNING`. In 0.4.0, what is not ready stays in the trash for `hidden_s`."""
-    fill_standard(broker, "returning", hidden_s)
-    fill_fifo(broker, "returning.fifo", hidden_s)
-    for queue, ready in zip(RETURNING, (1, 3)):
+def fill_returned(broker: Broker) -> None:
+    """Leaves two queues whose purge was undone."""
+    for queue, fill in {"returning": fill_standard, "returning.fifo": fill_fifo}.items():
+        fill(broker, queue)
         broker.sqs("PurgeQueue", queue)
-        undo(broker, queue)
-        wait_for_ready(broker, queue, ready)
-
-
-def wait_for_ready(broker: Broker, queue: str, count: int) -> None:
-    until(f"{queue} has {count} ready messages", lambda: len(broker.messages(queue, "state=ready")) == count)
-
-
-def assert_half_done(broker: Broker) -> None:
-    found = [(entry["returning"], entry["messages"]) for queue in RETURNING for entry in entries(broker, queue)]
-    assert found == [(True, 2), (True, 6)], found
+        undo_and_wait(broker, queue)
 
 
 def describe(broker: Broker) -> list[Json]:
@@ -99,11 +93,17 @@ def describe(broker: Broker) -> list[Json]:
 
 
 def assert_all_comes_back(broker: Broker) -> None:
-    """Undoes the entries, and waits for the end of the delays and visibility timeouts."""
+    """Undoes the entries. What is delayed or in flight is still hidden afterwards, and is then made ready."""
     scenario.declare(broker, "audit-log")
     subscribe(broker)
-    for name in ("cleared", "dropped.fifo", SUBSCRIPTION):
-        undo(broker, name)
+    undo(broker, SUBSCRIPTION)
+    for queue in ("cleared", "dropped.fifo"):
+        undo_and_wait(broker, queue)
+    for queue, count in {"cleared": 2, "returning": 2, "dropped.fifo": 4, "returning.fifo": 4}.items():
+        hidden = broker.messages(queue, "state=in_flight") + broker.messages(queue, "state=delayed")
+        assert len(hidden) == count, (queue, hidden)
+        for message in hidden:
+            broker.admin("POST", f"/queues/{queue}/messages/{message['ref']}/return")
     standard = {
         "cleared": STATES + scenario.numbered("cleared", scenario.BACKLOG),
         "returning": STATES,
