@@ -5,12 +5,13 @@ mod floors;
 mod format1;
 mod names;
 mod parked;
-mod paths;
 mod schedules;
+mod teams;
 mod topics;
 mod trash;
+mod undos;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use cmq_base::testing::SOON;
@@ -100,108 +101,117 @@ fn start_at(dir: &Path, flags: &[&str], stored: u32, wanted: u32) -> Broker {
     broker
 }
 
-/// Checks all of the archive of 0.2.0 at an engine version: 2, or the newest.
-fn assert_whole_0_2_0(fixture: &Fixture, dir: &Path, engine: u32) {
-    let flags = ["--clock=manual"];
-    let broker = start_at(dir, &flags, 2, engine);
+/// The part of an archive that a broker starts from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    KilledVolume,
+    Backup,
+    EncryptedBackup,
+}
+
+/// Returns the data directory that a source gives.
+fn prepare(fixture: &Fixture, source: Source) -> PathBuf {
+    let dir = fixture.path(if source == Source::KilledVolume { "killed" } else { "restored" });
+    match source {
+        Source::KilledVolume => assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong")),
+        Source::Backup => {
+            run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
+        }
+        Source::EncryptedBackup => {
+            let [backup, key] = ["backup.age", "backup.key"].map(|name| fixture.path(name));
+            let restore =
+                ["restore", "--from", backup.to_str().unwrap(), "--decrypt-with", key.to_str().unwrap()];
+            assert!(run(&dir, &restore[..3]).unwrap_err().contains("--decrypt-with"));
+            run(&dir, &restore).unwrap();
+        }
+    }
+    dir
+}
+
+/// Checks all of the archive of release 0.`release`.0, whose engine version has that number too, at the version `engine`.
+/// Each archive holds what the one before it does, and more.
+fn assert_whole(release: u32, source: Source, engine: u32) {
+    let (fixture, is_restored) = (Fixture::unpack(&format!("0.{release}.0")), source != Source::KilledVolume);
+    let fixture = if is_restored { fixture.without_sqs_ids() } else { fixture };
+    let dir = prepare(&fixture, source);
+    let flags: &[&str] = if release >= 3 { &["--clock=manual", names::FLAG] } else { &["--clock=manual"] };
+
+    let broker = start_at(&dir, flags, release, engine);
+    if release >= 5 {
+        undos::assert_long_undo_ends(&broker);
+    }
     fixture.assert_served_by(&broker);
     fixture.assert_topics_of(&broker);
+    if release >= 3 {
+        fixture.assert_parked_copies_of(&broker);
+        fixture.assert_schedules_of(&broker);
+    }
+    if release >= 5 {
+        undos::assert_handle_follows(&fixture, &broker, is_restored);
+        teams::assert_taken_back(&broker);
+    }
     topics::assert_backlogs_arrive(&broker);
     assert_sqs_state(&broker);
+    if release >= 3 {
+        parked::assert_redrives_arrive(&broker);
+        schedules::assert_each_tick_once(&fixture, &broker);
+    }
     assert_eq!(engine_version(&broker), engine);
     drop(broker);
-    topics::assert_grants_apply(dir, &flags);
+
+    topics::assert_grants_apply(&dir, flags);
+    if release >= 3 {
+        names::assert_short_names_apply(&dir);
+    }
+    if release >= 5 {
+        teams::assert_creators_and_grants_apply(&dir, flags);
+    }
+    // These come last, because they advance the clock by weeks.
+    if release >= 4 {
+        let broker = start(&dir, flags);
+        fixture.assert_trash_of(&broker);
+        trash::assert_all_comes_back(&fixture, &broker);
+        floors::assert_messages_stay(&fixture, &broker);
+        assert_eq!(engine_version(&broker), engine);
+    }
 }
 
-fn open_killed_0_2_0(engine: u32) {
-    let fixture = Fixture::unpack("0.2.0");
-    let dir = fixture.path("killed");
-    assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
-    assert_whole_0_2_0(&fixture, &dir, engine);
+const NEWEST: u32 = *ENGINE_VERSIONS.end();
+
+/// One test for each row, which has the arguments of [`assert_whole`].
+macro_rules! archives {
+    ($($test:ident: $release:literal, $source:ident, $engine:expr;)*) => {$(
+        #[test]
+        fn $test() {
+            assert_whole($release, Source::$source, $engine);
+        }
+    )*};
 }
 
-fn restore_0_2_0(engine: u32) {
-    let fixture = Fixture::unpack("0.2.0").without_sqs_ids();
-    let dir = fixture.path("restored");
-    run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
-    assert_whole_0_2_0(&fixture, &dir, engine);
-}
+archives! {
+    a_killed_volume_of_0_2_0_opens_whole: 2, KilledVolume, 2;
+    a_killed_volume_of_0_2_0_is_whole_after_the_upgrade: 2, KilledVolume, NEWEST;
+    a_backup_of_0_2_0_restores_whole: 2, Backup, 2;
+    a_backup_of_0_2_0_is_whole_after_the_upgrade: 2, Backup, NEWEST;
 
-#[test]
-fn a_killed_volume_of_0_2_0_opens_whole() {
-    open_killed_0_2_0(2);
-}
+    a_killed_volume_of_0_3_0_opens_whole: 3, KilledVolume, 3;
+    a_killed_volume_of_0_3_0_is_whole_after_the_upgrade: 3, KilledVolume, NEWEST;
+    a_backup_of_0_3_0_restores_whole: 3, Backup, 3;
+    a_backup_of_0_3_0_is_whole_after_the_upgrade: 3, Backup, NEWEST;
+    an_encrypted_backup_of_0_3_0_restores_whole: 3, EncryptedBackup, 3;
 
-#[test]
-fn a_killed_volume_of_0_2_0_is_whole_after_the_upgrade() {
-    open_killed_0_2_0(*ENGINE_VERSIONS.end());
-}
+    a_killed_volume_of_0_4_0_opens_whole: 4, KilledVolume, 4;
+    a_killed_volume_of_0_4_0_is_whole_after_the_upgrade: 4, KilledVolume, NEWEST;
+    a_backup_of_0_4_0_restores_whole: 4, Backup, 4;
+    a_backup_of_0_4_0_is_whole_after_the_upgrade: 4, Backup, NEWEST;
+    an_encrypted_backup_of_0_4_0_restores_whole: 4, EncryptedBackup, 4;
 
-#[test]
-fn a_backup_of_0_2_0_restores_whole() {
-    restore_0_2_0(2);
-}
-
-#[test]
-fn a_backup_of_0_2_0_is_whole_after_the_upgrade() {
-    restore_0_2_0(*ENGINE_VERSIONS.end());
-}
-
-/// Checks all of the archive of 0.3.0 at an engine version: 3, or the newest.
-fn assert_whole_0_3_0(fixture: &Fixture, dir: &Path, engine: u32) {
-    assert_features_of_0_3_0(fixture, dir, 3, engine);
-}
-
-/// Checks what an archive of the engine version `stored` has in common with that of 0.3.0.
-fn assert_features_of_0_3_0(fixture: &Fixture, dir: &Path, stored: u32, engine: u32) {
-    let flags = ["--clock=manual", names::FLAG];
-    let broker = start_at(dir, &flags, stored, engine);
-    fixture.assert_served_by(&broker);
-    fixture.assert_topics_of(&broker);
-    fixture.assert_parked_copies_of(&broker);
-    fixture.assert_schedules_of(&broker);
-    topics::assert_backlogs_arrive(&broker);
-    assert_sqs_state(&broker);
-    parked::assert_redrives_arrive(&broker);
-    schedules::assert_each_tick_once(fixture, &broker);
-    assert_eq!(engine_version(&broker), engine);
-    drop(broker);
-    topics::assert_grants_apply(dir, &flags);
-    names::assert_short_names_apply(dir);
-}
-
-fn open_killed_0_3_0(engine: u32) {
-    let fixture = Fixture::unpack("0.3.0");
-    let dir = fixture.path("killed");
-    assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
-    assert_whole_0_3_0(&fixture, &dir, engine);
-}
-
-fn restore_0_3_0(engine: u32) {
-    let fixture = Fixture::unpack("0.3.0").without_sqs_ids();
-    let dir = fixture.path("restored");
-    run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
-    assert_whole_0_3_0(&fixture, &dir, engine);
-}
-
-#[test]
-fn a_killed_volume_of_0_3_0_opens_whole() {
-    open_killed_0_3_0(3);
-}
-
-#[test]
-fn a_killed_volume_of_0_3_0_is_whole_after_the_upgrade() {
-    open_killed_0_3_0(*ENGINE_VERSIONS.end());
-}
-
-#[test]
-fn a_backup_of_0_3_0_restores_whole() {
-    restore_0_3_0(3);
-}
-
-#[test]
-fn a_backup_of_0_3_0_is_whole_after_the_upgrade() {
-    restore_0_3_0(*ENGINE_VERSIONS.end());
+    a_killed_volume_of_0_5_0_opens_whole: 5, KilledVolume, 5;
+    a_killed_volume_of_0_5_0_is_whole_after_the_upgrade: 5, KilledVolume, NEWEST;
+    a_backup_of_0_5_0_restores_whole: 5, Backup, 5;
+    a_backup_of_0_5_0_is_whole_after_the_upgrade: 5, Backup, NEWEST;
+    an_encrypted_backup_of_0_5_0_restores_whole: 5, EncryptedBackup, 5;
+    an_encrypted_backup_of_0_5_0_is_whole_after_the_upgrade: 5, EncryptedBackup, NEWEST;
 }
 
 #[test]
@@ -227,67 +237,4 @@ fn an_old_backup_of_0_3_0_keeps_its_messages_or_counts_them() {
     let kept = restore("kept", &["--keep-expired"]);
     assert!(drain(&kept, "tagged").contains(&"urgent".to_owned()) && !has_losses(&kept));
     parked::assert_redrives_arrive(&kept);
-}
-
-#[test]
-fn an_encrypted_backup_of_0_3_0_restores_whole() {
-    let fixture = Fixture::unpack("0.3.0").without_sqs_ids();
-    let [dir, backup, key] = ["restored", "backup.age", "backup.key"].map(|name| fixture.path(name));
-    let restore = ["restore", "--from", backup.to_str().unwrap(), "--decrypt-with", key.to_str().unwrap()];
-    assert!(run(&dir, &restore[..3]).unwrap_err().contains("--decrypt-with"));
-    run(&dir, &restore).unwrap();
-    assert_whole_0_3_0(&fixture, &dir, 3);
-}
-
-/// Checks all of the archive of 0.4.0 at an engine version: 4, or the newest.
-fn assert_whole_0_4_0(fixture: &Fixture, dir: &Path, engine: u32) {
-    assert_features_of_0_3_0(fixture, dir, 4, engine);
-    let broker = start(dir, &["--clock=manual", names::FLAG]);
-    fixture.assert_trash_of(&broker);
-    trash::assert_all_comes_back(fixture, &broker);
-    floors::assert_messages_stay(fixture, &broker);
-    assert_eq!(engine_version(&broker), engine);
-}
-
-fn open_killed_0_4_0(engine: u32) {
-    let fixture = Fixture::unpack("0.4.0");
-    let dir = fixture.path("killed");
-    assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
-    assert_whole_0_4_0(&fixture, &dir, engine);
-}
-
-fn restore_0_4_0(engine: u32) {
-    let fixture = Fixture::unpack("0.4.0").without_sqs_ids();
-    let dir = fixture.path("restored");
-    run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
-    assert_whole_0_4_0(&fixture, &dir, engine);
-}
-
-#[test]
-fn a_killed_volume_of_0_4_0_opens_whole() {
-    open_killed_0_4_0(4);
-}
-
-#[test]
-fn a_killed_volume_of_0_4_0_is_whole_after_the_upgrade() {
-    open_killed_0_4_0(*ENGINE_VERSIONS.end());
-}
-
-#[test]
-fn a_backup_of_0_4_0_restores_whole() {
-    restore_0_4_0(4);
-}
-
-#[test]
-fn a_backup_of_0_4_0_is_whole_after_the_upgrade() {
-    restore_0_4_0(*ENGINE_VERSIONS.end());
-}
-
-#[test]
-fn an_encrypted_backup_of_0_4_0_restores_whole() {
-    let fixture = Fixture::unpack("0.4.0").without_sqs_ids();
-    let [dir, backup, key] = ["restored", "backup.age", "backup.key"].map(|name| fixture.path(name));
-    let restore = ["restore", "--from", backup.to_str().unwrap(), "--decrypt-with", key.to_str().unwrap()];
-    run(&dir, &restore).unwrap();
-    assert_whole_0_4_0(&fixture, &dir, 4);
 }

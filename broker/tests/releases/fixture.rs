@@ -201,7 +201,7 @@ pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
-fn messages(broker: &Broker, queue: &str, state: &str) -> Vec<Value> {
+pub(crate) fn messages(broker: &Broker, queue: &str, state: &str) -> Vec<Value> {
     let path = format!("/queues/{queue}/messages?limit=100&body=full&state={state}");
     let next = |page: &Value| Some(get(broker, &format!("{path}&cursor={}", page["cursor"].as_str()?)));
     let pages = std::iter::successors(Some(get(broker, &path)), next);
