@@ -17,7 +17,7 @@ mod console;
 mod copies;
 pub mod declare;
 mod declare_topics;
-mod error;
+pub(crate) mod error;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;
 mod guard;

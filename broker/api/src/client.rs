@@ -3,9 +3,9 @@
 mod audit;
 mod early;
 mod health;
-mod inbox;
+pub(crate) mod inbox;
 mod refusal;
-mod scaler;
+pub(crate) mod scaler;
 mod unserved;
 
 use std::future::Future;

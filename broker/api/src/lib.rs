@@ -14,6 +14,8 @@ pub mod fuzzing;
 
 mod caller;
 mod escape;
+#[cfg(test)]
+mod golden_tests;
 mod pages;
 mod percent;
 mod route;

@@ -3,7 +3,7 @@
 mod action;
 mod arn;
 mod delivery_policy;
-mod error;
+pub(crate) mod error;
 #[cfg(feature = "fuzzing")]
 pub(super) mod fuzzing;
 mod labels;

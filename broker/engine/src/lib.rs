@@ -18,6 +18,8 @@ pub mod command;
 mod deduplication;
 pub mod disposition;
 pub mod faults;
+#[cfg(test)]
+mod golden_tests;
 pub mod head;
 mod lane;
 pub mod ledger;

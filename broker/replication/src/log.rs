@@ -3,6 +3,8 @@
 pub(crate) mod batch;
 pub(crate) mod budget;
 pub mod entry;
+#[cfg(test)]
+mod golden_tests;
 pub mod id;
 pub mod keys;
 mod pace;

@@ -2,7 +2,7 @@
 //!
 //! Objects are read one by one: what is wrong with one is told, and stops no other. What is not named is left alone.
 
-mod answer;
+pub(crate) mod answer;
 
 use std::collections::{HashMap, HashSet};
 

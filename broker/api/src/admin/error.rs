@@ -13,9 +13,9 @@ use tokio::task::JoinError;
 
 /// Why a call was refused.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ApiError {
-    pub(super) status: StatusCode,
-    pub(super) code: &'static str,
+pub(crate) struct ApiError {
+    pub(crate) status: StatusCode,
+    pub(crate) code: &'static str,
     pub(super) message: String,
     /// What would be taken instead.
     pub(super) allowed: Option<String>,

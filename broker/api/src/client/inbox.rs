@@ -1,6 +1,6 @@
 //! A plain POST is a message, for programs that can call a webhook but cannot sign for SQS.
 
-mod error;
+pub(crate) mod error;
 mod message;
 
 use std::net::IpAddr;

@@ -134,8 +134,8 @@ fn instant_vector(workers: u64) -> Response {
 }
 
 /// A refused query. KEDA shows only the status, and would read an empty result as zero workers.
-struct Error {
-    status: StatusCode,
+pub(crate) struct Error {
+    pub(crate) status: StatusCode,
     message: String,
 }
 

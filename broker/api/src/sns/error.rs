@@ -18,7 +18,7 @@ macro_rules! codes {
     ($($code:ident = $status:ident,)*) => {
         /// An error code, under its name on the wire.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub(super) enum Code {
+        pub(crate) enum Code {
             $($code,)*
         }
 
@@ -57,11 +57,11 @@ codes! {
 }
 
 impl Code {
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         CODES[self as usize].0
     }
 
-    pub(super) fn status(self) -> StatusCode {
+    pub(crate) fn status(self) -> StatusCode {
         CODES[self as usize].1
     }
 
@@ -77,8 +77,8 @@ pub(crate) fn outcome_codes() -> impl Iterator<Item = (u32, &'static str)> {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{code:?}: {text}")]
-pub(super) struct Error {
-    pub(super) code: Code,
+pub(crate) struct Error {
+    pub(crate) code: Code,
     pub(super) text: String,
 }
 

@@ -65,11 +65,11 @@ pub(crate) enum Kind {
 }
 
 /// How each error is called: in JSON, in the Query form and its header, and its HTTP status.
-pub(super) struct Row {
+pub(crate) struct Row {
     pub(super) kind: Kind,
-    pub(super) shape: &'static str,
-    pub(super) code: &'static str,
-    pub(super) status: StatusCode,
+    pub(crate) shape: &'static str,
+    pub(crate) code: &'static str,
+    pub(crate) status: StatusCode,
 }
 
 const fn row(kind: Kind, shape: &'static str, code: &'static str, status: StatusCode) -> Row {
@@ -151,7 +151,7 @@ impl Error {
         Self::new(Kind::InvalidParameterValue, text)
     }
 
-    pub(super) fn row(&self) -> &'static Row {
+    pub(crate) fn row(&self) -> &'static Row {
         &ROWS[self.kind as usize]
     }
 
@@ -204,7 +204,7 @@ impl Error {
     }
 
     /// What a refusal means that concerns this handle.
-    pub(super) fn of_handle(refusal: ServiceError, handle: &str) -> Self {
+    pub(crate) fn of_handle(refusal: ServiceError, handle: &str) -> Self {
         const NAME: &str = "ReceiptHandle";
         match refusal {
             ServiceError::HandleInvalid => Self::handle(handle),
@@ -219,7 +219,7 @@ impl Error {
     }
 
     /// As [`Error::of_handle`], for the entry of a batch. Clients ignore a dead handle there by this code, and some by its text too.
-    pub(super) fn of_handle_in_batch(refusal: ServiceError, handle: &str) -> Self {
+    pub(crate) fn of_handle_in_batch(refusal: ServiceError, handle: &str) -> Self {
         match refusal {
             ServiceError::HandleStale => Self::new(Kind::ReceiptHandleIsInvalid, HANDLE_EXPIRED),
             ServiceError::MessageGone => Self::new(Kind::ReceiptHandleIsInvalid, MESSAGE_GONE),

@@ -91,7 +91,7 @@ fn gone(withdrawn: declare::Withdrawn) -> Withdrawn {
 
 /// The one table from refusals of the service to codes of this call. `dead_letter_queue` is the object that the one of the problem
 /// names as its dead-letter queue.
-fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Problem {
+pub(crate) fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem) -> Problem {
     use ProblemCode as P;
     use ServiceError as E;
     let (code, allowed) = match &problem.error {

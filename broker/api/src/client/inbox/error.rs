@@ -10,7 +10,7 @@ use hyper::StatusCode;
 use hyper::header::{ALLOW, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Invalid,
     Unauthenticated,
     Denied,
@@ -47,12 +47,12 @@ impl Kind {
         self as u32 + 1
     }
 
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         ROWS[self as usize].0
     }
 }
 
-pub(super) struct Error {
+pub(crate) struct Error {
     kind: Kind,
     message: String,
 }
@@ -62,11 +62,11 @@ impl Error {
         Self { kind, message: message.to_string() }
     }
 
-    pub(super) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> Kind {
         self.kind
     }
 
-    pub(super) fn response(self) -> Response {
+    pub(crate) fn response(self) -> Response {
         let mut response = text(ROWS[self.kind as usize].1, self.message + "\n");
         let (name, value) = match response.status() {
             StatusCode::UNAUTHORIZED => (WWW_AUTHENTICATE, "Basic realm=\"inbox\""),
