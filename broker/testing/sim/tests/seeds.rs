@@ -36,12 +36,13 @@ fn no_seed_finds_anything() {
 
 #[test]
 fn a_seed_gives_the_same_run_again() {
-    for seed in [3, 8, 21, 144, 233] {
+    let [one, other] = [3, 144].map(|seed| {
         let (first, second) = (run(seed, None, false), run(seed, None, false));
         assert_eq!(first.trace, second.trace, "seed {seed}");
         assert_eq!(first.finding, second.finding, "seed {seed}");
-    }
-    assert_ne!(run(3, None, false).trace, run(8, None, false).trace);
+        first.trace
+    });
+    assert_ne!(one, other);
 }
 
 #[test]

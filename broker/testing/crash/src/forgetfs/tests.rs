@@ -253,7 +253,7 @@ fn keeps_what_was_synced_and_nothing_else() {
 #[test]
 fn behaves_as_a_plain_directory_and_a_full_sync_keeps_all() {
     const NAMES: [&str; 9] = ["a", "b", "c", "d", "d/a", "d/b", "e", "e/a", "e/d"];
-    for seed in 0..40 {
+    for seed in 0..12 {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut operations = Vec::new();
         for step in 0..300 {

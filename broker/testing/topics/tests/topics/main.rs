@@ -32,8 +32,8 @@ use cmq_service::topics::faults::Fault;
 use history::Event;
 use run::run;
 
-const QUICK_SEEDS: Range<u64> = 0..4;
-const LONG_SEEDS: Range<u64> = 4..40;
+const QUICK_SEEDS: Range<u64> = 0..2;
+const LONG_SEEDS: Range<u64> = QUICK_SEEDS.end..40;
 /// It has three nodes and an upgrade.
 const REPLAYED_SEED: u64 = 11;
 
