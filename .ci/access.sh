@@ -6,7 +6,7 @@ ACCESS_TESTS=e2e/clients/access
 
 step_access() {
     # An SDK that misses its endpoint sends its token to Amazon, so the tests get a network with only loopback.
-    local python=(timeout 600 unshare --net --map-root-user sh -c 'ip link set lo up && exec python "$@"' sh)
+    local python=(timeout --foreground 600 unshare --net --map-root-user sh -c 'ip link set lo up && exec python "$@"' sh)
     local java="java -cp $SDKS_BUILT/java/*"
     need_programs
     need_packages faketime faketime

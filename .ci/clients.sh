@@ -118,7 +118,7 @@ production_shape() {
 # The test starts brokers of its own.
 run_api3_clients() {
     local built="$SDKS_BUILT/api3"
-    timeout 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" \
+    timeout --foreground 900 "$built/python/bin/python" "$API3_SDKS/api3_test.py" \
         "node $built/node/client.mjs" "$built/go" "java -cp $built/java/* $API3_SDKS/java/Client.java"
 }
 
@@ -145,7 +145,7 @@ run_opentofu() (
     broker=$!
     trap 'kill "$broker"' EXIT
     curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "$url/health"
-    timeout 900 e2e/clients/opentofu/run "$url" "$2" "$3"
+    timeout --foreground 900 e2e/clients/opentofu/run "$url" "$2" "$3"
 )
 
 # run_clients FLAGS COMMAND...: runs the commands side by side against a new broker with these flags, or against three with --peers.
@@ -182,7 +182,7 @@ run_clients() {
     local -x AWS_ENDPOINT_URL=$url AWS_ENDPOINT_URL_STS=$url AWS_DEFAULT_REGION=us-east-1
     # Only a command that fails shows what it has printed.
     printf '%s\n' "${commands[@]/"$CLIENT"/$url}" | xargs -P 0 -I {} bash -c \
-        'said=$(timeout 120 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
+        'said=$(timeout --foreground 120 $0 2>&1) && echo "ok, $SECONDS s: $0" || { printf "FAILED: %s\n%s\n" "$0" "$said"; exit 1; }' {}
     for port in "${balanced[@]}"; do
         curl -fsS "http://127.0.0.1:$port/metrics" | awk -v port="$port" '/^cmq_api_requests_total.*code="0"/ { calls += $2 }
             END { print calls + 0, "calls succeeded at the broker with admin port", port; exit !calls }'

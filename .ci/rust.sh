@@ -48,7 +48,7 @@ step_dependencies() {
 
 step_advisories() {
     # The database is a git repository, which not every machine reaches.
-    if timeout 120 cargo-deny --workspace fetch db; then
+    if timeout --foreground 120 cargo-deny --workspace fetch db; then
         cargo-deny --workspace --offline check advisories
     else
         skip "the database is out of reach"

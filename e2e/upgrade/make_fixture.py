@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Has the broker of the last release write the archive that broker/tests/releases opens.
 
-    make_fixture.py target/releases/71479160/cmq-broker broker/tests/releases/0.5.0.tar.gz
+    make_fixture.py ~/.cache/cmq/71479160/cmq-broker broker/tests/releases/0.5.0.tar.gz
 
 The archive has the volume `killed`, and in `expected.json` what that release itself finds in it. It also has a `backup`,
 and `backup.age` with its key in `backup.key`. The script that wrote an older archive is in the commit that added it.

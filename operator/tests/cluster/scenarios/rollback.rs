@@ -1,4 +1,4 @@
-//! The fence against a rollback to 0.2.0. `e2e/upgrade/helm.py` tests it with the real operator and CRDs of that release.
+//! The fence against a rollback to 0.2.0.
 
 use serde_json::{Value, json};
 

@@ -47,7 +47,7 @@ fn round_trip(stored: &Labels) -> Labels {
 #[test]
 fn every_label_of_the_releases_survives_a_round_trip() {
     let mut keys = BTreeSet::new();
-    for entry in ["0.1.0", "0.2.0", "0.3.0", "0.4.0"].into_iter().flat_map(entries_of) {
+    for entry in ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"].into_iter().flat_map(entries_of) {
         let labels = &entry.labels;
         assert_eq!(round_trip(labels), *labels, "{}", entry.name);
         assert_eq!(grants::encode(&grants::of(&entry), "").as_deref(), labels.grants());
