@@ -62,9 +62,17 @@ step_test() {
 }
 
 step_seeds() {
+    run_seeds 50
+}
+
+step_campaign() {
+    run_seeds 500
+}
+
+run_seeds() {
     BROKER_PROGRAM=$DEBUG_BROKER need_programs
-    # So few seeds do not meet every kind of fault.
-    target/debug/campaign --seeds 50 --cell-min 0
+    # So few seeds do not meet each rare state a hundred times.
+    target/debug/campaign --seeds "$1" --cell-min 0
 }
 
 step_simulations() {

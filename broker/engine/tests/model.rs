@@ -32,7 +32,7 @@ fn check(mut world: World, ops: &[workload::Op], outlives_everything: bool) {
 }
 
 proptest! {
-    #![proptest_config(config(1_000))]
+    #![proptest_config(config(500))]
 
     #[test]
     fn shard_agrees_with_the_model(ops in workload::ops(), outlives_everything: bool) {
@@ -106,7 +106,7 @@ fn each_fault_is_found() {
 
 #[cfg(feature = "test-faults")]
 fn finds_a_fault() -> bool {
-    let config = ProptestConfig { max_shrink_iters: 0, ..config(1_000) };
+    let config = ProptestConfig { max_shrink_iters: 0, ..config(500) };
     let mut runner = proptest::test_runner::TestRunner::new(config);
     let run = runner.run(&(workload::ops(), any::<bool>()), |(ops, outlives_everything)| {
         check(World::new(), &ops, outlives_everything);

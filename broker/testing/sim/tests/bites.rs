@@ -1,5 +1,5 @@
-//! The simulator finds what is wrong: each bug that was put in on purpose, alone, within the seeds that every change has
-//! to pass.
+//! The simulator finds what is wrong: each bug that was put in on purpose, alone, within the seeds that every release
+//! has to pass.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

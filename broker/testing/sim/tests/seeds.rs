@@ -1,12 +1,14 @@
-//! Hundreds of runs of a whole broker, each from its own seed.
+//! Runs of a whole broker, each from its own seed.
 
 use cmq_engine::faults::{DiskFault, LossFault};
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
 use cmq_sim::{Pacing, Report, run, run_paced};
 
-/// Runs that every change has to pass.
+/// The seeds among which each planted bug must be found. `.ci/run campaign` runs them all.
 const SEEDS: u64 = 500;
+/// Those of them that every feature has to pass.
+const SAMPLE: u64 = 120;
 /// Operations that each run must have done for certain.
 const OPERATIONS_MIN: u64 = 1_000;
 /// Faults that each run must have had.
@@ -23,15 +25,18 @@ fn is_full(report: &Report) -> bool {
 #[test]
 #[ignore = "takes minutes: `.ci/run simulations` runs it"]
 fn no_seed_finds_anything() {
-    let campaign = run_all(0..SEEDS, threads(), None, |report| {
+    // A prime stride keeps the choices that go by small divisors of the seed, and reaches each older engine version.
+    let seeds = Vec::from_iter((0..SAMPLE).map(|at| at * 13 % SEEDS));
+    let campaign = run_all(seeds.into_iter(), threads(), None, |report| {
         assert!(report.finding.is_some() || is_full(report), "seed {} did too little", report.seed);
         true
     });
-    assert_eq!(campaign.tally.runs, SEEDS);
+    assert_eq!(campaign.tally.runs, SAMPLE);
     for (seed, finding) in &campaign.findings {
         println!("seed {seed}: {finding}");
     }
     assert!(campaign.findings.is_empty(), "replay one with: campaign --seed N");
+    assert!(!campaign.tally.blows.contains(&0), "a kind of fault is missing: {:?}", campaign.tally.cells());
 }
 
 #[test]
