@@ -13,8 +13,9 @@ services:
       target: broker
     environment:
       CMQ_MANIFESTS: /etc/cmq/queues.yaml
+      # Calls need no key, so only this machine and the services of this file may connect.
+      CMQ_ALLOW_ANONYMOUS: client
     ports:
-      # Calls are unsigned, so only this machine may connect.
       - 127.0.0.1:9324:9324
       - 127.0.0.1:9327:9327
     volumes:

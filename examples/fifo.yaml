@@ -7,6 +7,8 @@ kind: Queue
 metadata:
   name: ledger.fifo
 spec:
+  # In a cluster, this queue gets a Broker of its own.
+  broker: {}
   # Each send needs a MessageDeduplicationId, such as the id of the transaction. A retry within five minutes is stored once.
   fifo:
     # This scope spreads the groups over all shards. It cannot be changed later.

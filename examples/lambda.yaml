@@ -1,5 +1,5 @@
 # One Lambda function with its queue, scaled from zero by KEDA. Copy this file for each function. docs/workers.md explains it.
-# It uses the Broker, the ServiceAccount `scaler` and the TriggerAuthentication of keda.yaml, and the function's image with `cmq` in it.
+# It uses the Broker of keda.yaml, and the function's image with `cmq` in it.
 #
 #   kubectl apply -n default -f examples/keda.yaml -f examples/lambda.yaml
 #   kubectl cmq -n default send photos 'resize photo 7'
@@ -8,22 +8,14 @@ kind: Queue
 metadata: {name: photos}
 spec:
   brokerRef: {name: jobs}
-  bindingSecretName: photos
   visibilityTimeoutSeconds: 60
   deadLetter: {queueRef: {name: photos-dead}, maxReceiveCount: 5}
-  grants:
-    - {serviceAccount: resize, rights: [receive]}
-    - {serviceAccount: scaler, rights: [view]}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: photos-dead}
 spec:
   brokerRef: {name: jobs}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata: {name: resize}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -38,7 +30,6 @@ spec:
     metadata:
       labels: {app: resize, app.kubernetes.io/component: cmq-work}
     spec:
-      serviceAccountName: resize
       # This covers a poll and --timeout.
       terminationGracePeriodSeconds: 45
       containers:
@@ -48,7 +39,7 @@ spec:
           args: [/lambda-entrypoint.sh, app.handler]
           env: [{name: AWS_LAMBDA_FUNCTION_NAME, value: resize}]
           # With the prefix, the function keeps its own AWS keys and endpoints.
-          envFrom: [{secretRef: {name: photos}, prefix: CMQ_}]
+          envFrom: [{secretRef: {name: photos-cmq-queue}, prefix: CMQ_}]
           resources:
             requests: {cpu: 100m, memory: 512Mi}
             limits: {memory: 512Mi}
@@ -57,16 +48,14 @@ spec:
           livenessProbe: {httpGet: {path: /livez, port: metrics}, timeoutSeconds: 5, failureThreshold: 6}
           # As on Lambda, the function is not root, and can write only to /tmp.
           securityContext: {runAsUser: 65532, readOnlyRootFilesystem: true, allowPrivilegeEscalation: false}
-          volumeMounts:
-            - {name: tmp, mountPath: /tmp}
-            - {name: cmq, mountPath: /var/run/secrets/cmq.dev}
-      volumes:
-        - {name: tmp, emptyDir: {}}
-        - name: cmq
-          projected:
-            sources:
-              - serviceAccountToken: {path: token, audience: jobs-cmq.default.svc, expirationSeconds: 86400}
-              - secret: {name: photos, items: [{key: ca.crt, path: ca.crt}]}
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
+      volumes: [{name: tmp, emptyDir: {}}]
+---
+apiVersion: keda.sh/v1alpha1
+kind: TriggerAuthentication
+metadata: {name: photos}
+spec:
+  secretTargetRef: [{parameter: bearerToken, name: photos-cmq-queue, key: scalerToken}]
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
@@ -78,9 +67,9 @@ spec:
   advanced: {horizontalPodAutoscalerConfig: {behavior: {scaleUp: {tolerance: 0}}}}
   triggers:
     - type: prometheus
-      authenticationRef: {name: cmq}
+      authenticationRef: {name: photos}
       metadata:
-        serverAddress: https://jobs-cmq.default.svc:9324/scaler
+        serverAddress: http://jobs-cmq.default.svc:9324/scaler
         query: photos
         # Here, `concurrency` is --batch-size times --concurrency.
         queryParameters: messagesPerWorker=100,targetAgeSeconds=30,concurrency=10

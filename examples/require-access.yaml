@@ -1,5 +1,5 @@
-# Forbids Brokers that anybody may call, in all namespaces but those with the label cmq.dev/allow-open=true. Apply it as the cluster's
-# administrator. An open Broker that exists already keeps running and can be deleted, but a change of its spec must add `access`.
+# Forbids `access: {anonymous: true}`, in all namespaces but those with the label cmq.dev/allow-open=true. Apply it as the cluster's
+# administrator. An open Broker that exists already keeps running and can be deleted, but a change of its spec must close it.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: cmq-require-access}
@@ -13,11 +13,10 @@ spec:
     - name: spec-changes
       expression: oldObject == null || object.spec != oldObject.spec
   validations:
-    - expression: request.kind.kind != 'Broker' || has(object.spec.access)
-      message: a Broker needs spec.access
-    - expression: >-
-        request.kind.kind != 'Queue' || has(object.spec.brokerRef) || (has(object.spec.broker) && has(object.spec.broker.access))
-      message: a Queue needs spec.brokerRef, or spec.broker.access for its own Broker
+    - expression: "!object.?spec.?access.?anonymous.orValue(false)"
+      message: a Broker of this namespace may not have spec.access.anonymous set to true
+    - expression: "!object.?spec.?broker.?access.?anonymous.orValue(false)"
+      message: a Queue of this namespace may not have spec.broker.access.anonymous set to true
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

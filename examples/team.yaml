@@ -1,4 +1,4 @@
-# What a team declares on the Broker of docs/teams.md. The same file works in each namespace.
+# What a team declares on the Broker of production.yaml. The same file works in each namespace.
 #
 #   kubectl apply -n staging -f examples/team.yaml
 #   kubectl apply -n prod -f examples/team.yaml

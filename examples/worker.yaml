@@ -8,8 +8,6 @@ kind: Queue
 metadata:
   name: tasks
 spec:
-  # This Secret gets QUEUE_URL and the variables that an AWS SDK needs.
-  bindingSecretName: tasks-binding
   # For a trial. Where messages matter, leave out both `deletionPolicy` fields.
   deletionPolicy: Delete
   broker:
@@ -33,7 +31,8 @@ spec:
               sqs = boto3.client("sqs")
               for number in range(100):
                   sqs.send_message(QueueUrl=os.environ["QUEUE_URL"], MessageBody=f"task {number}")
-          envFrom: [{secretRef: {name: tasks-binding}}]
+          # The operator writes this Secret. It has QUEUE_URL, and the address and key for an AWS SDK.
+          envFrom: [{secretRef: {name: tasks-cmq-queue}}]
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -67,4 +66,4 @@ spec:
         - name: worker
           image: cmq-cli:0.6.0
           args: [work, "--http=http://127.0.0.1:8080/"]
-          envFrom: [{secretRef: {name: tasks-binding}}]
+          envFrom: [{secretRef: {name: tasks-cmq-queue}}]

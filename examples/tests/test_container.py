@@ -6,7 +6,6 @@ pytest examples/tests/test_container.py
 """
 
 import json
-import re
 from urllib.request import Request, urlopen
 
 import boto3
@@ -14,14 +13,12 @@ import pytest
 from testcontainers.core.container import DockerContainer
 from testcontainers.core.wait_strategies import LogMessageWaitStrategy
 
-# The last line of the first start is a link to the console, with the key of the admin API.
-CONSOLE_KEY = re.compile(r"#key=(\S+)")
-
 
 class CmqContainer(DockerContainer):
     def __init__(self):
-        super().__init__("cmq-broker:0.6.0", env={"CMQ_CLOCK": "manual"}, ports=[9324, 9327])
-        self.waiting_for(LogMessageWaitStrategy(CONSOLE_KEY))
+        super().__init__("cmq-broker:0.6.0", command="--ephemeral --clock=manual", ports=[9324, 9326])
+        # The broker prints its addresses when it serves.
+        self.waiting_for(LogMessageWaitStrategy("adminUrl"))
 
     def url(self, port):
         return f"http://{self.get_container_host_ip()}:{self.get_exposed_port(port)}"
@@ -31,9 +28,8 @@ class CmqContainer(DockerContainer):
         return boto3.client(service, endpoint_url=self.url(9324), region_name="us-east-1", **credentials)
 
     def advance(self, duration):
-        key = CONSOLE_KEY.search(b"".join(self.get_logs()).decode())[1]
-        headers = {"Authorization": f"Bearer {key}", "X-Requested-By": "pytest"}
-        urlopen(Request(f"{self.url(9327)}/api/v1/clock?advance={duration}", method="POST", headers=headers)).close()
+        headers = {"X-Requested-By": "pytest"}
+        urlopen(Request(f"{self.url(9326)}/api/v1/clock?advance={duration}", method="POST", headers=headers)).close()
 
 
 @pytest.fixture
