@@ -141,7 +141,7 @@ sns_signing() {
 run_opentofu() (
     url=http://127.0.0.1:9724
     "$BROKER_PROGRAM" --data-dir "$SCRATCH/opentofu" --access-keys "$1" --account-id 111122223333 --shards 3 --push-loopback-only \
-        --client-addr 127.0.0.1:9724 --admin-addr 127.0.0.1:9726 &
+        --client-addr 127.0.0.1:9724 --admin-addr 127.0.0.1:9726 --console-key "$(console_key)" &
     broker=$!
     trap 'kill "$broker"' EXIT
     curl -fs -o /dev/null --retry "$READY_WITHIN_S" --retry-delay 1 --retry-all-errors "$url/health"
@@ -152,7 +152,8 @@ run_opentofu() (
 # Then the balancer takes the place of $CLIENT in the commands. In production's shape, they get the variables of a binding.
 run_clients() {
     local flags="$1 --push-loopback-only" url=$CLIENT data port server peers=() commands=("${@:2}") balanced=()
-    local -x CMQ_LOG=warn
+    local -x CMQ_LOG=warn CMQ_CONSOLE_KEY
+    CMQ_CONSOLE_KEY=$(console_key)
     if [[ $flags == *--client-tls* ]]; then
         url=${url/http:/https:}
         local -x TLS_DIR=$PRODUCTION {AWS_CA_BUNDLE,CURL_CA_BUNDLE,NODE_EXTRA_CA_CERTS,SSL_CERT_FILE}="$PRODUCTION/ca.crt"

@@ -34,6 +34,7 @@ END
 [containers]
 default_ulimits = ["nofile=20000:20000", "nproc=4096:4096"]
 log_driver = "k8s-file"
+env = ["CMQ_PUSH_LOOPBACK_ONLY=true"]
 [network]
 network_config_dir = "$store/networks"
 [engine]

@@ -33,9 +33,7 @@ step_quickstart() {
 
     echo "--- the SDK of CMQ, with signatures"
     printf -- '- id: AKIDexample\n  secret: not-a-secret\n' >"$keys"
-    export CMQ_ACCESS_KEYS="$keys"
-    start_broker readme_serve
-    unset CMQ_ACCESS_KEYS
+    CMQ_ACCESS_KEYS="$keys" CMQ_CONSOLE_KEY="$(console_key)" start_broker readme_serve
     python e2e/clients/python/smoke.py "$CLIENT" --secret-id AKIDexample --secret-key not-a-secret
     call ListQueue | grep '"code":4'
     stop_broker
@@ -98,6 +96,12 @@ run_worker() {
     done
     kill "$worker"
     wait "$worker" || true
+}
+
+# Prints the name of a file with a console key, without which a broker with credentials does not start.
+console_key() {
+    [[ -e $SCRATCH/console.key ]] || echo a-console-key-for-tests >"$SCRATCH/console.key"
+    echo "$SCRATCH/console.key"
 }
 
 need_default_ports() {

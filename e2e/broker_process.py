@@ -39,6 +39,8 @@ class BrokerProcess:
     """Keeps its directory, ports and log over restarts. Leaving the `with` block kills it."""
 
     process: subprocess.Popen[bytes]
+    console_key: str | None = None
+    """What calls to the admin port present."""
 
     def __init__(self, data_dir: str | Path, *flags: str | Path, capture_log: bool = True) -> None:
         """Without `capture_log` the broker logs to standard error, which pytest shows for a failed test."""
@@ -76,8 +78,9 @@ class BrokerProcess:
         given = {str(flag).partition("=")[0] for flag in self.flags}
         command = [program, *(f"{flag}={value}" for flag, value in defaults.items() if flag not in given), *self.flags]
         names = [name for name in os.environ if not name.startswith("CMQ_") and not name.lower().endswith("_proxy")]
-        # Releases without topics would refuse the flag --push-loopback-only, but ignore its variable.
-        variables = {name: os.environ[name] for name in names} | {"CMQ_PUSH_LOOPBACK_ONLY": "true"} | environment
+        # Older releases would refuse these settings as flags, but ignore their variables.
+        settings = {"CMQ_PUSH_LOOPBACK_ONLY": "true", "CMQ_ALLOW_ANONYMOUS": "admin"}
+        variables = {name: os.environ[name] for name in names} | settings | environment
         with self._log.open("a") as log:
             stderr = log if self._capture_log else None
             self.process = subprocess.Popen(command, stdout=stdout, stderr=stderr, env=variables)
@@ -118,8 +121,11 @@ class BrokerProcess:
     def request(
         self, port: str, method: str, path: str, body: str | None = None, headers: dict[str, str] | None = None
     ) -> tuple[int, bytes]:
+        headers = headers or {"X-Requested-By": "test"}
+        if port == "admin" and self.console_key:
+            headers = {"Authorization": f"Bearer {self.console_key}", **headers}
         with contextlib.closing(http.client.HTTPConnection(self.address(port), timeout=120)) as connection:
-            connection.request(method, path, body, headers or {"X-Requested-By": "test"})
+            connection.request(method, path, body, headers)
             response = connection.getresponse()
             return response.status, response.read()
 

@@ -5,6 +5,7 @@ mod console;
 mod help;
 mod options;
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -127,14 +128,21 @@ pub struct Config {
     #[arg(long, env = "CMQ_ADMIN_ADDR", value_name = "IP:PORT", default_value = "127.0.0.1:9326",
           value_parser = address)]
     pub admin_addr: SocketAddr,
+    /// Let these ports serve callers without a credential. Otherwise the broker starts only if each port beyond loopback is protected: the
+    /// client port by --access-keys or --identity, the peer port by --peer-tls, and the admin port by a console key or --admin-tls. With
+    /// --access-keys, --identity or --people, the admin port needs that on loopback too.
+    #[arg(long, env = "CMQ_ALLOW_ANONYMOUS", value_enum, value_name = "PORT,...", value_delimiter = ',')]
+    pub allow_anonymous: Vec<Port>,
     /// Use TLS on the client port, with tls.crt and tls.key from this directory. The broker reloads them when they change.
     #[arg(long, env = "CMQ_CLIENT_TLS", value_name = "DIR")]
     pub client_tls: Option<PathBuf>,
     /// Use TLS on the admin port, with tls.crt, tls.key and ca.crt from this directory. The admin API then needs a client certificate for
-    /// the name operator.cmq.dev. The broker reloads the files when they change. Default: no TLS and no authentication.
+    /// the name operator.cmq.dev. If tls.crt has a DNS name that begins with `cmq-cluster-name.`, the client certificate needs that name too.
+    /// The broker reloads the files when they change. Default: no TLS.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     pub admin_tls: Option<PathBuf>,
     /// Use TLS between brokers, with tls.crt, tls.key and ca.crt from this directory. Each broker must present a certificate from this CA.
+    /// Give the certificates of a cluster one DNS name that begins with `cmq-cluster-name.`, and other certificates from this CA are refused.
     /// The broker reloads the files when they change.
     #[arg(long, env = "CMQ_PEER_TLS", value_name = "DIR")]
     pub peer_tls: Option<PathBuf>,
@@ -257,6 +265,21 @@ pub struct Config {
 pub enum Switch {
     On,
     Off,
+}
+
+/// A port that `--allow-anonymous` can open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[expect(missing_docs, reason = "clap would print them in --help")]
+pub enum Port {
+    Client,
+    Peer,
+    Admin,
+}
+
+impl fmt::Display for Port {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().expect("no port is skipped").get_name())
+    }
 }
 
 /// The time of queues.
@@ -426,6 +449,7 @@ mod tests {
             ("--clock-skew", "5m", "a whole number from 0 to 3600"),
             ("--cluster-id", "1", "32 hexadecimal digits"),
             ("--api-queues", "no", "allow, deny"),
+            ("--allow-anonymous", "true", "client, peer, admin"),
         ] {
             let said = parse(flag, value).unwrap_err();
             assert!(said.contains(&format!("'{value}'")) && said.contains(right), "{said}");

@@ -3,12 +3,15 @@
 //! `ENV` and `CMD` in the Dockerfile cannot express them: `ENV` would move the data and open the ports of containers that are
 //! configured already, and `CMD` would override the variables of the operator's pods.
 
+use std::ffi::OsString;
 use std::path::Path;
 use std::{env, fs};
 
 use clap::{Arg, Command};
+use cmq_recovery::backup::LOCAL_ADMIN_URL;
 
 use crate::config::Config;
+use crate::server::KEY_FILE;
 
 /// Where users mount a volume.
 const VOLUME: &str = "/data";
@@ -16,6 +19,9 @@ const VOLUME: &str = "/data";
 const IN_WORKING_DIR: &str = "cmq-data";
 /// The data of 0.1.0, when the volume of its working directory is mounted at [`VOLUME`].
 const IN_MOVED_WORKING_DIR: &str = "/data/cmq-data";
+const CLIENT_ADDR: &str = "0.0.0.0:9324";
+const ADMIN_ADDR: &str = "0.0.0.0:9326";
+const CONSOLE_ADDR: &str = "0.0.0.0:9327";
 
 /// Gives `command` the defaults of the image, if the program runs in it. Flags and variables override them.
 pub fn with_defaults(command: Command) -> Command {
@@ -23,14 +29,34 @@ pub fn with_defaults(command: Command) -> Command {
         return command;
     }
     let data_dir = data_dir(|dir| Path::new(dir).is_dir(), &mounts());
-    let is_unconfigured = env::args_os().len() == 1 && env::var_os("CMQ_CLIENT_ADDR").is_none();
+    let is_unconfigured = keeps_default_ports(env::args_os()) && env::var_os("CMQ_CLIENT_ADDR").is_none();
+    // clap takes only defaults that last as long as the program.
+    let generated_key: &str =
+        format!("{}/{KEY_FILE}", env::var("CMQ_DATA_DIR").as_deref().unwrap_or(data_dir)).leak();
     let set_default = |flag: Arg| match flag.get_long() {
         Some("data-dir") => flag.default_value(data_dir),
-        Some("client-addr") if is_unconfigured => flag.default_value("0.0.0.0:9324"),
-        Some("console-addr") if is_unconfigured => flag.default_value("0.0.0.0:9327"),
+        Some("client-addr") if is_unconfigured => flag.default_value(CLIENT_ADDR),
+        Some("console-addr") if is_unconfigured => flag.default_value(CONSOLE_ADDR),
+        // The key of this container's broker goes to no other.
+        Some("key-file") if Path::new(generated_key).exists() => {
+            flag.default_value_if("from", LOCAL_ADMIN_URL, generated_key)
+        }
         _ => flag,
     };
     command.mut_args(set_default).mut_subcommands(|tool| tool.mut_args(set_default))
+}
+
+/// Whether the command line has no flag but `--allow-anonymous`, which would be pointless on loopback.
+fn keeps_default_ports(arguments: impl Iterator<Item = OsString>) -> bool {
+    let mut flags = arguments.skip(1).map(OsString::into_encoded_bytes).filter(|word| word.starts_with(b"-"));
+    flags.all(|flag| flag.starts_with(b"--allow-anonymous"))
+}
+
+/// Has a broker that runs alone listen on all ports that the image exposes.
+pub(crate) fn use_usual_ports(config: &mut Config) {
+    let [client, admin, console] = [CLIENT_ADDR, ADMIN_ADDR, CONSOLE_ADDR]
+        .map(|addr| addr.parse().expect("the constants are addresses"));
+    (config.client_addr, config.admin_addr, config.console.console_addr) = (client, admin, Some(console));
 }
 
 /// Warns of settings that are harmless on a machine, and usually a mistake in a container.
@@ -40,7 +66,7 @@ pub(crate) fn warn_of_mistakes(config: &Config) {
     }
     if config.client_addr.ip().is_loopback() {
         tracing::warn!(
-            "the client port is on loopback, which a published port does not reach: add --client-addr 0.0.0.0:9324"
+            "the client port is on loopback, which a published port does not reach: add --client-addr {CLIENT_ADDR}"
         );
     }
     if config.data_dir.canonicalize().is_ok_and(|dir| !is_on_volume(&dir, &mounts())) {
@@ -72,6 +98,13 @@ fn is_on_volume(dir: &Path, mounts: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_remedy_of_a_refused_start_keeps_the_default_ports() {
+        let keeps = |line: &str| keeps_default_ports(line.split(' ').map(OsString::from));
+        assert!(keeps("b") && keeps("b --allow-anonymous=client") && keeps("b --allow-anonymous client"));
+        assert!(!keeps("b --allow-anonymous=client --join") && !keeps("b --access-keys keys.yaml"));
+    }
 
     #[test]
     fn existing_data_goes_before_the_volume() {

@@ -4,6 +4,7 @@
 //! declared queues, clients. It ends in the reverse order.
 
 mod access;
+mod anonymous;
 mod console;
 mod descriptors;
 mod ephemeral;
@@ -52,6 +53,7 @@ const END_WITHIN: Duration = Duration::from_secs(1);
 /// Beyond it: the client's system tries again.
 const LISTEN_BACKLOG: u32 = 4_096;
 
+pub(crate) use console::KEY_FILE;
 pub use descriptors::DESCRIPTORS_KEPT;
 pub use signals::EXIT_WITHIN;
 
@@ -121,7 +123,7 @@ fn run_once(
     };
     // Only now, because an earlier signal would leave the directory behind.
     let temporary = match options.ephemeral {
-        true => Some(signals.listen_to_input().and_then(|()| ephemeral::prepare(&mut config))?),
+        true => Some(ephemeral::prepare(&mut config, options, signals)?),
         false => None,
     };
     let result = runtime.block_on(serve(config, options, descriptors, metrics, signals));
@@ -165,6 +167,7 @@ async fn serve(
     let (audit, _audit_writer) =
         access::start_audit(&config, ephemeral::event_output(options), &metrics.access)?;
     let inputs = Inputs::read(&config, options, audit)?;
+    anonymous::check(&config, options)?;
     // A member of a cluster writes to its volume before it opens the store.
     format1::refuse(&config.data_dir)?;
     let connections = descriptors::connections(descriptors)?;
@@ -176,8 +179,9 @@ async fn serve(
     let console_options = console::options(&config, &ports, inputs.access.clone());
     // Probes are answered from here on, however long the recovery takes.
     let console = parts.serve_admin(ports.admin, &inputs, console_options);
+    let console_key = console::key(&config);
     if let Some(listener) = ports.console {
-        parts.serve_console(listener, console::key(&config), console.clone());
+        parts.serve_console(listener, console_key.clone(), console.clone());
     }
     if let Some(people) = inputs.people {
         parts.serve_people(people, console.clone())?;
@@ -189,7 +193,7 @@ async fn serve(
         () = signals.heard(), if !options.ephemeral => return Ok(()),
     };
     service.add_problem_source(problem_source);
-    say_what_is_open(&config);
+    say_how_it_runs(&config);
     if !options.ephemeral {
         crate::container::warn_of_mistakes(&config);
     }
@@ -214,7 +218,7 @@ async fn serve(
     drop(putting_off);
     parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, declarer);
     if let Some(url) = console_url {
-        console::announce(&config, &url);
+        console::announce(&config, &console_key, &url);
     }
     parts.run_until_stopped(node, &service, recovered, announcement, signals).await
 }
@@ -295,7 +299,7 @@ fn listen(flag: &'static str, addr: SocketAddr) -> Result<TcpListener, Failure> 
     open().map_err(|source| Failure::Listen { flag, addr, source })
 }
 
-fn say_what_is_open(config: &Config) {
+fn say_how_it_runs(config: &Config) {
     let dir = &config.data_dir;
     match config.is_alone() {
         true => tracing::info!(data_dir = %dir.display(), "runs alone: one replica, no peers"),
@@ -304,28 +308,10 @@ fn say_what_is_open(config: &Config) {
     if config.clock == QueueClock::Manual {
         tracing::warn!("the time of queues stands still until it is turned (--clock manual)");
     }
-    if config.access_keys.is_none() && config.access.identity.is_none() {
-        tracing::warn!(
-            "signatures are not checked: anybody who reaches the client port may call (--access-keys)"
-        );
-    } else if config.clock_skew == 0 {
+    if anonymous::checks_clients(config) && config.clock_skew == 0 {
         tracing::warn!("old and repeated calls are accepted (--clock-skew 0)");
     }
-    let is_open = |addr: SocketAddr, tls: &Option<PathBuf>| !addr.ip().is_loopback() && tls.is_none();
-    if is_open(config.client_addr, &config.client_tls) {
+    if !config.client_addr.ip().is_loopback() && config.client_tls.is_none() {
         tracing::warn!(client_addr = %config.client_addr, "the client port is reachable from other machines, without TLS");
-    }
-    if !config.is_alone() && is_open(config.peer_addr, &config.peer_tls) {
-        tracing::warn!(
-            peer_addr = %config.peer_addr,
-            "the peer port is reachable from other machines, without authentication (--peer-tls)"
-        );
-    }
-    let admin_has_key = config.console.console_key.is_some() && config.console.console_addr.is_none();
-    if is_open(config.admin_addr, &config.admin_tls) && !admin_has_key {
-        tracing::warn!(
-            admin_addr = %config.admin_addr,
-            "the admin port is reachable from other machines, without authentication (--admin-tls)"
-        );
     }
 }

@@ -12,7 +12,7 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_cmq-broker");
 
 fn spawn(dir: &Path, arguments: &str) -> Child {
     let mut command = Command::new(PROGRAM);
-    command.current_dir(dir).args(arguments.split(' '));
+    command.current_dir(dir).args(arguments.split(' ')).env("CMQ_PUSH_LOOPBACK_ONLY", "true");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 

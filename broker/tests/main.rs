@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+mod anonymous;
 mod backup;
 mod build_info;
 mod clock;

@@ -32,6 +32,10 @@ broker:
   # restarts all brokers.
   capVolumes: false
 
+# -- The Broker of new Queues and Topics that name none, as `NAMESPACE/NAME`. The operator writes it into their `spec.brokerRef`, so a
+# change moves none that exist. A Queue with `broker: {}` still gets a Broker of its own. Default: every Queue without `brokerRef` does.
+defaultBroker: ""
+
 # -- Secrets with the credentials for the operator's image, each `{name: …}`. Brokers have their own in
 # `spec.imagePullSecrets`.
 imagePullSecrets: []

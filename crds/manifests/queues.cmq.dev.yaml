@@ -122,27 +122,30 @@ spec:
               of CMQ, with the larger message size of SQS.
             properties:
               bindingCredentials:
-                description: "How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`. No counterpart in CMQ and SQS."
+                description: "How programs authenticate with the binding Secret. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: a Secret that has the token's settings keeps them while the Broker takes tokens. Any other gets a key if one fits, and else the token. No counterpart in CMQ and SQS."
                 enum:
                 - AccessKey
                 - ServiceAccount
                 type: string
               bindingSecretName:
-                description: "Name of a Secret that the operator creates in this namespace, with all that a program needs to use the queue: name it in `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
+                description: "Name of the Secret that the operator creates in this namespace, with all that a program needs to use the queue: name it in `envFrom`. It is deleted with this object, or when the name changes. Default: `NAME-cmq-queue`, after `metadata.name`. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
                 maxLength: 253
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                 type: string
               broker:
                 description: >-
-                  Settings of the Broker that a queue without `brokerRef` gets for itself, and
-                  that is deleted with it. That Broker has the name of this object, with `-` for each
-                  dot, or a shortened one. Cannot be removed. A broker that runs alone ignores it.
-                  No counterpart in CMQ and SQS.
+                  Settings of a Broker for this queue alone, which is deleted with it. `{}` asks
+                  for one although the chart has a `defaultBroker`. That Broker has the name of
+                  this object, with `-` for each dot, or a shortened one. Cannot be removed. A broker
+                  that runs alone ignores it. No counterpart in CMQ and SQS.
                 properties:
                   access:
-                    description: "Who may call. Default: everybody, and signatures are not checked."
+                    description: "Who may call. Default: those with a key from the Secret `BROKER-cmq-keys`, which the operator generates. It has one key for each admitted namespace, and binding Secrets pass it on."
                     properties:
+                      anonymous:
+                        description: "`true`: whoever reaches the client port may read and change all messages, and no other field of `access` is allowed. `false`: calls need a key or token. A change restarts the pods. Default: as `false`, but pods that are open stay so, and report `ConsentRequired`, until the spec has `access`."
+                        type: boolean
                       deny:
                         description: "ServiceAccounts that are refused whatever their grants. A change takes effect in about a minute. Without `serviceAccounts`: adding the first entry or removing the last restarts the pods. Keys without `serviceAccount` are not affected."
                         items:
@@ -155,7 +158,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       keysSecretRef:
-                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                        description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity. Default: the generated keys in `keys.yaml` of the Secret `BROKER-cmq-keys`, or none beside `serviceAccounts`. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                         properties:
                           key:
                             description: Key of the Secret's data.
@@ -197,9 +200,13 @@ spec:
                         x-kubernetes-map-type: atomic
                     type: object
                     x-kubernetes-validations:
-                    - message: access has keysSecretRef, serviceAccounts, or both
+                    - message: "access has keysSecretRef, serviceAccounts or anonymous; write 'anonymous: false' for generated keys"
                       reason: FieldValueInvalid
-                      rule: has(self.keysSecretRef) || has(self.serviceAccounts)
+                      rule: has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.anonymous)
+                    - fieldPath: .anonymous
+                      message: "anonymous: true lets everybody call, so it excludes keysSecretRef, serviceAccounts and deny"
+                      reason: FieldValueInvalid
+                      rule: "!has(self.anonymous) || !self.anonymous || !(has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.deny))"
                     - fieldPath: .mayCreate
                       message: "mayCreate needs serviceAccounts; an access key gets mayCreate: true in its entry"
                       reason: FieldValueInvalid
@@ -2378,6 +2385,9 @@ spec:
                         - Retain
                         - Delete
                         type: string
+                      encrypted:
+                        description: "States that the volumes are encrypted. It encrypts nothing: the storage class must. Without it, a Broker that is not anonymous refuses attributes that promise encryption, such as `KmsMasterKeyId`. A change restarts the pods."
+                        type: boolean
                       iops:
                         description: "Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It provisions nothing. A change restarts the pods. Images before 0.5.0 ignore it. Default: the broker assumes no limit."
                         format: int32
@@ -2489,7 +2499,7 @@ spec:
                           reason: FieldValueInvalid
                           rule: "!has(self.omitServiceNames) || !self.omitServiceNames || (has(self.dnsNames) && self.dnsNames.size() > 0)"
                       internalIssuerRef:
-                        description: "Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: anyone with a certificate from it can read and change all messages. Default: the operator makes them."
+                        description: "Issuer of cert-manager for the certificates between pods and operator. Brokers may share it, but anyone who can have it sign this Broker's DNS names can read and change all messages. Default: the operator makes them."
                         properties:
                           group:
                             description: "API group of an external issuer, such as `awspca.cert-manager.io`. Default: `cert-manager.io`."
@@ -2560,7 +2570,7 @@ spec:
                   reason: FieldValueInvalid
                   rule: "!has(self.access) || !has(self.access.serviceAccounts) || has(self.tls.client) || (has(self.access.serviceAccounts.allowPlainHttp) && self.access.serviceAccounts.allowPlainHttp)"
               brokerRef:
-                description: "The Broker that serves this queue together with others. Default: a Broker of its own. Fixed once the queue exists. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
+                description: "The Broker that serves this queue together with others. Default: the chart's `defaultBroker`, which the operator writes here once. Without one, or with `broker`, the queue gets a Broker of its own. Fixed once the queue exists. A broker that runs alone ignores it. No counterpart in CMQ and SQS."
                 properties:
                   name:
                     description: >-
@@ -2856,17 +2866,10 @@ spec:
             - message: at most one of brokerRef and broker
               reason: FieldValueInvalid
               rule: "!(has(self.brokerRef) && has(self.broker))"
-            - message: "brokerRef cannot be added: this Queue has a Broker of its own"
-              reason: FieldValueInvalid
-              rule: has(oldSelf.brokerRef) || !has(self.brokerRef)
             - fieldPath: .broker
               message: "broker cannot be removed; write 'broker: {}' for the defaults"
               reason: FieldValueInvalid
               rule: has(self.broker) || !has(oldSelf.broker)
-            - fieldPath: .bindingCredentials
-              message: bindingCredentials needs bindingSecretName
-              reason: FieldValueInvalid
-              rule: "!has(self.bindingCredentials) || has(self.bindingSecretName)"
             - fieldPath: .queueName
               message: queueName ends in '.fifo' for a queue with fifo, and only for such a queue
               reason: FieldValueInvalid
@@ -2986,7 +2989,7 @@ spec:
                 format: int64
                 type: integer
               binding:
-                description: The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
+                description: The binding Secret, as servicebinding.io looks for it.
                 properties:
                   name:
                     description: "`metadata.name` of the Secret."
@@ -3143,6 +3146,12 @@ spec:
           message: "a queue cannot move to another Broker: brokerRef cannot be added, changed or removed"
           reason: FieldValueInvalid
           rule: "!has(oldSelf.status) || !has(oldSelf.status.attributes) || (has(self.spec.brokerRef) == has(oldSelf.spec.brokerRef) && (!has(self.spec.brokerRef) || self.spec.brokerRef == oldSelf.spec.brokerRef))"
+        - fieldPath: .spec
+          message: "brokerRef cannot be added: this Queue has a Broker of its own"
+          reason: FieldValueInvalid
+          rule: >-
+            has(oldSelf.spec.brokerRef) || !has(self.spec.brokerRef) ||
+            !(has(oldSelf.spec.broker) || (has(oldSelf.status) && has(oldSelf.status.broker)))
         - fieldPath: .spec.queueName
           message: queueName cannot be changed
           reason: FieldValueInvalid

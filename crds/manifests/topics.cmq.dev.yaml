@@ -67,21 +67,19 @@ spec:
             description: The attributes of a topic, and the Broker that it is on.
             properties:
               bindingCredentials:
-                description: "How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`."
+                description: "How programs authenticate with the binding Secret. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret, and SDKs use the pod's token. Default: a Secret that has the token's settings keeps them while the Broker takes tokens. Any other gets a key if one fits, and else the token."
                 enum:
                 - AccessKey
                 - ServiceAccount
                 type: string
               bindingSecretName:
-                description: "Name of a Secret that the operator creates in this namespace, with all that a program needs to publish: name it in `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that runs alone ignores it."
+                description: "Name of the Secret that the operator creates in this namespace, with all that a program needs to publish: name it in `envFrom`. It is deleted with this object, or when the name changes. Default: `NAME-cmq-topic`, after `metadata.name`. A broker that runs alone ignores it."
                 maxLength: 253
                 minLength: 1
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                 type: string
               brokerRef:
-                description: >-
-                  The Broker that serves this topic and the queues that subscribe to it. Fixed
-                  once the topic exists. A broker that runs alone ignores it.
+                description: "The Broker that serves this topic and the queues that subscribe to it. Default: the chart's `defaultBroker`, which the operator writes here once. Fixed once the topic exists. A broker that runs alone ignores it."
                 properties:
                   name:
                     description: >-
@@ -218,8 +216,6 @@ spec:
                 - Refuse
                 - Suspend
                 type: string
-            required:
-            - brokerRef
             type: object
             x-kubernetes-validations:
             - fieldPath: .topicName
@@ -258,7 +254,7 @@ spec:
                 maxLength: 1024
                 type: string
               binding:
-                description: The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
+                description: The binding Secret, as servicebinding.io looks for it.
                 properties:
                   name:
                     description: "`metadata.name` of the Secret."
@@ -373,10 +369,6 @@ spec:
           message: filter cannot be changed
           reason: FieldValueInvalid
           rule: "!has(oldSelf.status) || !has(oldSelf.status.arn) || (has(self.spec.filter) == has(oldSelf.spec.filter) && (!has(self.spec.filter) || self.spec.filter == oldSelf.spec.filter))"
-        - fieldPath: .spec.bindingCredentials
-          message: bindingCredentials needs bindingSecretName
-          reason: FieldValueInvalid
-          rule: "!has(self.spec.bindingCredentials) || has(self.spec.bindingSecretName)"
     selectableFields:
     - jsonPath: .spec.brokerRef.name
     served: true

@@ -149,7 +149,8 @@ pub struct BrokerSpec {
     pub service: Option<ClientService>,
     /// Certificates. Default: clients use plain HTTP, and the operator makes the certificates that it needs itself.
     pub tls: Tls,
-    /// Who may call. Default: everybody, and signatures are not checked.
+    /// Who may call. Default: those with a key from the Secret `BROKER-cmq-keys`, which the operator generates. It has one key
+    /// for each admitted namespace, and binding Secrets pass it on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub access: Option<Access>,
     /// Writes an audit log to the standard output of the pods. `Changes`: token exchanges, refusals and management calls. `All`:
@@ -206,7 +207,17 @@ pub struct BrokerSpec {
 }
 
 impl BrokerSpec {
-    /// The Secret of the static access keys, if the Broker has any.
+    /// Whether the spec lets everybody call.
+    pub fn is_anonymous(&self) -> bool {
+        self.access.as_ref().is_some_and(|access| access.anonymous == Some(true))
+    }
+
+    /// Whether the spec names keys or takes tokens. Any other Broker gets generated keys.
+    pub fn names_credentials(&self) -> bool {
+        self.access_keys().is_some() || self.service_accounts().is_some()
+    }
+
+    /// The Secret of the static access keys, if the spec names one.
     pub fn access_keys(&self) -> Option<&SecretKeyRef> {
         self.access.as_ref()?.keys()
     }

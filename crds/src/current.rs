@@ -12,7 +12,6 @@ pub use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
 use cmq_admin::trash::UNDO_SECONDS_MAX;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::CustomResource;
-use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +20,6 @@ use crate::broker::sharing::{self, Sharing};
 use crate::queue::BindingCredentials;
 use crate::queue::schedule::{Schedule, ScheduleStatus};
 use crate::queue::status::Binding;
-use crate::rule::rule;
 use crate::{broker, queue, subscription, topic};
 
 /// Lets a type stand for its field `base`, and be made of that with the defaults of the listed fields.
@@ -138,9 +136,9 @@ extends!(Push, broker::push::Push, [paused]);
 pub struct QueueSpec {
     #[serde(flatten)]
     base: queue::QueueSpec,
-    /// Settings of the Broker that a queue without `brokerRef` gets for itself, and that is deleted with it. That Broker has
-    /// the name of this object, with `-` for each dot, or a shortened one. Cannot be removed. A broker that runs alone ignores it.
-    /// No counterpart in CMQ and SQS.
+    /// Settings of a Broker for this queue alone, which is deleted with it. `{}` asks for one although the chart has a
+    /// `defaultBroker`. That Broker has the name of this object, with `-` for each dot, or a shortened one. Cannot be removed. A
+    /// broker that runs alone ignores it. No counterpart in CMQ and SQS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broker: Option<OwnBrokerSpec>,
     /// While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it.
@@ -183,7 +181,7 @@ impl Queue {
 /// The attributes of a topic, and the Broker that it is on.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(group = "cmq.dev", version = "v1alpha1", kind = "Topic", namespaced)]
-#[kube(status = "TopicStatus", derive = "PartialEq", validation = binding_has_name())]
+#[kube(status = "TopicStatus", derive = "PartialEq")]
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
     #[serde(flatten)]
@@ -199,13 +197,15 @@ pub struct TopicSpec {
     /// listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
     #[serde(default)]
     pub deletion_policy: SubscriptionDeletion,
-    /// Name of a Secret that the operator creates in this namespace, with all that a program needs to publish: name it in
-    /// `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that runs alone ignores it.
+    /// Name of the Secret that the operator creates in this namespace, with all that a program needs to publish: name it in
+    /// `envFrom`. It is deleted with this object, or when the name changes. Default: `NAME-cmq-topic`, after `metadata.name`. A
+    /// broker that runs alone ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
     pub binding_secret_name: Option<String>,
-    /// How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds
-    /// nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`.
+    /// How programs authenticate with the binding Secret. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret,
+    /// and SDKs use the pod's token. Default: a Secret that has the token's settings keeps them while the Broker takes tokens. Any
+    /// other gets a key if one fits, and else the token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "BindingCredentials")]
     pub binding_credentials: Option<BindingCredentials>,
@@ -220,21 +220,13 @@ extends!(
     [when_backlog_full, deletion_policy, binding_secret_name, binding_credentials, trace]
 );
 
-fn binding_has_name() -> Rule {
-    rule(
-        "!has(self.spec.bindingCredentials) || has(self.spec.bindingSecretName)",
-        "bindingCredentials needs bindingSecretName",
-    )
-    .field_path(".spec.bindingCredentials")
-}
-
 /// The state of the topic.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(default)]
 pub struct TopicStatus {
     #[serde(flatten)]
     base: topic::TopicStatus,
-    /// The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
+    /// The binding Secret, as servicebinding.io looks for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
     /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.

@@ -101,14 +101,13 @@ pub use status::QueueStatus;
     validation = rules::fifo_object_name(),
     validation = rules::dead_letter_elsewhere(),
     validation = rules::broker_kept(),
+    validation = rules::own_broker_kept(),
     validation = rules::queue_name_kept(),
     validation = rules::fifo_kept()
 )]
 #[schemars(extend("x-kubernetes-validations" = [
     rules::one_broker(),
-    rules::own_broker_kept(),
     rules::broker_settings_kept(),
-    rules::binding_has_name(),
     rules::fifo_queue_name(),
     rules::delay_within_retention(),
     rules::delay_within_time_to_live(),
@@ -121,13 +120,14 @@ pub use status::QueueStatus;
 ]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct QueueSpec {
-    /// The Broker that serves this queue together with others. Default: a Broker of its own. Fixed once the queue exists. A
-    /// broker that runs alone ignores it. No counterpart in CMQ and SQS.
+    /// The Broker that serves this queue together with others. Default: the chart's `defaultBroker`, which the operator writes
+    /// here once. Without one, or with `broker`, the queue gets a Broker of its own. Fixed once the queue exists. A broker that runs
+    /// alone ignores it. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker_ref: Option<BrokerRef>,
-    /// Settings of the Broker that a queue without `brokerRef` gets for itself, and that is deleted with it. That Broker has
-    /// the name of this object, with `-` for each dot, or a shortened one. Cannot be removed. A broker that runs alone ignores it.
-    /// No counterpart in CMQ and SQS.
+    /// Settings of a Broker for this queue alone, which is deleted with it. `{}` asks for one although the chart has a
+    /// `defaultBroker`. That Broker has the name of this object, with `-` for each dot, or a shortened one. Cannot be removed. A
+    /// broker that runs alone ignores it. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub broker: Option<BrokerSpec>,
     /// Name by which clients call the queue. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`,
@@ -196,15 +196,15 @@ pub struct QueueSpec {
     /// deleted or expire. CMQ: `deadLetterPolicy`. SQS: `RedrivePolicy`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_letter: Option<DeadLetter>,
-    /// Name of a Secret that the operator creates in this namespace, with all that a program needs to use the queue:
-    /// name it in `envFrom`. It is deleted with this field, or with this object. Default: none is created. A broker that
-    /// runs alone ignores it. No counterpart in CMQ and SQS.
+    /// Name of the Secret that the operator creates in this namespace, with all that a program needs to use the queue: name it
+    /// in `envFrom`. It is deleted with this object, or when the name changes. Default: `NAME-cmq-queue`, after `metadata.name`. A
+    /// broker that runs alone ignores it. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
     pub binding_secret_name: Option<String>,
-    /// How programs authenticate with the Secret of `bindingSecretName`. `AccessKey`: it holds a key. `ServiceAccount`: it holds
-    /// nothing secret, and SDKs use the pod's token. Default: `AccessKey`, unless the Broker has only `access.serviceAccounts`.
-    /// No counterpart in CMQ and SQS.
+    /// How programs authenticate with the binding Secret. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret,
+    /// and SDKs use the pod's token. Default: a Secret that has the token's settings keeps them while the Broker takes tokens. Any
+    /// other gets a key if one fits, and else the token. No counterpart in CMQ and SQS.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "BindingCredentials")]
     pub binding_credentials: Option<BindingCredentials>,

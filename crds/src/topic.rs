@@ -49,9 +49,10 @@ const PROOF: &str = "arn";
 #[schemars(extend("x-kubernetes-validations" = [fifo_topic_name()]))]
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
-    /// The Broker that serves this topic and the queues that subscribe to it. Fixed once the topic exists. A broker that runs
-    /// alone ignores it.
-    pub broker_ref: BrokerRef,
+    /// The Broker that serves this topic and the queues that subscribe to it. Default: the chart's `defaultBroker`, which the
+    /// operator writes here once. Fixed once the topic exists. A broker that runs alone ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker_ref: Option<BrokerRef>,
     /// Name by which clients call the topic. Default: `metadata.name`. CMQ allows 64 letters, digits, `-` and `_`, and
     /// SNS 256. The name of a FIFO topic ends in `.fifo`. Fixed once the topic exists. CMQ: `topicName`. SNS: `Name`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

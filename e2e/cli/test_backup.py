@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support import BROKER, ROOT, aws_client, serve, until
+from support import BROKER, ROOT, Broker, aws_client, free_address, serve, until
 
 SIGNING_KEY = base64.b64encode(b"signing key").decode()
 
@@ -61,6 +61,22 @@ def test_a_webhook_that_is_restored_without_credentials_waits_for_them(cluster, 
         headers = {path: headers for path, headers, _ in pushes}
         assert headers["/header"]["Authorization"] == "Bearer hidden"
         assert "webhook-signature" in headers["/signed"] and "/query?hidden" in headers
+
+
+def test_a_timer_with_the_key_gets_a_complete_backup_or_none():
+    Path("key").write_text("0123456789abcdef\n")
+    console = free_address()
+    with Broker("--console-key=key", f"--console-addr={console}", "--allow-anonymous=client") as broker:
+        sns = aws_client("sns", broker.wait_ready().client_url)
+        with serve(lambda *_: (200, "")) as url:
+            arn = sns.create_topic(Name="news")["TopicArn"]
+            sns.subscribe(TopicArn=arn, Protocol="http", Endpoint=f"{url}/?hidden")
+        backup = [BROKER, "backup", "--key-file=key", "--to=saved", "--from"]
+        refused = subprocess.run([*backup, f"http://{console}"], capture_output=True, text=True, check=False)
+        assert "backup_has_secrets" in refused.stderr and not Path("saved").exists()
+        subprocess.check_call([*backup, broker.url])
+        assert b"?hidden" in Path("saved").read_bytes()
+        assert "--key-file" in broker.error("backup")
 
 
 def test_a_user_who_may_read_a_certificate_gets_a_complete_backup(cluster):

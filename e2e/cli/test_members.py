@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from botocore.exceptions import BotoCoreError, ClientError
-from support import BROKER, CMQ, NEGATIVE, ROOT, at_terminal, aws_client, until
+from support import BROKER, CMQ, NEGATIVE, ROOT, at_terminal, aws_client, serve, until
 
 MANUAL = (ROOT / "docs/cluster.md").read_text()
 
@@ -165,6 +165,28 @@ def test_a_wrong_own_address_is_refused_or_can_be_corrected(spawn, net):
     cmq(f"{grow} --volume {volume}", code=NEGATIVE)
     cmq(f"members change 1 --address {net}1:9325 --yes")
     until(lambda: cmq("members").count(" ok\n") == 2)
+
+
+def test_brokers_that_share_a_console_key_become_a_cluster(spawn, net, monkeypatch):
+    Path("keys.yaml").write_text("- {id: AKIDtest, secret: not-a-secret}")
+    Path("key").write_text("0123456789abcdef")
+    Path("other").write_text("fedcba9876543210")
+    monkeypatch.setenv("CMQ_ACCESS_KEYS", "keys.yaml")
+    monkeypatch.setenv("CMQ_CONSOLE_KEY", "key")
+    single = spawn("cmq-broker --data-dir n1")
+    until(lambda: "Created" in cmq("queue create orders", code=None))
+    single.terminate()
+    single.wait()
+    for host, key in enumerate(["key", "key", "other"], 1):
+        spawn(f"cmq-broker --data-dir n{host} --join --console-key {key}", host)
+    until(lambda: "has settled" in cmq("members", code=None))
+    cmq(f"members add {net}2:9325 --own-address {net}1:9325 --yes")
+    assert "has another key, pass the volume id" in cmq(f"members add {net}3:9325 --yes", code=1)
+
+    seen = []
+    with serve(lambda request, _: seen.append(request.headers["Authorization"]) or (200, {})) as mistyped:
+        cmq(f"members add 127.0.0.1:{int(mistyped.split(':')[2]) - 1} --yes", code=1)
+    assert set(seen) == {None}
 
 
 def test_a_removed_broker_says_so(spawn, net):

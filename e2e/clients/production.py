@@ -15,6 +15,7 @@ __all__ = ["CREATOR", "Production", "production", "refusal", "until"]
 
 # The only ServiceAccount of `shop` that may create. Its token is in the file `token`.
 CREATOR = "shop/creator"
+CONSOLE_KEY = "a-console-key-for-tests"
 
 
 class Production(Site):
@@ -24,11 +25,13 @@ class Production(Site):
         self.write("may-create.yaml", f"[{CREATOR}, rival/*]")
         self.write("quotas.yaml", '[{ namespace: "*", queues: 500, sendsPerSecond: 3000, backlog: 1Gi }]')
         self.write("token", self.issuer.token(CREATOR))
+        self.write("console.key", CONSOLE_KEY)
 
     def flags(self):
         return [
             *(f"--{flag}={self.dir}" for flag in ("client-tls", "peer-tls", "identity")),
             f"--access-keys={self.dir}/keys.yaml",
+            f"--console-key={self.dir}/console.key",
             f"--quotas={self.dir}/quotas.yaml",
             "--naming=per-namespace",
             "--shards=3",
@@ -55,6 +58,7 @@ def production(*more_flags):
         site.brokers = [stack.enter_context(Broker(site.dir / f"broker-{at}", *flags)) for at in range(3)]
         for broker in site.brokers:
             broker.flags += ["--peers", ",".join(peer.address("peer") for peer in site.brokers)]
+            broker.console_key = CONSOLE_KEY
             broker.spawn(PROGRAM)
         until("the brokers are ready", lambda: all(broker.is_ready() for broker in site.brokers))
         yield site

@@ -15,6 +15,7 @@ import pytest
 
 IMAGE = "cmq-broker:0.6.0"
 PORTS = "-p 9324:9324 -p 9326:9326 -p 9327:9327"
+OPEN = "-e CMQ_ALLOW_ANONYMOUS=client"
 
 
 def run(command, check=True):
@@ -38,6 +39,10 @@ def is_healthy(name="cmq"):
 
 def log():
     return run("podman logs cmq").stdout
+
+
+def logged_key():
+    return re.search(r"#key=(\S+)", log())[1]
 
 
 @contextmanager
@@ -70,27 +75,51 @@ def status(port, path="/", key=None):
         return None
 
 
-def test_without_arguments_it_serves_and_keeps_messages_and_the_key():
-    with broker("-v data:/data"):
+def test_without_arguments_it_refuses_to_start():
+    refused = run(f"podman run --rm -v unused:/data {IMAGE}", check=False)
+    assert refused.returncode == 1
+    assert all(remedy in refused.stdout for remedy in ["CMQ_ACCESS_KEYS", "CMQ_ALLOW_ANONYMOUS=client", "--ephemeral"])
+
+
+def test_with_ephemeral_alone_it_is_a_broker_for_tests():
+    with broker(flags="--ephemeral"):
+        call("CreateQueue")
+        assert [status(9326, "/api/v1/queues"), status(9327, "/api/v1/queues", logged_key())] == [200, 200]
+
+
+def test_with_keys_a_broker_for_tests_is_closed_too(tmp_path):
+    (tmp_path / "keys").write_text("- {id: AKIDtest, secret: not-a-secret}")
+    with broker(f"-v {tmp_path}/keys:/keys", "--ephemeral --access-keys /keys"):
+        assert [status(9324, "/?Action=ListQueues"), status(9326, "/api/v1/queues")] == [403, 401]
+
+
+def test_it_keeps_messages_and_the_key_which_is_in_no_log(tmp_path):
+    with broker(f"-v data:/data {OPEN} -e CMQ_ADMIN_ADDR=0.0.0.0:9326"):
         call("CreateQueue")
         call("SendMessage&msgBody=tea")
-        key = re.search(r"#key=(\S+)", log())[1]
-        assert key in run("podman cp cmq:/data/console.key -").stdout
-        assert "signatures are not checked" in log()
+        run(f"podman cp cmq:/data/console.key {tmp_path}")
+        key, logged = (tmp_path / "console.key").read_text().strip(), logged_key()
+        assert key not in log()
         assert "not on a volume" not in log()
-        assert [status(9327), status(9327, "/api/v1/queues"), status(9326)] == [200, 401, None]
+        assert [status(9327, "/api/v1/queues", it) for it in (None, logged, key)] == [401, 200, 200]
+        assert [status(9326, "/metrics"), status(9326, "/api/v1/queues")] == [200, 401]
+        run("podman exec cmq cmq-broker backup --to /tmp/backup")
+        assert (
+            "key_missing" in run("podman exec cmq cmq-broker backup --from http://localhost:9326 --to -", False).stdout
+        )
     assert "orders" in run(f"podman run --rm -v data:/data {IMAGE} inspect").stdout
-    with broker("-v data:/data --read-only"):
+    with broker("-v data:/data --read-only", "--allow-anonymous=client"):
         assert call("ReceiveMessage")["msgBody"] == "tea"
-        assert status(9327, "/api/v1/queues", key) == 200
+        assert [status(9327, "/api/v1/queues", it) for it in (logged, key)] == [401, 200]
+        assert status(9326) is None
 
 
 def test_data_in_the_working_directory_is_still_found():
-    with broker("-v home:/home/nonroot --unsetenv CMQ_IN_CONTAINER", "--client-addr 0.0.0.0:9324"):
+    with broker(f"{OPEN} -v home:/home/nonroot --unsetenv CMQ_IN_CONTAINER", "--client-addr 0.0.0.0:9324"):
         call("CreateQueue")
         call("SendMessage&msgBody=tea")
     for volumes in ("-v home:/home/nonroot -v empty:/data", "-v home:/data"):
-        with broker(volumes):
+        with broker(f"{OPEN} {volumes}"):
             assert call("GetQueueAttributes")["activeMsgNum"] == 1
 
 
@@ -109,7 +138,8 @@ def test_a_pod_gets_no_console_and_is_unhealthy_without_its_cluster():
     def is_waiting():
         return status(9326, "/readyz") == 503
 
-    with broker("-e CMQ_CLIENT_ADDR=0.0.0.0:9324 -e CMQ_ADMIN_ADDR=0.0.0.0:9326 -e CMQ_JOIN=true", until=is_waiting):
+    addresses = "-e CMQ_CLIENT_ADDR=0.0.0.0:9324 -e CMQ_ADMIN_ADDR=0.0.0.0:9326"
+    with broker(f"{addresses} -e CMQ_JOIN=true -e CMQ_ALLOW_ANONYMOUS=client,admin", until=is_waiting):
         probe = run("podman exec cmq cmq-broker health", check=False)
         assert probe.returncode == 1 and "no response" not in probe.stdout
         assert status(9327) is None

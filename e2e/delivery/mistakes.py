@@ -6,6 +6,7 @@ The tool runs against the cluster of KUBECONFIG, which has the chart's default i
 RUNNER runs a command in the cluster's network.
 """
 
+import base64
 import json
 import shutil
 import subprocess
@@ -61,15 +62,20 @@ def reason(queue, kind="Ready"):
 
 
 class Ledger:
-    """Sends to a queue, and receives only at the end, so that each message has to outlast all that follows."""
+    """Sends to a queue, and receives only at the end, so that each message and its first key outlast all that follows."""
 
     def __init__(self, runner, queue):
-        address = find("shop", "queue", queue)["status"]["address"]
+        binding = find("shop", "secret", find("shop", "queue", queue)["status"]["binding"]["name"])["data"]
+        address, key_id, secret = (
+            base64.b64decode(binding[entry]).decode() for entry in ("AWS_ENDPOINT_URL_SQS", "username", "password")
+        )
         load = [
             sys.executable,
             "e2e/clients/python/load.py",
             address,
             queue,
+            f"--secret-id={key_id}",
+            f"--secret-key={secret}",
             "--rate",
             "5",
             "--hold",

@@ -7,6 +7,7 @@ mod access;
 mod attributes;
 mod backup;
 mod certificates;
+mod closed;
 mod deletion;
 mod helm_wait;
 mod members;
@@ -42,7 +43,7 @@ pub(crate) struct Area {
 
 /// All areas, in the order in which they run, except that those that share the cluster come first.
 pub(crate) const AREAS: &[Area] = &[
-    area("smoke", "the quickstart file: Ready, send and receive, `kubectl get cmq`", true, smoke::run)
+    area("smoke", "the README: a pod with the binding sends, and a stranger is refused", true, smoke::run)
         .sharing(),
     area(
         "attributes",
@@ -78,8 +79,14 @@ pub(crate) const AREAS: &[Area] = &[
     )
     .sharing(),
     area(
+        "closed",
+        "the CMQ SDK with a default binding, through a prune and its revert; `defaultBroker`",
+        true,
+        closed::run,
+    ),
+    area(
         "access",
-        "an open Broker stops while its keys are missing, and starts only with them",
+        "an open Broker closes only on order, stops while its keys are missing, and starts only with them",
         false,
         access::closed,
     ),

@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// Why an area failed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Failure(String);
 
 pub(crate) type Result<T> = std::result::Result<T, Failure>;

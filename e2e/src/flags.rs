@@ -24,10 +24,10 @@ pub(crate) struct Flags {
     /// An image of BusyBox that the nodes have or can pull: the HTTP endpoint of a subscription.
     #[arg(long, value_name = "IMAGE", default_value = "docker.io/library/busybox:1.37")]
     pub(crate) busybox_image: String,
-    /// An image with `python` and boto3 that the nodes have or can pull: the programs of teams.
+    /// An image with `python`, boto3 and the CMQ SDK that the nodes have or can pull: the programs of teams.
     #[arg(long, value_name = "IMAGE", default_value = "cmq-e2e-client:e2e")]
     pub(crate) python_image: String,
-    /// Shell command that brings that image onto the nodes, run by the area that needs it.
+    /// Shell command that brings that image onto the nodes, run by the first area that needs it.
     #[arg(long, value_name = "CMD")]
     pub(crate) load_python: Option<String>,
     /// An image of MinIO that the nodes have or can pull: the S3 server for backups.

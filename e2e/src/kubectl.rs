@@ -1,5 +1,6 @@
 //! kubectl, in one namespace or in none.
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
 use crate::command;
@@ -54,6 +55,14 @@ impl Kubectl {
     /// The object, which must exist.
     pub(crate) fn get(&self, kind: &str, name: &str) -> Result<Value> {
         self.find(kind, name)?.ok_or_else(|| Failure::new(format!("there is no {kind} {name}")))
+    }
+
+    /// The text of an entry of a Secret, which must exist.
+    pub(crate) fn secret_entry(&self, secret: &str, entry: &str) -> Result<String> {
+        let data = self.get("secret", secret)?["data"].take();
+        let bytes = data[entry].as_str().and_then(|encoded| BASE64_STANDARD.decode(encoded).ok());
+        let text = bytes.and_then(|bytes| String::from_utf8(bytes).ok());
+        text.ok_or_else(|| Failure::new(format!("Secret {secret} has no {entry}")))
     }
 
     /// Those that the selector selects.

@@ -9,8 +9,9 @@ use std::thread::JoinHandle;
 use serde::Deserialize;
 
 use crate::check;
+use crate::credentials::Binding;
 use crate::failure::{Failure, Result};
-use crate::flags::Flags;
+use crate::scene::Scene;
 use crate::wait;
 
 /// Sends that must have succeeded before something is done to the cluster.
@@ -53,14 +54,21 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Starts it and waits until messages flow.
-    pub(crate) fn start(flags: &Flags, endpoint: &str, queue: &str, more: &[&str]) -> Result<Self> {
+    /// Starts it with the binding of this Queue, and waits until messages flow.
+    pub(crate) fn start(scene: &Scene<'_>, object: &str, more: &[&str]) -> Result<Self> {
+        let flags = scene.flags;
+        let Binding { endpoint, queue, key } = Binding::of_queue(&scene.kubectl, object)?;
         let mut words = flags.client.split_whitespace();
         let program =
             words.next().ok_or_else(|| Failure::new("--client says how the load program is run"))?;
         let mut process = Command::new(program)
             .args(words)
-            .args([endpoint, queue])
+            .args([
+                endpoint,
+                queue,
+                format!("--secret-id={}", key.id),
+                format!("--secret-key={}", key.secret),
+            ])
             .args(more)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

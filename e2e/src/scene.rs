@@ -1,5 +1,7 @@
 //! What an area works with: a namespace of its own, a queue with a pod of its own, and load on it.
 
+use std::sync::OnceLock;
+
 use serde_json::{Value, json};
 
 use crate::check;
@@ -82,11 +84,17 @@ impl<'a> Scene<'a> {
 
     /// Load on the queue of the scene.
     pub(crate) fn load(&self, more: &[&str]) -> Result<Load> {
-        let queue = self.kubectl.get("queue", QUEUE)?;
-        let address = kubectl::text(&queue, "/status/address");
-        check::that(!address.is_empty(), format!("no address in the status: {}", queue["status"]))?;
         let lease = LEASE_SECONDS.to_string();
-        Load::start(self.flags, address, QUEUE, &[&["--lease", &lease], more].concat())
+        Load::start(self, QUEUE, &[&["--lease", &lease], more].concat())
+    }
+
+    /// The image with Python and the SDKs. The first call brings it onto the nodes.
+    pub(crate) fn python_image(&self) -> Result<&'a str> {
+        static LOADED: OnceLock<Result<String>> = OnceLock::new();
+        if let Some(load) = &self.flags.load_python {
+            LOADED.get_or_init(|| command::output("sh", &["-c", load])).clone()?;
+        }
+        Ok(&self.flags.python_image)
     }
 
     /// The names and UIDs of what the operator made to serve clients, and since when each is being deleted.
@@ -97,6 +105,12 @@ impl<'a> Scene<'a> {
             "--selector=app.kubernetes.io/managed-by=cmq-operator",
             "--output=jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp};{end}",
         ])
+    }
+
+    /// Only their names.
+    pub(crate) fn child_names(&self) -> Result<Vec<String>> {
+        let children = self.children()?;
+        Ok(children.split(';').filter_map(|child| Some(child.split_once(' ')?.0.to_owned())).collect())
     }
 
     /// Waits until the object is Ready for its newest generation with nothing under way.

@@ -1,33 +1,66 @@
 //! Single CMQ calls through the API server's proxy: enough to look at a queue, from anywhere.
 
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use ring::hmac;
 use serde_json::Value;
 
 use crate::check;
+use crate::credentials::Key;
 use crate::failure::Result;
 use crate::kubectl::{self, Kubectl};
 
+/// Code of a call that lacks a parameter, here `SecretId`.
+const NOT_SIGNED: i64 = 4000;
 /// Code of a queue that does not exist.
 const NO_QUEUE: i64 = 4440;
 /// Code of a receive that found nothing.
 const NO_MESSAGE: i64 = 7000;
 /// Messages of a batch.
 const BATCH_MAX: usize = 16;
+const PATH: &str = "/v2/index.php";
 
-/// One call to the client Service of a Broker, with parameters that need no escapes.
+/// One call to the client Service of a Broker, signed with its generated key. The parameters need no escapes.
 pub(crate) fn call(
     kubectl: &Kubectl,
     broker: &str,
     action: &str,
     parameters: &[(&str, &str)],
 ) -> Result<Value> {
-    let mut path = format!(
-        "/api/v1/namespaces/{}/services/http:{broker}-cmq:client/proxy/v2/index.php?Action={action}",
-        kubectl.namespace()
-    );
-    for (name, value) in parameters {
-        path.push_str(&format!("&{name}={value}"));
-    }
-    Ok(serde_json::from_str(&kubectl.run(&["get", "--raw", &path])?)?)
+    let key = Key::of_broker(kubectl, broker)?;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().to_string();
+    let nonce = fastrand::u32(1..).to_string();
+    let common = [
+        ("Action", action),
+        ("Nonce", &nonce),
+        ("SecretId", &key.id),
+        ("SignatureMethod", "HmacSHA256"),
+        ("Timestamp", &now),
+    ];
+    let mut sorted = [&common, parameters].concat();
+    sorted.sort_unstable();
+    let query = Vec::from_iter(sorted.iter().map(|(name, value)| format!("{name}={value}"))).join("&");
+
+    // The proxy passes on the host under which kubectl has called it.
+    let server =
+        kubectl.run(&["config", "view", "--minify", "--output=jsonpath={.clusters[0].cluster.server}"])?;
+    let signed = format!("GET{}{PATH}?{query}", server.trim_start_matches("https://"));
+    let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key.secret.as_bytes()), signed.as_bytes());
+    let signature = BASE64_STANDARD.encode(signature).replace('+', "%2B");
+    get(kubectl, broker, &format!("{query}&Signature={signature}"))
+}
+
+/// Whether the Broker takes a message without a signature.
+pub(crate) fn is_open(kubectl: &Kubectl, broker: &str, queue: &str) -> Result<bool> {
+    let answer = get(kubectl, broker, &format!("Action=SendMessage&queueName={queue}&msgBody=unsigned"))?;
+    check::that(answer["code"] == 0 || answer["code"] == NOT_SIGNED, format!("an unsigned send: {answer}"))?;
+    Ok(answer["code"] == 0)
+}
+
+fn get(kubectl: &Kubectl, broker: &str, query: &str) -> Result<Value> {
+    let service = format!("/api/v1/namespaces/{}/services/http:{broker}-cmq:client", kubectl.namespace());
+    Ok(serde_json::from_str(&kubectl.run(&["get", "--raw", &format!("{service}/proxy{PATH}?{query}")])?)?)
 }
 
 /// The attributes of a queue, if it exists.

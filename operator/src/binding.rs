@@ -2,38 +2,56 @@
 //! wait for it, and so for the queue or topic.
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::mem::discriminant;
+use std::time::Duration;
 
-use cmq_admin::AccessKey;
-use cmq_admin::access::KeyEntry;
-use cmq_crds::current::Broker;
 use cmq_crds::queue::BindingCredentials;
 use cmq_crds::queue::status::Binding;
-use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Resource, ResourceExt};
 use serde_json::json;
+use tokio::time::Instant;
 
 use crate::apply::{self, ApplyError};
-use crate::broker::access::access_keys;
-use crate::broker::served::{self, ClientSecrets};
 use crate::condition::{AnyFinding, ConditionType, State};
 use crate::context::Context;
-use crate::names;
-use crate::pki::identity::text;
 use crate::pki::store::{self, Wanted};
 use crate::reason::Reason;
-use crate::verdict::{ChildError, Kind, Verdict};
+use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
+use crate::{common_metadata, retry};
 pub(crate) use content::{Destination, Target, address};
+use credentials::{AWAITS_KEY, Credentials};
+pub(crate) use memory::Memory;
+use memory::{Check, OFFER_AGE_MAX};
+use offer::Offer;
 
 mod content;
+mod credentials;
+mod memory;
+mod notice;
+mod offer;
 
-/// Bytes of the authorities at most. `envFrom` makes a variable of them too, and no process starts with one of 128 KiB.
-const AUTHORITIES_BYTES_MAX: usize = 64 << 10;
+/// Age at most of an [`Offer`] for an object that has changed. Its reconcile begins later than that, so whoever changes the keys and then
+/// annotates the object gets the new ones.
+const FRESH: Duration = Duration::from_millis(200);
 
-/// A kind whose objects can ask for a binding Secret.
-pub(crate) trait Bindable: Resource<DynamicType = ()> {
-    fn secret_name(&self) -> Option<&String>;
+/// A kind whose objects have a binding Secret.
+pub(crate) trait Bindable: Resource<DynamicType = ()> + Sized {
+    /// Ends the default name of the Secret. No Secret of a Broker ends so.
+    const SUFFIX: &str;
+
+    /// `spec.bindingSecretName`.
+    fn given_name(&self) -> Option<&String>;
+
+    fn default_name(&self) -> String {
+        format!("{}{}", self.name_any(), Self::SUFFIX)
+    }
+
+    fn secret_name(&self) -> String {
+        self.given_name().cloned().unwrap_or_else(|| self.default_name())
+    }
 
     fn credentials(&self) -> Option<BindingCredentials>;
 
@@ -49,17 +67,24 @@ pub(crate) trait Bindable: Resource<DynamicType = ()> {
 pub(crate) struct Standing {
     /// Its name, if the operator has made it, or is about to.
     pub name: Option<String>,
-    /// Whether one is wanted and not there.
+    /// Whether the spec names one that is not there.
     pub missing: bool,
     /// What is wrong with it.
     pub trouble: Option<Verdict>,
+    /// When to try again, after trouble that the status does not show.
+    pub retry: Option<Duration>,
 }
 
 impl Standing {
     /// As the status has it.
     pub(crate) fn noted(object: &impl Bindable) -> Self {
         let name = object.recorded().map(|binding| binding.name.clone());
-        Self { missing: object.secret_name().is_some() && name.is_none(), name, trouble: None }
+        Self { missing: object.given_name().is_some() && name.is_none(), name, ..Self::default() }
+    }
+
+    /// Shortens the wait for the next reconcile to what the Secret needs.
+    pub(crate) fn sooner(&self, wait: Duration) -> Duration {
+        self.retry.map_or(wait, |retry| retry.min(wait))
     }
 
     /// Adds this to the findings of its object, which begin with `Ready`. While a program waits for the Secret, the object is not ready.
@@ -83,211 +108,177 @@ impl Standing {
     }
 }
 
-/// Makes the Secret what it should be, and deletes the one that is no longer wanted. Without a target, one that is wanted stays as it is.
+/// Makes the Secret what it should be, and deletes one of a former name. Without a target, the Secret stays as it is.
+///
+/// While nothing changes, this reads the Secret once in [`retry::SETTLED`], to find out whether somebody has deleted or edited it.
 ///
 /// # Errors
-/// When the API server fails.
+/// When the API server fails over a Secret that the spec names, or has named.
 pub(crate) async fn keep(
     context: &Context,
     object: &impl Bindable,
     target: Option<Target<'_>>,
 ) -> kube::Result<Standing> {
-    let mut noted = Standing::noted(object);
-    let wanted = object.secret_name();
-    let secrets = context.api::<Secret>(&object.namespace().unwrap_or_default());
-    if let Some(old) = noted.name.take_if(|old| Some(&*old) != wanted) {
-        apply::remove(&secrets, object, &old).await?;
+    let (mut noted, is_named) = (Standing::noted(object), object.given_name().is_some());
+    if let Some(old) = noted.name.take_if(|old| *old != object.secret_name()) {
+        apply::remove(&secrets(context, object), object, &old).await?;
+        noted.missing = is_named;
     }
-    let (Some(name), Some(target)) = (wanted, target) else {
-        return Ok(Standing { missing: wanted.is_some() && noted.name.is_none(), ..noted });
+    let Some(target) = target else { return Ok(noted) };
+    let uid = object.uid().unwrap_or_default();
+    let last = context.bindings.last_check(&uid);
+    let mut check = Check {
+        at: Instant::now(),
+        object: fingerprint(object),
+        inputs: None,
+        standing: noted,
+        notice: last.as_ref().map(|last| last.notice).unwrap_or_default(),
     };
-    let existing = match store::get(&secrets, object, name).await {
-        Ok(existing) => existing,
-        Err(ApplyError::Api(error)) => return Err(error),
-        Err(error @ ApplyError::Leaving { .. }) => {
-            let trouble = Verdict::waiting(Reason::BindingPending, error.to_string());
-            return Ok(Standing { name: None, missing: true, trouble: Some(trouble) });
-        }
-        Err(error @ ApplyError::NotOurs { .. }) => {
-            let trouble = Verdict::user_error(Reason::NameConflict, format!("{error}; it is not touched"));
-            return Ok(Standing { name: None, missing: true, trouble: Some(trouble) });
-        }
-    };
-    if noted.name.as_ref() != Some(name) {
-        // Before it is there: when the field goes, nothing else tells which Secret goes with it.
-        object.record(context, Binding { name: name.clone() }).await?;
+    match refresh(context, object, &target, last, &mut check).await {
+        Err(error) if !is_named => check.standing.trouble = Some(error.into()),
+        refreshed => refreshed?,
     }
-    let (missing, trouble) = match write(context, object, &target, &secrets, existing.as_ref(), name).await {
-        Ok(trouble) => (false, trouble),
-        Err(ChildError::Verdict(verdict)) => (existing.is_none(), Some(verdict)),
-        Err(ChildError::Api(error)) => return Err(error),
-    };
-    Ok(Standing { name: Some(name.clone()), missing, trouble })
+    let mut standing = check.standing.clone();
+    if !is_named {
+        let retry = check.notice.give(context, object, standing.trouble.as_ref()).await;
+        standing = Standing { name: standing.name, retry, ..Standing::default() };
+    }
+    context.bindings.note_check(uid, check);
+    Ok(standing)
 }
 
 /// Gives the Secret to a successor that wants one of the same name, so that it is never missing for a pod that starts.
 pub(crate) async fn hand_over<K: Bindable>(context: &Context, object: &K, successor: &K) -> kube::Result<()> {
-    let Some(name) = successor.secret_name() else { return Ok(()) };
-    let secrets = context.api::<Secret>(&object.namespace().unwrap_or_default());
-    let Some(secret) = apply::metadata(&secrets, name).await? else { return Ok(()) };
+    let (secrets, name) = (secrets(context, object), successor.secret_name());
+    let Some(secret) = apply::metadata(&secrets, &name).await? else { return Ok(()) };
     let Ok(uid) = apply::owned(&secret.metadata, "Secret", &apply::owner_reference(object)) else {
         return Ok(());
     };
     let metadata = json!({ "uid": uid, "ownerReferences": [apply::owner_reference(successor)] });
-    apply::merge(&secrets, name, json!({ "metadata": metadata })).await
+    apply::merge(&secrets, &name, json!({ "metadata": metadata })).await
 }
 
-/// Writes the Secret, if it is not as it should be; says what it lacks.
+/// Completes `check`: from the last one if that still holds, and else by reading the Secret, and writing it if it differs.
+async fn refresh(
+    context: &Context,
+    object: &impl Bindable,
+    target: &Target<'_>,
+    last: Option<Check>,
+    check: &mut Check,
+) -> kube::Result<()> {
+    // A deletion in the foreground takes the Secret from consumers that have yet to empty the queue.
+    let last = last.filter(|last| last.object == check.object && object.meta().deletion_timestamp.is_none());
+    let age_max = match last.as_ref().map(|last| &last.standing.trouble) {
+        None => FRESH,
+        Some(Some(trouble)) if trouble.kind != Kind::Settled => retry::WAITING,
+        Some(_) => OFFER_AGE_MAX,
+    };
+    let offer = context.bindings.offer(context, target.broker, age_max).await?;
+    let (mut hasher, common) = (DefaultHasher::new(), common_metadata::of(&target.broker.spec));
+    let namespace = Key::of(object).namespace;
+    offer.hash_for(&namespace, &mut hasher);
+    (target.entries(None, None), common.labels, common.annotations).hash(&mut hasher);
+    let inputs = Some(hasher.finish());
+    match last {
+        Some(last) if last.inputs == inputs && last.at.elapsed() < retry::SETTLED => *check = last,
+        _ => {
+            // No watch tells it of a new Topic, of a label on a namespace, or of a deleted key.
+            if offer.owes_key(&namespace) {
+                context.wake_broker(offer.broker.clone());
+            }
+            let is_done = write(context, object, target, &offer, &mut check.standing).await?;
+            check.inputs = inputs.filter(|_| is_done);
+        }
+    }
+    Ok(())
+}
+
+/// Writes the Secret if it is not as it should be, and updates `standing`. Says whether all was done that the offer allows.
 async fn write(
     context: &Context,
     object: &impl Bindable,
     target: &Target<'_>,
-    secrets: &Api<Secret>,
-    existing: Option<&Secret>,
-    name: &str,
-) -> Result<Option<Verdict>, ChildError> {
-    let broker = target.broker;
-    // A change of the spec may wait for long, or be taken back. Programs have to reach the pods as they are.
-    let former = served::former_secrets(context, broker).await?;
-    let uses_token = credentials(object, broker, &former).map_err(ChildError::Verdict)?
-        == BindingCredentials::ServiceAccount;
-    let key = if uses_token { Ok(None) } else { access_key(context, object, broker, former.keys).await };
-    let (key, trouble) = match (key, existing) {
-        // The pods keep their keys too. Their authority may change meanwhile.
-        (Err(ChildError::Verdict(verdict)), Some(existing)) => (bound_key(existing), Some(verdict)),
-        (key, _) => (key?, None),
-    };
-    let encrypted = address(broker, &target.at).starts_with("https:");
-    let authorities = if encrypted { authorities(context, broker, former.tls).await? } else { None };
-    let data = if uses_token {
-        target.token_entries(authorities)
-    } else {
-        target.entries(key.as_ref(), authorities)
-    };
-    let wanted =
-        Wanted { name: name.to_owned(), kind: target.secret_type(), data, annotations: BTreeMap::new() };
-    store::write_for(secrets, object, broker, existing, wanted).await.map_err(ChildError::of_write)?;
-    if uses_token || key.is_some() || trouble.is_some() {
-        return Ok(trouble);
-    }
-    let (at, namespace) = (Key::of(broker), object.namespace().unwrap_or_default());
-    let detail = format!(
-        "Secret {name} has no access key, because Broker {at} has none with namespaces: [{namespace}]"
-    );
-    Ok(Some(Verdict { kind: Kind::Settled, ..Verdict::waiting(Reason::BindingWithoutKey, detail) }))
-}
-
-/// How programs authenticate. The default stays with what the pods accept until a rollout has ended. Pure.
-fn credentials(
-    object: &impl Bindable,
-    broker: &Broker,
-    former: &ClientSecrets,
-) -> Result<BindingCredentials, Verdict> {
-    use BindingCredentials::{AccessKey, ServiceAccount};
-    let takes_tokens = former.checks_tokens || broker.spec.service_accounts().is_some();
-    let takes_keys = former.keys.is_some() || (!former.checks_tokens && broker.spec.access_keys().is_some());
-    match object.credentials() {
-        Some(ServiceAccount) if !takes_tokens => {
-            let detail = format!("Broker {} does not accept ServiceAccount tokens", Key::of(broker));
-            Err(Verdict::user_error(Reason::ServiceAccountsOff, detail))
+    offer: &Offer,
+    standing: &mut Standing,
+) -> kube::Result<bool> {
+    let (secrets, name) = (secrets(context, object), object.secret_name());
+    let existing = match store::get(&secrets, object, &name).await {
+        Ok(existing) => existing,
+        Err(error) => {
+            let trouble = match error {
+                ApplyError::Api(error) => return Err(error),
+                ApplyError::Leaving { .. } => Verdict::waiting(Reason::BindingPending, error.to_string()),
+                ApplyError::NotOurs { .. } => {
+                    let detail =
+                        format!("{error}; it is not touched, and spec.bindingSecretName can name another");
+                    Verdict::user_error(Reason::NameConflict, detail)
+                }
+            };
+            *standing = Standing { missing: true, trouble: Some(trouble), ..Standing::default() };
+            return Ok(false);
         }
-        Some(chosen) => Ok(chosen),
-        None if takes_tokens && !takes_keys => Ok(ServiceAccount),
-        None => Ok(AccessKey),
-    }
-}
-
-/// The access key for programs: the first of the Broker's that fits, or any where the Broker checks none.
-async fn access_key(
-    context: &Context,
-    object: &impl Bindable,
-    broker: &Broker,
-    former: Option<SecretKeyRef>,
-) -> Result<Option<AccessKey>, ChildError> {
-    let wanted = broker.spec.access_keys();
-    let Some(SecretKeyRef { name, key }) = former.as_ref().or(wanted) else {
-        let placeholder = AccessKey { id: "any".into(), secret: "any".into(), namespaces: None };
-        return Ok(broker.spec.access.is_none().then_some(placeholder));
     };
-    let Some(keys) = secret_of(context, broker, name).await?.and_then(|secret| secret.data?.remove(key))
-    else {
-        let detail = match former.as_ref().filter(|former| Some(*former) != wanted) {
-            Some(_) => {
-                format!("Secret {name} with the key {key} is gone, and pods still check its access keys")
+    // Before the Secret is there: when the name changes, nothing else tells which Secret goes. The first default name needs no record,
+    // which saves a write for each object, because a status without a name stands for it.
+    if standing.name.is_none() && (object.given_name().is_some() || object.recorded().is_some()) {
+        if object.recorded().is_none() && name != object.default_name() {
+            apply::remove(&secrets, object, &object.default_name()).await?;
+        }
+        object.record(context, Binding { name: name.clone() }).await?;
+        standing.name = Some(name.clone());
+    }
+    let (mut is_there, mut is_done) = (existing.is_some(), true);
+    standing.trouble = match wanted(object, target, offer, existing.as_ref()) {
+        Err(verdict) => Some(verdict),
+        Ok((wanted, lack)) => {
+            match store::write_for(&secrets, object, target.broker, existing.as_ref(), wanted).await {
+                Ok(()) => {
+                    is_there = true;
+                    lack
+                }
+                Err(error) => {
+                    is_done = false;
+                    Some(Verdict::of_refusal(&error).ok_or(error)?)
+                }
             }
-            None => format!("Secret {name} with the key {key} does not exist yet"),
-        };
-        return Err(ChildError::Verdict(Verdict::waiting(Reason::SecretMissing, detail)));
+        }
     };
-    match access_keys(&keys.0) {
-        Ok(keys) => {
-            // A program that has a binding needs no right to create and delete.
-            let fitting = keys.into_iter().filter(|key| fits(key, object, broker));
-            Ok(fitting.min_by_key(|key| key.may_create).map(|entry| entry.key))
-        }
-        Err(problem) => {
-            let detail = format!("Secret {name}: {key}: {problem}");
-            Err(ChildError::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)))
-        }
+    standing.missing = !is_there;
+    if is_there {
+        standing.name = Some(name);
     }
+    Ok(is_done)
 }
 
-/// The key that a binding has now.
-fn bound_key(binding: &Secret) -> Option<AccessKey> {
-    Some(AccessKey {
-        id: text(binding, "username").ok()?,
-        secret: text(binding, "password").ok()?,
-        namespaces: None,
-    })
-}
-
-/// Whether a key reaches the queue, and is for its namespace to know: none leaves the Broker's namespace that reaches queues of others.
-fn fits(
-    KeyEntry { key, service_account, inbox, .. }: &KeyEntry,
+/// The Secret as it should be, and what it lacks; or why it is not to be written. Pure.
+fn wanted(
     object: &impl Bindable,
-    broker: &Broker,
-) -> bool {
-    // Whoever may create a Queue or Topic must not get the grants of an identity by that.
-    if service_account.is_some() || *inbox {
-        return false;
-    }
-    let own = object.namespace().unwrap_or_default();
-    if broker.namespace() == object.namespace() {
-        key.namespaces.as_ref().is_none_or(|namespaces| namespaces.contains(&own))
-    } else {
-        key.namespaces == Some(vec![own])
-    }
-}
-
-/// The authorities by which clients know the Broker, whose pods have TLS, maybe longer than its spec: those of the spec's Secret, and of
-/// the `former` one. Nothing for a certificate that came without its authority, as those of public ones do.
-async fn authorities(
-    context: &Context,
-    broker: &Broker,
-    former: Option<String>,
-) -> Result<Option<String>, ChildError> {
-    let client = broker.spec.tls.client.as_ref();
-    let given = client.and_then(|client| Some(client.secret_ref.as_ref()?.name.clone()));
-    let name = given.unwrap_or_else(|| names::client_tls_secret(&broker.name_any()));
-    let wanted = secret_of(context, broker, &name).await?;
-    let former = match former.filter(|former| *former != name) {
-        Some(former) => secret_of(context, broker, &former).await?,
-        None => None,
+    target: &Target<'_>,
+    offer: &Offer,
+    existing: Option<&Secret>,
+) -> Result<(Wanted, Option<Verdict>), Verdict> {
+    let (namespace, held) = (Key::of(object).namespace, existing.map(Credentials::of));
+    let (credentials, lack) = credentials::choose(offer, &namespace, object.credentials(), held)?;
+    let authorities = offer.authorities.clone()?;
+    let data = match &credentials {
+        Credentials::Key(key) => target.entries(Some(key), authorities),
+        Credentials::Token | Credentials::StandIn => target.token_entries(authorities),
+        Credentials::Nothing => target.entries(None, authorities),
     };
-    if wanted.is_none() && former.is_none() && client.is_some() {
-        let detail = format!("Secret {name} does not exist yet");
-        return Err(ChildError::Verdict(Verdict::waiting(Reason::CertificatesPending, detail)));
-    }
-    let texts = wanted.iter().chain(&former).filter_map(|secret| text(secret, "ca.crt").ok());
-    let authorities = Vec::from_iter(texts.filter(|text| !text.is_empty())).join("\n");
-    if authorities.len() > AUTHORITIES_BYTES_MAX {
-        let detail = format!("Secret {name}: ca.crt has more than {AUTHORITIES_BYTES_MAX} bytes");
-        return Err(ChildError::Verdict(Verdict::user_error(Reason::SecretInvalid, detail)));
-    }
-    Ok(Some(authorities).filter(|text| !text.is_empty()))
+    let awaits_key = matches!(credentials, Credentials::StandIn).then(|| "true".to_owned());
+    let annotations = BTreeMap::from([(AWAITS_KEY.to_owned(), awaits_key)]);
+    Ok((Wanted { name: object.secret_name(), kind: target.secret_type(), data, annotations }, lack))
 }
 
-async fn secret_of(context: &Context, broker: &Broker, name: &str) -> kube::Result<Option<Secret>> {
-    let secrets = context.api(&broker.namespace().unwrap_or_default());
-    secrets.get_opt(name).await
+/// Changes with all that a user can write of an object.
+fn fingerprint(object: &impl Bindable) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (object.meta().generation, object.labels(), object.annotations()).hash(&mut hasher);
+    // The spec in force may be older than the generation.
+    (object.given_name(), object.credentials().as_ref().map(discriminant)).hash(&mut hasher);
+    hasher.finish()
+}
+
+fn secrets(context: &Context, object: &impl Bindable) -> Api<Secret> {
+    context.api(&object.namespace().unwrap_or_default())
 }

@@ -48,8 +48,11 @@ mod console;
 mod deadlines;
 pub(crate) mod former;
 mod keeper;
+mod kept;
+pub(crate) mod keys;
 mod members;
 mod observe;
+mod open;
 mod pause;
 mod pods;
 mod quorum;
@@ -277,7 +280,7 @@ async fn advance(
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Failure> {
     let served = served::read(context, broker, observed).await?;
-    outcome.is_open = served.is_open;
+    (outcome.is_open, outcome.stays_open) = (served.is_open, served.stays_open);
     let steps = advance::advance(context, broker, observed, &served, outcome);
     let error = match timeout(STEPS_TIME_MAX, steps).await {
         Ok(Ok(())) => return Ok(()),

@@ -5,6 +5,7 @@ use cmq_crds::current::Broker;
 
 use crate::condition::{self, ConditionType};
 use crate::reason::{AnyReason, Reason};
+use crate::remembered::Remembered;
 use crate::wakes::Key;
 
 /// The first engine version that only brokers with qualified names can run.
@@ -41,8 +42,18 @@ pub(crate) fn lags_behind_spec(broker: &Broker) -> bool {
     !is_as_spec && !is_stopped
 }
 
-/// Whether a Broker takes any call, though its spec has `access`.
+/// Whether a Broker takes any call: on order, until its spec says what is wanted, or until a rollout has closed it.
 pub(crate) fn is_open(broker: &Broker) -> bool {
+    broker.spec.is_anonymous() || stays_open(broker) || is_closing(broker)
+}
+
+/// Whether the status asks if open pods are to stay so.
+pub(crate) fn stays_open(broker: &Broker) -> bool {
+    broker.status.as_ref().is_some_and(|status| Remembered::StaysOpen.is_among(&status.conditions))
+}
+
+/// Whether pods take any call, though they are to check keys or tokens.
+pub(crate) fn is_closing(broker: &Broker) -> bool {
     ready_reason(broker) == Some(AnyReason::CallsNotChecked)
 }
 

@@ -3,8 +3,10 @@
 use std::net::SocketAddr;
 
 use clap::{Args, Command, CommandFactory, Parser, Subcommand, ValueEnum};
+use cmq_crds::bounds::{BROKER_NAME_LENGTH_MAX, NAMESPACE_LENGTH_MAX};
 
 use crate::uninstall::Policy;
+use crate::wakes::Key;
 use crate::watch::Scope;
 
 /// Run the Kubernetes operator of CMQ. It creates the pods of each Broker, and declares Queues, Topics and Subscriptions on them.
@@ -122,15 +124,40 @@ pub struct Config {
 }
 
 /// The flags that [`Config`], which is released, cannot take.
-#[derive(Clone, Copy, Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[non_exhaustive]
 pub struct Options {
     /// Make brokers keep to the size of their claims, for storage classes that do not enforce it.
     #[arg(long, env = "CMQ_OPERATOR_CAP_VOLUMES")]
     pub cap_volumes: bool,
+    /// Put new Queues and Topics that name no Broker on this one. Default: such a Queue gets a Broker of its own.
+    #[arg(long, env = "CMQ_OPERATOR_DEFAULT_BROKER", value_name = "NAMESPACE/NAME", value_parser = broker_key)]
+    pub default_broker: Option<Key>,
     /// The DNS domain of the cluster, if it is not `cluster.local`. The process detects it.
     #[arg(skip)]
     pub(crate) cluster_domain: Option<&'static str>,
+}
+
+/// Takes only what `spec.brokerRef` can hold.
+fn broker_key(text: &str) -> Result<Key, String> {
+    let is_label = |part: &str, length_max: u32| {
+        (1..=length_max as usize).contains(&part.len())
+            && part.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+            && part.trim_matches('-') == part
+    };
+    match text.split_once('/') {
+        Some((namespace, name))
+            if is_label(namespace, NAMESPACE_LENGTH_MAX)
+                && is_label(name, BROKER_NAME_LENGTH_MAX)
+                && name.starts_with(char::is_alphabetic) =>
+        {
+            Ok(Key::new(namespace, name))
+        }
+        _ => Err(format!(
+            "write the namespace and the name of a Broker, such as messaging/shared; both have only lower-case letters, digits \
+             and inner hyphens, and the name begins with a letter and has at most {BROKER_NAME_LENGTH_MAX} characters"
+        )),
+    }
 }
 
 /// The command line of [`Cli`] and [`Options`].
@@ -192,6 +219,17 @@ mod tests {
     fn actions_need_no_image() {
         for arguments in [["cmq-operator", "preflight"], ["cmq-operator", "uninstall"]] {
             assert!(Cli::try_parse_from(arguments).unwrap().command.is_some());
+        }
+    }
+
+    #[test]
+    fn the_default_broker_is_a_namespace_and_a_name() {
+        assert_eq!(broker_key("1-team/bus-2"), Ok(Key::new("1-team", "bus-2")));
+        let too_long = format!("a/{}", "b".repeat(46));
+        for wrong in ["", "bus", "/bus", "a/", "a/b/c", "A/b", "a/b.c", "a/1b", "a-/b", "a/b ", &too_long] {
+            let arguments = ["cmq-operator", "--broker-image", "b:1", "--default-broker", wrong];
+            let error = command().try_get_matches_from(arguments).unwrap_err().to_string();
+            assert!(error.contains("such as messaging/shared"), "{wrong}: {error}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! What every reconcile is given, and what the operator is configured with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cmq_crds::broker::{Broker, ImagePullPolicy};
@@ -12,6 +12,7 @@ use kube::runtime::reflector::store::Writer;
 use kube::{Api, Client, Resource};
 
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
+use crate::binding;
 use crate::broker::turns::Turns;
 use crate::config::Options;
 use crate::consent::InForce;
@@ -125,6 +126,8 @@ pub struct Context {
     /// When the changes that drop messages take effect.
     pub(crate) deadlines: Deadlines,
     pub(crate) namespace_uids: NamespaceUids,
+    /// What binding Secrets have read lately.
+    pub(crate) bindings: binding::Memory,
     /// Tells users about changes.
     pub events: Events,
     /// What is counted.
@@ -186,6 +189,7 @@ impl Context {
             handovers: Handovers::default(),
             deadlines: Deadlines::default(),
             namespace_uids: NamespaceUids::default(),
+            bindings: binding::Memory::default(),
             client,
             settings,
             options,
@@ -269,6 +273,13 @@ impl Context {
                 self.wake_queue(queue);
             }
         }
+    }
+
+    /// The namespaces that have a Queue, Topic or Subscription on a Broker, admitted or not.
+    pub(crate) fn namespaces_on(&self, broker: &Key) -> BTreeSet<String> {
+        let of_queues =
+            self.neighbours.on_broker(broker).into_iter().map(|(queue, _)| queue.namespace.to_string());
+        of_queues.chain(self.pubsub.namespaces_on(broker)).collect()
     }
 
     /// Has everything looked at that a change concerns.

@@ -9,7 +9,7 @@
 //! | [`names`], [`labels`], `common_metadata` | how children are called, found and labelled; every annotation and finalizer |
 //! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
-//! | `binding`, `grants`, `naming` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name |
+//! | `binding`, `grants`, `naming`, `default_broker` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name, the Broker of those that name none |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
 //! | `broker_state`, `queue_state`, `neighbours` | what all controllers read from a Broker or a Queue; who shares a Broker, a name or a dead-letter queue |
 //! | `compat` | conversions between the released Broker and Queue types and the current ones |
@@ -46,6 +46,7 @@ pub mod condition;
 pub mod config;
 mod consent;
 pub mod context;
+mod default_broker;
 pub mod events;
 pub mod finalizer;
 #[cfg(test)]

@@ -81,6 +81,11 @@ pub fn access_secret(broker: &str) -> String {
     format!("{broker}-{SUFFIX}-access")
 }
 
+/// The Secret with the generated access keys.
+pub fn keys_secret(broker: &str) -> String {
+    format!("{broker}-{SUFFIX}-keys")
+}
+
 /// The pod of an ordinal.
 pub fn pod(broker: &str, ordinal: i32) -> String {
     format!("{broker}-{SUFFIX}-{ordinal}")

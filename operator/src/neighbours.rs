@@ -45,8 +45,6 @@ pub struct Facts {
     pub stalled: bool,
     /// Whether the broker may know it: it has our finalizer.
     pub bound: bool,
-    /// Whether it wants a Secret for programs.
-    pub has_binding: bool,
 }
 
 impl Facts {
@@ -72,7 +70,6 @@ impl Facts {
                     .as_ref()
                     .is_some_and(|status| condition::is_true(&status.conditions, ConditionType::Stalled)),
             bound: finalizer::is_set(queue),
-            has_binding: queue.spec.binding_secret_name.is_some(),
         }
     }
 }
@@ -84,8 +81,6 @@ struct BrokerFacts {
     shared: serde_json::Value,
     /// What only the Queue shows that made it.
     own: serde_json::Value,
-    /// What only Secrets for programs depend on. It changes with every pod that starts again.
-    lags_behind_spec: bool,
 }
 
 impl BrokerFacts {
@@ -112,10 +107,12 @@ impl BrokerFacts {
             broker.spec.access,
             broker.spec.account_id,
             broker.spec.sharing.region,
-            // Binding Secrets have the authorities, which change with a rotation.
+            // Binding Secrets follow the keys that the pods have, and the authorities, which change with a rotation.
+            broker_state::lags_behind_spec(broker),
             certificates.map(|certificates| &certificates.reason),
             serves,
             broker_state::is_open(broker),
+            broker_state::is_closing(broker),
             broker_state::ready_reason(broker) == Some(AnyReason::PolicyNotEnforced),
             ready.filter(|_| !serves).map(said),
             broker_state::volume_trouble(broker).map(|(_, message)| message),
@@ -128,7 +125,7 @@ impl BrokerFacts {
             status.selector,
             status.conditions.iter().map(said).collect::<Vec<_>>(),
         ]);
-        Self { shared, own, lags_behind_spec: broker_state::lags_behind_spec(broker) }
+        Self { shared, own }
     }
 }
 
@@ -204,7 +201,7 @@ impl Neighbours {
     /// Takes an event of the watch of Brokers, and says whom it concerns beside the object itself.
     pub(crate) fn note_broker(&self, part: &mut Part, event: &Event<impl Borrow<Broker>>) -> Concerned {
         let mut index = self.0.write();
-        let (mut changed, mut makers, mut bindings) = (Vec::new(), Vec::new(), None);
+        let (mut changed, mut makers) = (Vec::new(), Vec::new());
         match map_event(event, |object| object.borrow()) {
             Event::Apply(broker) | Event::InitApply(broker) => {
                 let (key, facts) = (Key::of(broker), BrokerFacts::of(broker));
@@ -214,7 +211,6 @@ impl Neighbours {
                 match index.brokers.insert(key.clone(), facts.clone()) {
                     Some(before) if before == facts => {}
                     Some(before) if before.shared == facts.shared => {
-                        bindings = (before.lags_behind_spec != facts.lags_behind_spec).then(|| key.clone());
                         makers.extend(index.by_own_broker.get(&key).into_iter().flatten().cloned());
                     }
                     _ => changed.push(key),
@@ -228,8 +224,7 @@ impl Neighbours {
             changed.iter().for_each(|key| drop(index.brokers.remove(key)));
         }
         let on = |broker| index.by_broker.get(broker).into_iter().flatten();
-        let has_binding = |key: &&Key| index.queues.get(*key).is_some_and(|queue| queue.has_binding);
-        let queues = changed.iter().flat_map(on).chain(bindings.iter().flat_map(on).filter(has_binding));
+        let queues = changed.iter().flat_map(on);
         Concerned { queues: queues.cloned().chain(makers).collect(), brokers: BTreeSet::new() }
     }
 

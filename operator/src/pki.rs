@@ -5,6 +5,7 @@
 //! [`rotation`] decides, [`store`] writes; what a certificate holds is in [`certificate`].
 
 pub mod certificate;
+pub mod cluster;
 pub mod identity;
 pub mod rotation;
 pub mod store;

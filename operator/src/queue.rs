@@ -25,7 +25,7 @@ use crate::succession::Renamable;
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
 use crate::watch::Feed;
-use crate::{broker_state, finalizer, labels, naming};
+use crate::{broker_state, default_broker, finalizer, labels, naming};
 use status::Found;
 
 pub mod binding;
@@ -41,6 +41,7 @@ mod log;
 mod missed_rename;
 mod orphans;
 mod own_broker;
+mod placement;
 mod schedules;
 mod status;
 mod stock;
@@ -122,6 +123,13 @@ impl Declarable for Queue {
 
     async fn declare(queue: &mut InForce<Self>, context: &Context) -> kube::Result<Duration> {
         let mut name = status::stored_name(queue).to_owned();
+        if let Some(verdict) = placement::place(context, queue).await? {
+            let wait = report(queue, context, &verdict, None, Standing::noted(queue), &name).await?;
+            return Ok(match verdict.kind {
+                Kind::Waiting | Kind::UserError => retry::jittered(default_broker::POLL),
+                _ => wait,
+            });
+        }
         let (mut verdict, broker) = advance(queue, context, &mut name).await?;
         let is_applied = declare::is_applied(&verdict);
         if !is_applied {
@@ -160,6 +168,11 @@ impl Declarable for Queue {
     async fn withdraw(queue: &InForce<Self>, context: &Context) -> kube::Result<Cleanup> {
         // Once the Queue is gone, only its Broker says what becomes of the volumes.
         own_broker::pass_on_retain(context, queue).await?;
+        if !labels::is_on(queue, labels::FORCE_DELETE)
+            && let Err(verdict) = default_broker::await_successor::<Self>(queue, context)
+        {
+            return Ok(Cleanup::Blocked(verdict));
+        }
         cleanup::clean_up(context, queue).await
     }
 
@@ -362,6 +375,7 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
         _ if verdict.reason == Reason::NotEmpty => retry::jittered(NOT_EMPTY_WAIT),
         _ => retry::jittered(retry::WAITING),
     };
+    let for_queue = found.binding.sooner(for_queue);
     let may_serve = declare::is_applied(verdict) || verdict.kind == Kind::UserError;
     match found.binding.trouble.as_ref().filter(|_| may_serve).map(|trouble| trouble.kind) {
         None | Some(Kind::Settled) => for_queue,

@@ -160,7 +160,7 @@ reasons! {
         => "Create the Secret. The operator sees it within a minute.",
     SecretInvalid: "A Secret has invalid data."
         => "Correct the Secret. The message says what is wrong.",
-    CallsNotChecked: "spec.access is set, but pods that started earlier still accept unsigned calls."
+    CallsNotChecked: "The spec closes the Broker, but pods that started earlier still accept unsigned calls."
         => "This ends when the operator has updated all pods. If it lasts, the Broker's other conditions say why.",
     PolicyNotEnforced: "The pods do not enforce the spec's serviceAccounts, deny, quotas, naming, audit, people or push.paused. They run without these settings, or the operator stops them if anybody could call them."
         => "The message says why. These fields need a broker of version 0.2.0 or later, naming and push.paused one of 0.3.0, and people one of 0.5.0: change or remove spec.image.",
@@ -171,7 +171,7 @@ reasons! {
     CertificatesPending: "The certificates have not been issued yet."
         => "Wait. If cert-manager issues them, the events of the Certificate say more.",
     CertificatesRotating: "The operator is rotating the certificates. No pod restarts."
-        => "Wait. The rotation needs all pods to be ready. Until then, the old certificates stay valid.",
+        => "Wait. The rotation needs all pods to be ready, and with cert-manager all Certificates. Until then, the old certificates stay valid.",
     CertificatesNotRotated: "You asked for a rotation, but the operator cannot rotate internal certificates that cert-manager issues."
         => "Give the issuer a new CA, as docs/security.md#cert-manager says, and remove the annotation cmq.dev/rotate-certificates.",
     CertificatesValid: "Certificates are in use, and are renewed automatically."
@@ -237,14 +237,14 @@ reasons! {
         => "Name a dead-letter queue of the same type.",
     VisibilityTimeoutShort: "Consumers need longer for some messages than the visibility timeout, so these are delivered again."
         => "Set spec.visibilityTimeoutSeconds to more than the message says, or let consumers extend the timeout while they work.",
-    BindingPending: "The operator has not written the Secret of spec.bindingSecretName yet."
+    BindingPending: "The operator has not written the binding Secret yet."
         => "Wait.",
-    BindingWithoutKey: "The Broker has no access key for this namespace, so the Secret of spec.bindingSecretName has none."
+    BindingWithoutKey: "The Broker has no access key for this namespace, so the binding Secret has none."
         => "Ask the owner of the Broker to add an access key for this namespace alone.",
     ServiceAccountsOff: "spec.bindingCredentials is ServiceAccount, but the Broker does not accept tokens. The binding Secret is not written."
         => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.bindingCredentials.",
     GrantsNotEnforced: "The object has grants, but its Broker does not authenticate callers, so anybody may call."
-        => "Ask the owner of the Broker to set access, or remove spec.grants.",
+        => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.grants.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
         => "To finish the deletion, receive or purge the messages, or set spec.deletionPolicy to Delete.",
     BrokerGone: "The operator deleted the object but could not tell its broker, which is deleted, stopped or unreachable."
@@ -302,8 +302,8 @@ reasons! {
         => "If a deletion was a mistake, `cmq undo` brings them back: see docs/undo.md.",
     BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."
         => "Upgrade the Broker, or remove the field.",
-    ConsentRequired: "A change would drop messages or copies, or remove a protection. It waits for consent, or for the grace period that the message names."
-        => "If this is a mistake, restore the fields: see docs/gitops.md#consent.",
+    ConsentRequired: "A change would drop messages or copies, remove a protection, or close an open Broker. It waits for consent, or for the grace period that the message names."
+        => "If fields were dropped by mistake, restore them: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
         => "Nothing to do.",
     Renaming: "Another object of this namespace has the name, and hands its messages over when it is deleted."

@@ -73,6 +73,14 @@ impl PubSub {
     }
 }
 
+/// Has some of the Topics on a Broker looked at.
+pub(crate) fn wake_topics(context: &Context, broker: &Key, is_concerned: impl Fn(&Key) -> bool) {
+    let topics = context.pubsub.topics.view().filter(|topic| topic.bound_broker().as_ref() == Some(broker));
+    for key in topics.iter().map(Key::of).filter(is_concerned) {
+        controller::requeue::<Topic>(context, key);
+    }
+}
+
 /// Runs both controllers until `stop`, then ends once running reconciles have ended.
 pub(crate) async fn controllers(
     context: Arc<Context>,
@@ -120,6 +128,11 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
 
     /// Whether another object of its namespace declares the same thing, and so could be this one under another name.
     fn is_twin(&self, other: &Self, context: &Context) -> bool;
+
+    /// Fails while a deletion cannot tell yet whether it is a part of a rename.
+    fn await_successor(&self, _: &Context) -> Result<(), Verdict> {
+        Ok(())
+    }
 
     /// Objects that must be deleted before this one.
     fn dependents(&self, _: &Context) -> Vec<Key> {

@@ -85,7 +85,12 @@ fn bindings() -> String {
     let mut secured = Broker::new("bus", Default::default());
     secured.spec.tls.client = Some(Default::default());
     let all = [
-        binding::entries(&own, &Broker::new("orders", Default::default()), Some(&key("any", "any")), None),
+        binding::entries(
+            &own,
+            &Broker::new("orders", Default::default()),
+            Some(&key("shop-0a1b2c3d", "made-up")),
+            None,
+        ),
         binding::entries(&shared, &secured, Some(&key("AKIDshop", "a b=c")), Some("(authorities)\n".into())),
         binding::entries(&shared, &secured, None, None),
         binding::token_entries(&shared, &secured, Some("(authorities)\n".into())),

@@ -38,7 +38,7 @@ pub enum Error {
         /// Line, column and what is wrong there; never shows a secret.
         cause: String,
     },
-    /// It holds no key, too many, one that cannot be, or an id twice.
+    /// It holds no list, too many keys, one that cannot be, or an id twice; or its change looks half written.
     #[error("access keys {path}: {problem}")]
     Keys {
         /// The file.
@@ -48,10 +48,10 @@ pub enum Error {
     },
 }
 
-/// Reads a file of access keys: a YAML list of `{id, secret}`.
+/// Reads a file of access keys: a YAML list of `{id, secret}`. With `[]`, no key is valid.
 ///
 /// # Errors
-/// The file cannot be read, has another form, or holds no key, too many keys, an empty one or an id twice.
+/// The file cannot be read, is empty, has another form, or holds too many keys, an empty one or an id twice.
 pub fn read(path: &Path) -> Result<Keys, Error> {
     parse(path, &text(path)?)
 }
@@ -78,6 +78,13 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     let lists: Vec<Vec<KeyEntry>> =
         serde_saphyr::from_multiple_with_options(&yaml::join_json_stream(text), options)
             .map_err(|cause| Error::Form { path: path(), cause: explain(&cause, text) })?;
+    // A file is empty whenever it is being written over, so that must not revoke the keys.
+    if lists.is_empty() {
+        return Err(Error::Keys {
+            path: path(),
+            problem: "the file is empty; write [] to revoke all keys".into(),
+        });
+    }
     let keys = Vec::from_iter(lists.into_iter().flatten());
     KeyEntry::check_all(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
     let keys = keys.into_iter().map(|KeyEntry { key, service_account, may_create, inbox, .. }| {
@@ -128,6 +135,7 @@ mod tests {
     fn reads_lists_of_keys() {
         check("- id: AKIDa\n  secret: one\n- id: other\n  secret: 'two # three'\n", Ok(2));
         check("[{id: a, secret: b}]", Ok(1));
+        check("[]\n", Ok(0));
         check("---\n- {id: a, secret: b}\n---\n- {id: c, secret: d}\n---\n", Ok(2));
         check(r#"{"id": "a", "secret": "b"} {"id": "c", "secret": "d"}"#, Ok(2));
         check("- {id: '1234', secret: \"0x12\"}", Ok(1));
@@ -135,8 +143,9 @@ mod tests {
 
     #[test]
     fn says_what_is_wrong() {
-        check("", Err("keys.yaml: the list is empty, so nobody could call"));
-        check("[]", Err("keys.yaml: the list is empty, so nobody could call"));
+        for empty in ["", "# nobody\n", "---\n", "null"] {
+            check(empty, Err("keys.yaml: the file is empty; write [] to revoke all keys"));
+        }
         check("id: a\nsecret: b", Err("keys.yaml: not a list of {id, secret}"));
         for secret in ["", "!abc", "&abc", "#abc"] {
             check(&format!("- id: a\n  secret: {secret}\n"), Err("quote it if it begins with !, & or #"));

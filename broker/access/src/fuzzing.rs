@@ -22,7 +22,7 @@ const FILES: [&str; 3] = [
 fn access_keys(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     match file::parse(Path::new("keys.yaml"), text) {
-        Ok(keys) => assert!((1..=KEYS_MAX).contains(&keys.count())),
+        Ok(keys) => assert!(keys.count() <= KEYS_MAX),
         Err(error) => assert!(error.to_string().starts_with("access keys keys.yaml: "), "{error}"),
     }
 }

@@ -52,6 +52,11 @@ impl Keys {
         self.by_id.len()
     }
 
+    /// All static keys, also those for the inbox.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<Key>> {
+        self.by_id.values()
+    }
+
     /// The static key of an id, if it may sign calls.
     pub fn find(&self, id: &str) -> Option<&Key> {
         self.shared(id).map(Arc::as_ref)
@@ -118,6 +123,10 @@ impl Key {
         Self { is_for_inbox, ..self }
     }
 
+    pub(crate) fn is_for_inbox(&self) -> bool {
+        self.is_for_inbox
+    }
+
     /// Its tag is that of the identity: the replay guard keeps state for each tag, and a pod can get any number of keys.
     pub(crate) fn temporary(id: &str, secret: &str, holder: Holder, may_create: bool) -> Self {
         let tag = xxh3_64(holder.identity.as_str().as_bytes());
@@ -157,6 +166,7 @@ impl Key {
 
 /// A secret key, made ready for signing.
 pub struct Secret {
+    text: Box<str>,
     sha1: Hmac<Sha1>,
     sha256: Hmac<Sha256>,
     aws4: Hmac<Sha256>,
@@ -169,12 +179,18 @@ impl Secret {
     pub(crate) fn new(key: &str) -> Self {
         const ANY: &str = "HMAC takes keys of any length";
         Self {
+            text: key.into(),
             sha1: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             sha256: Hmac::new_from_slice(key.as_bytes()).expect(ANY),
             aws4: Hmac::new_from_slice(["AWS4", key].concat().as_bytes()).expect(ANY),
             tc3: Hmac::new_from_slice(["TC3", key].concat().as_bytes()).expect(ANY),
             derived: ArcSwap::default(),
         }
+    }
+
+    /// For comparing two files of keys. What a caller sends goes to [`Secret::equals`].
+    pub(crate) fn text(&self) -> &str {
+        &self.text
     }
 
     /// Takes the same time wherever they differ.

@@ -14,6 +14,7 @@ pub mod fuzzing;
 mod jwt;
 mod keys;
 mod known_forms;
+mod known_keys;
 pub mod people;
 mod reload;
 mod replay;

@@ -1,18 +1,21 @@
 //! Keys that change while the broker runs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cmq_base::file_watch::{self, FileWatcher};
 use cmq_metrics::AccessMetrics;
 use tokio::sync::watch;
 
-use super::{Access, file};
+use super::known_keys::KnownKeys;
+use super::{Access, Keys, file};
 
 /// Follows the file of the keys until `stop` turns true: a good change takes the place of the keys, a bad one is
 /// reported once, and the keys stay.
 pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, stop: watch::Receiver<bool>) {
     let Some((keys, _)) = access.keys() else { return };
     metrics.file.took(keys.count());
+    let mut known = KnownKeys::default();
+    known.remember(&keys);
     let (files, text) = (path.clone(), path.clone());
     let mut watcher = FileWatcher::new(
         keys.fingerprint(),
@@ -35,11 +38,12 @@ pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, s
         }
         let (back, change) = file_watch::look(watcher).await;
         watcher = back;
-        match change.map(|text| text.and_then(|text| file::parse(&path, &text))) {
+        match change.map(|text| text.and_then(|text| parse_change(&path, &text, &known))) {
             None => {}
             Some(Ok(keys)) => {
                 let count = keys.count();
                 access.replace(keys);
+                access.keys().inspect(|(keys, _)| known.remember(keys));
                 metrics.file.took(count);
                 tracing::info!(file = %path.display(), keys = count, "access keys taken");
             }
@@ -51,10 +55,18 @@ pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, s
     }
 }
 
+fn parse_change(path: &Path, text: &str, known: &KnownKeys) -> Result<Keys, file::Error> {
+    let keys = file::parse(path, text)?;
+    known.check(&keys, text).map_err(|problem| file::Error::Keys {
+        path: path.to_owned(),
+        problem: format!("{problem}. Correct the file before a restart, which would take it as it is"),
+    })?;
+    Ok(keys)
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::symlink;
-    use std::path::Path;
 
     use cmq_base::testing::{SOON, until};
     use cmq_metrics::Metrics;
@@ -130,6 +142,25 @@ mod tests {
         std::fs::write(&path, keys(&["g"])).unwrap();
         following.until("the end of the refusal", |it| it.metrics.file.reloads.is_refused.get() == 0).await;
         assert!(following.knows("g") && !following.knows("c"));
+        following.end().await;
+    }
+
+    #[tokio::test]
+    async fn an_empty_list_closes_the_broker_and_no_key_returns_as_a_plain_one() {
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("keys.yaml");
+        std::fs::write(&path, "[]").unwrap();
+        let following = Following::start(&path);
+        assert!(!following.access.is_open());
+
+        std::fs::write(&path, "- {id: team, secret: s, namespaces: [shop]}").unwrap();
+        following.until("the first key", |it| it.knows("team")).await;
+        std::fs::write(&path, "[]").unwrap();
+        following.until("the revocation", |it| !it.knows("team")).await;
+        std::fs::write(&path, keys(&["team"])).unwrap();
+        following.until("the refusal", |it| it.metrics.file.reloads.is_refused.get() == 1).await;
+        assert!(!following.knows("team") && !following.access.is_open());
+        assert!(following.metrics.file.reloads.refusal().unwrap().contains("before a restart"));
         following.end().await;
     }
 

@@ -4,6 +4,7 @@ mod compat;
 mod grant;
 mod identity;
 mod issuer;
+pub mod scaler_token;
 mod static_key;
 mod token_policy;
 

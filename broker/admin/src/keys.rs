@@ -46,9 +46,6 @@ pub fn check_access_keys(keys: &[AccessKey]) -> Result<(), String> {
 }
 
 pub(crate) fn check_all<'a>(keys: impl ExactSizeIterator<Item = &'a AccessKey>) -> Result<(), String> {
-    if keys.len() == 0 {
-        return Err("the list is empty, so nobody could call".into());
-    }
     if keys.len() > ACCESS_KEYS_MAX {
         return Err(format!("more than {ACCESS_KEYS_MAX} keys"));
     }

@@ -250,6 +250,8 @@ pub enum ProblemKind {
     IssuerUnreachable = 32,
     /// A lowered `maxInFlight` holds back the ready messages of a queue.
     InFlightLimit = 33,
+    /// A queue or topic has an attribute that promises a protection in vain: a `Policy` that denies, or encryption.
+    NotEnforced = 34,
     /// A kind that a newer broker knows.
     #[serde(other)]
     Other = 22,
@@ -300,7 +302,8 @@ impl ProblemKind {
             | Self::FilterMatchesNothing
             | Self::DeletedWithMessages
             | Self::Retained
-            | Self::InFlightLimit => Severity::Note,
+            | Self::InFlightLimit
+            | Self::NotEnforced => Severity::Note,
         }
     }
 }

@@ -112,7 +112,7 @@ pub async fn serve_console(
     ready: watch::Receiver<Readiness>,
     stop: watch::Receiver<bool>,
 ) {
-    let guard = Guard::new(None, Some(key), console.options().is_read_only);
+    let guard = Guard::of_console(key, console.options().is_read_only);
     serve_pages(listener, Port::console(guard, console, ready), metrics, stop).await;
 }
 

@@ -1,9 +1,10 @@
 //! What every action of SQS, SNS and CMQ must state about itself. The protocols' tables of actions do not compile without it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_access::Key;
 use cmq_service::Service;
+use cmq_service::claims::FalseClaim;
 use cmq_service::types::ServiceError;
 use parking_lot::Mutex;
 
@@ -71,8 +72,22 @@ pub(crate) fn warn_of_policy() {
     );
 }
 
-pub(crate) fn warn_of_encryption() {
-    warn_once(
-        "a client asks for server-side encryption, but the broker encrypts no stored message: encrypt its volumes",
-    );
+/// Refuses attributes that promise a protection in vain, unless they are `stored` already, or the broker has no credentials.
+pub(crate) fn check_claims<'a>(
+    service: &Service,
+    given: &BTreeMap<String, String>,
+    stored: impl Fn(&str) -> Option<&'a str>,
+) -> Result<(), FalseClaim> {
+    let protections = service.protections();
+    for claim in given.iter().filter_map(|(name, value)| protections.false_claim(name, value, stored(name))) {
+        match claim {
+            _ if protections.has_credentials => return Err(claim),
+            FalseClaim::Encryption(_) => warn_once(
+                "a client asks for server-side encryption, but the broker encrypts no stored message: encrypt its volumes",
+            ),
+            // Every policy has its warning.
+            FalseClaim::Deny | FalseClaim::Tls => {}
+        }
+    }
+    Ok(())
 }

@@ -2,6 +2,7 @@
 
 mod actions;
 mod api3;
+mod claims;
 mod grants;
 mod relations;
 mod tenants;

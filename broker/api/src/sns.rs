@@ -70,6 +70,8 @@ struct Call {
 enum Credential {
     /// The broker has no keys, and takes any signature or none.
     Unchecked { is_signed: bool },
+    /// The broker has no keys, and the request is the `UnsubscribeURL` of a message, which anything may fetch by accident.
+    Link,
     /// A valid signature.
     Key,
     /// The token of a link in a message, which the action must check.
@@ -82,7 +84,7 @@ impl Credential {
     }
 
     fn is_checked(&self) -> bool {
-        !matches!(self, Self::Unchecked { .. })
+        matches!(self, Self::Key | Self::Token)
     }
 }
 
@@ -119,18 +121,19 @@ impl Request {
             || action == Some(Action::Unsubscribe) && parameters.has("Token");
         let authenticated = authenticate(access, action, is_link, &signed, body);
         let key = authenticated.as_ref().ok().cloned().flatten();
+        let credential = match key {
+            Some(_) => Credential::Key,
+            None if !access.is_open() => Credential::Token,
+            None if signature::service(headers, query).is_some() => Credential::Unchecked { is_signed: true },
+            None if is_unsubscribe_url(query) => Credential::Link,
+            None => Credential::Unchecked { is_signed: false },
+        };
         let call = authenticated.map_err(Error::from).and_then(|_| {
             Ok(Call {
                 action: action.ok_or_else(|| Error::unknown_action(&name))?,
                 parameters,
                 names: Names::new(headers, pages::host(head), is_tls, signature::region(headers, query)),
-                credential: match key {
-                    Some(_) => Credential::Key,
-                    None if access.is_open() => {
-                        Credential::Unchecked { is_signed: signature::service(headers, query).is_some() }
-                    }
-                    None => Credential::Token,
-                },
+                credential,
                 trace: sqs::trace(headers),
             })
         });
@@ -160,6 +163,13 @@ impl Request {
         let result = async { self.call?.serve(service, self.key.as_deref()).await }.await;
         Answer::new(self.id, self.action, result)
     }
+}
+
+/// SDKs put the action into the body. Those that put it into the URL add a signature of version 2.
+fn is_unsubscribe_url(query: &str) -> bool {
+    let mut parameters = query.split('&');
+    parameters.clone().any(|it| it == "Action=Unsubscribe")
+        && !parameters.any(|it| it.starts_with("Signature="))
 }
 
 /// Checks the signature, where the broker has access keys, and returns its key.

@@ -20,6 +20,7 @@ use cmq_access::{Access, LENIENT, Policy, keys_in};
 pub(crate) use cmq_base::testing::SOON;
 use cmq_metrics::Metrics;
 use cmq_net::http::limits::Limits;
+use cmq_service::claims::Protections;
 use cmq_service::testing::TestNode;
 use cmq_service::{Rates, Rules, Service, Waits};
 use member::Member;
@@ -35,6 +36,7 @@ pub(crate) struct Setup {
     pub(crate) waits: Waits,
     /// Whether a broker that is alone has three shards.
     pub(crate) is_sharded: bool,
+    pub(crate) has_encrypted_volumes: bool,
 }
 
 /// What each broker counts for itself.
@@ -111,6 +113,11 @@ impl Broker {
         let access = setup.keys.map_or_else(Access::open, |keys| Access::signed(keys_in(keys), policy));
         let host = if access.is_open() { "mq.test" } else { "mq.example" };
         let (service, metrics) = (node.service.clone(), Metrics::new());
+        service.set_protections(Protections {
+            has_credentials: !access.is_open(),
+            has_tls: false,
+            has_encrypted_volumes: setup.has_encrypted_volumes,
+        });
         let served = (service.clone(), access.clone(), metrics.clone());
 
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -58,6 +58,11 @@ impl Client {
         })
     }
 
+    /// The console key, or the latest token.
+    pub(crate) fn key(&self) -> Option<watch::Receiver<String>> {
+        self.endpoint.key.clone()
+    }
+
     /// The link that opens the console and logs in.
     pub(crate) fn console_url(&self) -> String {
         let login = self.endpoint.key.as_ref().map(|key| format!("#key={}", *key.borrow()));

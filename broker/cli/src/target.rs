@@ -118,12 +118,17 @@ impl Target {
         Client::new(kubernetes::forward(&self.kubernetes, subject, port).await?)
     }
 
-    /// A client of another broker's admin port, at `HOST:PORT`. It has the same scheme and certificate, and gets no key.
-    pub(crate) fn connect_to_admin_port(&self, address: &str, remedy: &'static str) -> Result<Client> {
+    /// A client of another broker's admin port, at `HOST:PORT`. It has the same scheme and certificate, and the key of `key_from`.
+    pub(crate) fn connect_to_admin_port(
+        &self,
+        address: &str,
+        key_from: Option<&Client>,
+        remedy: &'static str,
+    ) -> Result<Client> {
         let is_https = self.link().is_some_and(|link| input::trim(&link).starts_with("https:"));
         let name = format!("{}://{address}", if is_https { "https" } else { "http" });
-        let (url, tls) = (parse_url(&name)?, self.tls());
-        Client::new(Endpoint { url, key: None, sign_in: None, namespace: None, tls, name, remedy })
+        let (url, tls, key) = (parse_url(&name)?, self.tls(), key_from.and_then(Client::key));
+        Client::new(Endpoint { url, key, sign_in: None, namespace: None, tls, name, remedy })
     }
 
     fn link(&self) -> Option<String> {

@@ -146,7 +146,7 @@ impl<'a> Resolver<'a> {
         let (namespace, name) = reference.within(&object.namespace);
         let queue =
             *self.queues.get(&(namespace, name)).ok_or_else(|| undeclared(object, field, "Queue", name))?;
-        if queue.broker() != topic.broker() {
+        if topic.broker().is_some_and(|broker| broker != queue.broker()) {
             self.warn(
                 object,
                 &format!(

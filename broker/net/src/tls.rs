@@ -1,5 +1,6 @@
 //! TLS of the ports: certificate, key and authority from a directory, as a Secret is mounted; followed while the broker runs.
 
+mod cluster;
 mod files;
 mod peer;
 mod reload;
@@ -29,6 +30,7 @@ use x509_parser::prelude::FromDer;
 use files::{Files, Part};
 use usable::Own;
 
+pub use cluster::{NotOfCluster, is_cluster_name};
 pub use files::{Error, FILE_BYTES_MAX};
 pub use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
 pub use reload::{watch_files, watch_files as follow};

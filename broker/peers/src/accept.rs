@@ -15,11 +15,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::Cluster;
 use super::frames::FrameReader;
 use super::hello::{self, Answer, Hello};
 use super::link::invalid;
 use super::stream::{self, Stream};
+use super::{Cluster, admission};
 
 /// Connections that may be greeting at once. One more ends the oldest of the address that has most, which is most likely silent.
 pub const GREETINGS_MAX: usize = 64;
@@ -82,6 +82,7 @@ let note_liveness = |message: &PeerMessage| cluster.liveness.note(peer, own, mes
             let end = tokio::select! {
                 end = receive(stream, peer, &node, note_liveness, on_messages) => end,
                 () = disowned => Err(invalid("its certificate is not trusted any more")),
+                stranger = admission::revoked(&cluster, peer, &shown) => Err(invalid(stranger)),
             };
             let mut newest = newest.lock();
             if newest.get(&peer) == Some(&(number, from)) {
@@ -145,11 +146,17 @@ async fn greet(
     let (mut stream, shown) = stream::accept(cluster, stream).await?;
     let greeting = hello::read(&mut stream).await?;
     if let Some(reason) = hello::other_protocol(&greeting) {
-        on_refusal(&reason);
-        return hello::write(&mut stream, &Answer::Refused(reason).encode()).await.map(|()| None);
+        return refuse(stream, reason, on_refusal).await;
     }
     let hello = Hello::decode(&greeting).map_err(invalid)?;
     let node = cluster.node.borrow().clone();
+    if let Err(refusal) = admission::check(cluster, hello.from, &shown).await {
+        // A member that is opening its volume does not know the addresses of the others yet. Unlike a refusal, this causes no pause.
+        if node.is_none() && cluster.members.joined().borrow().is_some() {
+            return Ok(None);
+        }
+        return refuse(stream, refusal.to_string(), on_refusal).await;
+    }
     let is_member = !hello.card.founders.is_empty();
     let answer = match judge(cluster, &hello) {
         _ if is_member && cluster.members.replaces(hello.volume) => Answer::Lost(cluster.members.volume()),
@@ -163,6 +170,15 @@ async fn greet(
     let is_welcome = matches!(answer, Answer::Welcome(_));
     hello::write(&mut stream, &answer.encode()).await?;
     Ok(node.filter(|_| is_welcome).map(|node| (stream, shown, hello.from, node)))
+}
+
+async fn refuse<T>(
+    mut stream: Box<dyn Stream>,
+    reason: String,
+    on_refusal: impl Fn(&str),
+) -> io::Result<Option<T>> {
+    on_refusal(&reason);
+    hello::write(&mut stream, &Answer::Refused(reason).encode()).await.map(|()| None)
 }
 
 /// Whether somebody is of this cluster, or invites this broker to his.

@@ -78,6 +78,15 @@ impl Contacts {
         ordered.into_iter().chain(listed).chain(&contact.claimed).cloned().collect()
     }
 
+    /// Where `--peers` and the catalogue have the member in a node's slot. What a caller has said of itself is not among them.
+    pub(super) fn given_addresses(&self, node: NodeId) -> Vec<PeerAddress> {
+        let known = self.known.borrow().clone();
+        let given = known.into_values().filter(|(contact, source)| {
+            *source == Source::List && Seat::slot_of(contact.node) == Seat::slot_of(node)
+        });
+        given.flat_map(|(contact, _)| self.addresses(&Contact { claimed: None, ..contact })).collect()
+    }
+
     fn note_outdated(&self, seats: &[Seat]) {
         let place = |seat: &Seat| Some((seat.member.slot, seat.member.address.parse().ok()?));
         let places = Places::from_iter(seats.iter().filter(|seat| seat.is_wanted).filter_map(place));

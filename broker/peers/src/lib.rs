@@ -6,6 +6,7 @@
 //! This crate owns who may connect, the frames and the outboxes. It never decides by the content of a message. Start at [`run`].
 
 mod accept;
+mod admission;
 mod compat;
 mod contacts;
 mod frames;

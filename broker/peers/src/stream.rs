@@ -4,15 +4,19 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use cmq_net::tls::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates, dns_names};
+use cmq_net::tls::{
+    BACKUP_NAME, NotOfCluster, OPERATOR_NAME, PeerCertificates, Tls, dns_names, is_cluster_name,
+};
 use rustix::net::sockopt;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
+use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::{Cluster, GREETING_WITHIN};
+use super::link::invalid;
+use super::{Cluster, GREETING_WITHIN, PeerAddress};
 
 /// Either kind.
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -63,11 +67,31 @@ pub(super) async fn connect(
 ) -> io::Result<Box<dyn Stream>> {
     let stream = connect_to_any(addresses).await?;
     prepare(&stream)?;
-    let Some(config) = cluster.tls.as_ref().and_then(|tls| tls.client_config()) else {
-        return Ok(Box::new(stream));
-    };
-    let name = ServerName::try_from(host.to_owned()).map_err(super::link::invalid)?;
-    Ok(Box::new(TlsConnector::from(config).connect(name, stream).await?))
+    let Some(tls) = &cluster.tls else { return Ok(Box::new(stream)) };
+    let (stream, shown) = handshake(tls, host, stream).await?;
+    match tls.check_cluster(&shown) {
+        Err(other @ NotOfCluster::Other { .. }) => Err(invalid(other)),
+        // The handshake has proved that it is for the member's address.
+        Ok(()) | Err(NotOfCluster::Unnamed { .. }) => Ok(Box::new(stream)),
+    }
+}
+
+/// The certificates that the broker at an address shows now. It is not greeted.
+pub(super) async fn certificates_at(tls: Tls, address: PeerAddress) -> io::Result<PeerCertificates> {
+    let found = Vec::from_iter(lookup_host((address.host.as_str(), address.port)).await?);
+    Ok(handshake(&tls, &address.host, connect_to_any(&found).await?).await?.1)
+}
+
+async fn handshake(
+    tls: &Tls,
+    host: &str,
+    stream: TcpStream,
+) -> io::Result<(TlsStream<TcpStream>, PeerCertificates)> {
+    let config = tls.client_config().expect("the peer port demands certificates");
+    let name = ServerName::try_from(host.to_owned()).map_err(invalid)?;
+    let stream = TlsConnector::from(config).connect(name, stream).await?;
+    let shown = PeerCertificates(stream.get_ref().1.peer_certificates().unwrap_or_default().into());
+    Ok((stream, shown))
 }
 
 /// Takes a connection of another broker; gives it with the certificates that were shown.
@@ -80,8 +104,8 @@ pub(super) async fn accept(
     let stream = TlsAcceptor::from(tls.config()).accept(stream).await?;
     let shown = PeerCertificates(stream.get_ref().1.peer_certificates().unwrap_or_default().into());
     let names = shown.0.first().map(|leaf| dns_names(leaf)).unwrap_or_default();
-    if names.iter().eq([OPERATOR_NAME]) || names.contains(BACKUP_NAME) {
-        return Err(super::link::invalid("the certificate is that of the operator, or of backups"));
+    if names.iter().filter(|name| !is_cluster_name(name)).eq([OPERATOR_NAME]) || names.contains(BACKUP_NAME) {
+        return Err(invalid("the certificate is that of the operator, or of backups"));
     }
     Ok((Box::new(stream), shown))
 }

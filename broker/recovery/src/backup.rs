@@ -2,19 +2,21 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::num::NonZeroUsize;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use bytes::Bytes;
 use clap::Args;
 use cmq_admin::BACKUP_NOT_PRUNED;
 use cmq_base::output::Progress;
-use cmq_base::text::escape;
+use cmq_base::text::{self, escape};
 use cmq_net::tls::{self, Peers, Tls};
 use cmq_replication::copy::format::{Block, BlockReader};
 use cmq_storage::StoreError;
+use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, StatusCode, Uri};
 use rustix::io::Errno;
 
@@ -37,13 +39,17 @@ pub use http::{ANSWER_WITHIN, CONNECT_WITHIN};
 
 /// Bytes of an error that are shown.
 const ERROR_BYTES_MAX: u64 = 4 << 10;
+/// Bytes of a file with a console key.
+const KEY_FILE_BYTES_MAX: u64 = 4 << 10;
+/// The admin port of a broker on this machine.
+pub const LOCAL_ADMIN_URL: &str = "http://127.0.0.1:9326";
 
 /// Whose backup goes where.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = cloud::HELP)]
 pub struct BackupArgs {
     /// Back up the cluster of the broker at this admin URL. If the host name has several addresses, each is tried.
-    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:9326")]
+    #[arg(long, value_name = "URL", default_value = LOCAL_ADMIN_URL)]
     pub from: Uri,
     /// Where the backup is written. In DIR/ or s3://BUCKET/FOLDER/ it gets a name with its time. FILE or s3://BUCKET/KEY is replaced
     /// when the new one is complete. An old file that is no backup of this cluster is kept as NAME.kept-TIME. gs:// and az:// work
@@ -56,6 +62,9 @@ pub struct BackupArgs {
     /// Connect with TLS, using ca.crt, tls.crt and tls.key from this directory. A broker's own files work.
     #[arg(long, env = "CMQ_ADMIN_TLS", value_name = "DIR")]
     pub tls: Option<PathBuf>,
+    /// Read the console key from this file, for an admin port without TLS. Default in the container image: the key that its broker generated.
+    #[arg(long, env = "CMQ_CONSOLE_KEY", value_name = "FILE")]
+    pub key_file: Option<PathBuf>,
 }
 
 /// The flags of a backup beside its [`BackupArgs`]. They have no variables, so that an older program fails instead of ignoring them.
@@ -82,6 +91,8 @@ enum Error {
     Tls(#[from] tls::Error),
     #[error(transparent)]
     Key(#[from] encryption::Error),
+    #[error("cannot read the console key from {} (--key-file or CMQ_CONSOLE_KEY): {}", .0.display(), .1)]
+    ConsoleKey(PathBuf, io::Error),
     #[error("no backup from {0}: {1}")]
     Ask(Uri, io::Error),
     #[error(
@@ -228,20 +239,40 @@ fn ask(args: &BackupArgs) -> Result<Body, Error> {
     let tls = dir.map(|dir| Tls::open(dir, Peers::MustShowCertificate)).transpose()?;
     let server = Server::at(&args.from, tls.and_then(|tls| tls.client_config()));
     let server = server.ok_or_else(|| Error::Address(args.from.clone()))?;
+    let key = args.key_file.as_deref().filter(|_| dir.is_none()).map(authorization).transpose()?;
     let asked = server.at_any_address(|stream| {
-        let request = Request::post("/api/v1/backup").header("host", server.authority());
+        let request = match &key {
+            // The console's port would omit the credentials of webhooks, and nobody watches a timer.
+            Some(key) => Request::post("/api/v1/backup?complete=true").header(AUTHORIZATION, key),
+            None => Request::post("/api/v1/backup"),
+        };
+        let request = request.header("host", server.authority());
         let request = request.header("x-requested-by", "cmq-broker backup").body(Bytes::new());
         let (head, body) = server.call(stream, request.map_err(io::Error::other)?)?.into_parts();
         if head.status == StatusCode::OK {
             return Ok(body);
         }
         let text = io::read_to_string(body.take(ERROR_BYTES_MAX)).unwrap_or_default();
-        Err(io::Error::other(format!("{}: {text}", head.status)))
+        let remedy = match head.status {
+            StatusCode::UNAUTHORIZED => "; name the file of the broker's console key with --key-file",
+            _ => "",
+        };
+        Err(io::Error::other(format!("{}: {}{remedy}", head.status, text.trim_end())))
     });
     asked.map_err(|error| match error.kind() {
         io::ErrorKind::ConnectionRefused => Error::NoBroker(args.from.clone()),
         _ => Error::Ask(args.from.clone(), error),
     })
+}
+
+/// The header that presents the console key of this file.
+fn authorization(file: &Path) -> Result<HeaderValue, Error> {
+    let read = || {
+        let key = text::read(File::open(file)?, KEY_FILE_BYTES_MAX)?;
+        HeaderValue::try_from(format!("Bearer {}", key.trim()))
+            .map_err(|_| io::Error::other("a key is one line"))
+    };
+    read().map_err(|error| Error::ConsoleKey(file.into(), error))
 }
 
 #[cfg(test)]

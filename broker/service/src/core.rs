@@ -14,6 +14,7 @@ use cmq_replication::runtime::{NodeHandle, QueryError};
 use cmq_replication::{Reply, Request};
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
+use crate::claims::Protections;
 use crate::directory::Directory;
 use crate::handle::Handles;
 use crate::rates::Limiter;
@@ -35,6 +36,7 @@ pub(crate) struct Core {
     pub(crate) directory: Directory,
     pub(crate) rules: Rules,
     pub(crate) naming: OnceLock<Naming>,
+    pub(crate) protections: OnceLock<Protections>,
     pub(crate) limiter: Limiter,
     pub(crate) refusals: RecentRefusals,
     pub(crate) quotas: quotas::Quotas,
@@ -68,6 +70,7 @@ impl Core {
             directory,
             rules,
             naming: OnceLock::new(),
+            protections: OnceLock::new(),
             refusals: RecentRefusals::default(),
             quotas: quotas::Quotas::default(),
             size_checks: Semaphore::new(1),

@@ -10,6 +10,7 @@ pub mod account;
 pub mod apply;
 pub mod autoscaling;
 pub mod backup;
+pub mod claims;
 mod cluster;
 mod cmq_rules;
 mod compat;

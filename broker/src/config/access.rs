@@ -1,4 +1,4 @@
-//! The flags for identities and the audit log.
+//! The flags for identities, the audit log, and what the volumes protect.
 
 use std::path::PathBuf;
 
@@ -20,6 +20,10 @@ pub struct AccessOptions {
     /// Write an audit log of these calls to standard output, as JSON lines.
     #[arg(long, env = "CMQ_AUDIT", value_enum, ignore_case = true, default_value = "none")]
     pub audit: AuditLevel,
+    /// State that the volumes are encrypted. The broker encrypts nothing itself, so with keys or tokens it otherwise refuses
+    /// `KmsMasterKeyId` and `SqsManagedSseEnabled`.
+    #[arg(long, env = "CMQ_VOLUMES_ENCRYPTED")]
+    pub volumes_encrypted: bool,
 }
 
 /// The values of `--audit`.

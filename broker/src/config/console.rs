@@ -14,8 +14,9 @@ pub struct ConsoleFlags {
     /// port serves them.
     #[arg(long, env = "CMQ_CONSOLE_ADDR", value_name = "IP:PORT", value_parser = address)]
     pub console_addr: Option<SocketAddr>,
-    /// Ask users of the console and `cmq` for the key in this file. A new key takes effect at once. Default with --console-addr:
-    /// console.key in the data directory, which the broker generates if it is missing.
+    /// Ask users of the console and the admin API for the key in this file. A new key takes effect at once. Without --admin-tls, it guards the
+    /// admin port, and allows every call there. Default with --console-addr: console.key in the data directory, which the broker generates if
+    /// it is missing.
     #[arg(long, env = "CMQ_CONSOLE_KEY", value_name = "FILE")]
     pub console_key: Option<PathBuf>,
     /// Allow changes through the console's port. With off, it allows only reads and backups.

@@ -15,6 +15,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         "Access",
         &[
             "access",
+            "allow-anonymous",
             "identity",
             "deny",
             "people",
@@ -53,7 +54,7 @@ Examples:
   cmq-broker --manifests queues.yaml
 
   # Serve a network, with signed calls over TLS
-  cmq-broker --client-addr 0.0.0.0:9324 --access-keys keys.yaml --client-tls certs/
+  cmq-broker --client-addr 0.0.0.0:9324 --access-keys keys.yaml --client-tls certs/ --console-key console.key
 
   # Check what a Helm chart renders
   helm template ./shop | cmq-broker check -";

@@ -73,6 +73,7 @@ pub struct Options {
 
     /// Run for one test: on a temporary directory and free ports of loopback, and with pushes only to loopback. When the broker serves, it
     /// prints one line of JSON with its URLs and the variables for SDKs. When its standard input closes, it stops and deletes its data.
+    /// In the container image, it serves the usual ports to anybody, and ignores its standard input.
     #[arg(long, env = "CMQ_EPHEMERAL")]
     pub ephemeral: bool,
     /// Public networks that pushes treat as private.

@@ -9,6 +9,7 @@ use cmq_access::{Access, Keys};
 use cmq_admin::access::{Grant, Subject};
 use cmq_metrics::AccessMetrics;
 use cmq_service::Service;
+use cmq_service::claims::Protections;
 use cmq_service::grants::GrantObserver;
 use cmq_service::trail::Object;
 use tokio::sync::watch;
@@ -36,6 +37,7 @@ pub(super) fn start_audit(
 /// The files about identities, between their first reading and the start of the service.
 pub(super) struct AccessFiles {
     access: Access,
+    protections: Protections,
     identity: Option<Source<Exchange>>,
     deny_list: Option<(Vec<Subject>, Source<Vec<Subject>>)>,
 }
@@ -59,7 +61,12 @@ impl AccessFiles {
             access.set_exchange(exchange);
         }
         let deny_list = options.deny.as_deref().map(settings::read_deny_list).transpose()?;
-        Ok(Self { access: access.with_audit(audit), identity, deny_list })
+        let protections = Protections {
+            has_credentials: !access.is_open(),
+            has_tls: config.client_tls.is_some(),
+            has_encrypted_volumes: options.volumes_encrypted,
+        };
+        Ok(Self { access: access.with_audit(audit), protections, identity, deny_list })
     }
 
     pub(super) fn access(&self) -> Access {
@@ -73,7 +80,8 @@ impl AccessFiles {
         metrics: &AccessMetrics,
         stop: &watch::Receiver<bool>,
     ) -> Vec<JoinHandle<()>> {
-        let Self { access, identity, deny_list } = self;
+        let Self { access, protections, identity, deny_list } = self;
+        service.set_protections(protections);
         service.observe_grants(Arc::new(GrantLog(access.clone())));
         service.set_credentials(Arc::new(access.clone()));
         let mut tasks = Vec::new();

@@ -9,23 +9,35 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::failure::Failure;
-use super::{Ports, console};
-use crate::config::{Config, Options};
+use super::signals::Signals;
+use super::{Ports, anonymous, console};
+use crate::config::{Config, Options, Port};
+use crate::container;
 
 const FREE_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 const DEFAULT_REGION: &str = "us-east-1";
 /// SDKs need a key, although the broker checks no signatures.
 const MADE_UP_KEY: &str = "test";
 
-/// Points `config` at free ports and at a new directory, which is deleted when the result is dropped.
-pub(super) fn prepare(config: &mut Config) -> Result<TempDir, Failure> {
+/// Points `config` at the ports for a test, and at a new directory, which is deleted when the result is dropped.
+pub(super) fn prepare(config: &mut Config, options: &Options, signals: &Signals) -> Result<TempDir, Failure> {
+    if container::is_in_image() {
+        // A container has ports of its own, and its standard input is closed from the start.
+        container::use_usual_ports(config);
+        if !anonymous::has_credentials(config, options) && config.console.console_key.is_none() {
+            config.allow_anonymous.push(Port::Admin);
+        }
+        config.allow_anonymous.push(Port::Client);
+    } else {
+        signals.listen_to_input()?;
+        (config.client_addr, config.admin_addr, config.console.console_addr) = (FREE_PORT, FREE_PORT, None);
+    }
     let dir = tempfile::Builder::new()
         .prefix("cmq-broker-")
         .permissions(Permissions::from_mode(0o700))
         .tempdir()
         .map_err(|error| Failure::System("create a temporary directory in TMPDIR", error))?;
     config.data_dir = dir.path().to_owned();
-    (config.client_addr, config.admin_addr, config.console.console_addr) = (FREE_PORT, FREE_PORT, None);
     config.push.push_loopback_only = true;
     Ok(dir)
 }

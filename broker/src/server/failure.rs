@@ -11,11 +11,15 @@ use cmq_service::node::NodeError;
 use cmq_service::types::ServiceError;
 use cmq_storage::StoreError;
 
+use super::anonymous::OpenPorts;
+
 /// Why the broker cannot start, or cannot go on.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
     #[error("cannot listen on {addr} (--{flag}-addr): {source}{}", remedy(source))]
     Listen { flag: &'static str, addr: SocketAddr, source: std::io::Error },
+    #[error(transparent)]
+    OpenPorts(#[from] OpenPorts),
     #[error(transparent)]
     Access(#[from] cmq_access::Error),
     #[error(transparent)]

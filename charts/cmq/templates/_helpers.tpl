@@ -51,6 +51,19 @@ app.kubernetes.io/component: operator
 {{- end -}}
 {{- end -}}
 
+{{/* The value defaultBroker, if the operator can use it. */}}
+{{- define "cmq.defaultBroker" -}}
+{{- with .Values.defaultBroker -}}
+{{- if not (regexMatch "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?/[a-z]([-a-z0-9]{0,43}[a-z0-9])?$" .) -}}
+{{- fail (printf "defaultBroker must be the NAMESPACE/NAME of a Broker, such as messaging/shared, and %q cannot be that" .) -}}
+{{- end -}}
+{{- if and $.Values.watchNamespaces (not (has (dir .) $.Values.watchNamespaces)) -}}
+{{- fail (printf "the operator would not see the defaultBroker %s: add %s to watchNamespaces" . (dir .)) -}}
+{{- end -}}
+{{- . -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The reference of an image: a dict of "image" and the root as "root". */}}
 {{- define "cmq.image" -}}
 {{- with .image -}}

@@ -50,7 +50,7 @@
 - apiGroups: [cert-manager.io]
   resources: [certificates]
   verbs: [get, create, patch, delete]
-# By name: authorities and certificates of Brokers, and what specs refer to.
+# By name: authorities, certificates and generated keys of Brokers, bindings, and what specs refer to.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch, delete]

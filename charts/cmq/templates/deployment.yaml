@@ -56,6 +56,10 @@ spec:
             - name: CMQ_OPERATOR_CAP_VOLUMES
               value: "true"
             {{- end }}
+            {{- with include "cmq.defaultBroker" . }}
+            - name: CMQ_OPERATOR_DEFAULT_BROKER
+              value: {{ quote . }}
+            {{- end }}
             {{- if .Values.openshift }}
             - name: CMQ_OPERATOR_OPENSHIFT
               value: "on"

@@ -87,6 +87,8 @@ spec:
           value: cmq-broker:0.6.0
         - name: CMQ_OPERATOR_BROKER_IMAGE_PULL_POLICY
           value: IfNotPresent
+        - name: CMQ_OPERATOR_DEFAULT_BROKER
+          value: shop/bus
         ports:
         - name: http
           containerPort: 8080

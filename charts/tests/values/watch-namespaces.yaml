@@ -1,3 +1,4 @@
 watchNamespaces: [shop, billing]
 uninstall:
   policy: Delete
+defaultBroker: shop/bus

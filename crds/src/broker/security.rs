@@ -18,8 +18,8 @@ pub struct Tls {
     /// makes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientCertificate>,
-    /// Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: anyone with
-    /// a certificate from it can read and change all messages. Default: the operator makes them.
+    /// Issuer of cert-manager for the certificates between pods and operator. Brokers may share it, but anyone who can
+    /// have it sign this Broker's DNS names can read and change all messages. Default: the operator makes them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub internal_issuer_ref: Option<IssuerRef>,
 }
@@ -60,11 +60,17 @@ pub struct ClientCertificate {
 
 /// Who may call.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[schemars(extend("x-kubernetes-validations" = [some_credentials()]))]
+#[schemars(extend("x-kubernetes-validations" = [some_credentials(), anonymous_stands_alone()]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Access {
+    /// `true`: whoever reaches the client port may read and change all messages, and no other field of `access` is allowed.
+    /// `false`: calls need a key or token. A change restarts the pods. Default: as `false`, but pods that are open stay so, and
+    /// report `ConsentRequired`, until the spec has `access`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub anonymous: Option<bool>,
     /// The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches
     /// only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity.
+    /// Default: the generated keys in `keys.yaml` of the Secret `BROKER-cmq-keys`, or none beside `serviceAccounts`.
     /// CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key.
     // Not an `Option`, because programs written against 0.1.0 read the field. `Access::keys` tells whether it is set.
     #[serde(skip_serializing_if = "is_unset")]
@@ -115,11 +121,21 @@ pub enum Audit {
     All,
 }
 
+/// An empty block is what a truncated file looks like.
 pub(crate) fn some_credentials() -> Rule {
     rule(
-        "has(self.keysSecretRef) || has(self.serviceAccounts)",
-        "access has keysSecretRef, serviceAccounts, or both",
+        "has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.anonymous)",
+        "access has keysSecretRef, serviceAccounts or anonymous; write 'anonymous: false' for generated keys",
     )
+}
+
+pub(crate) fn anonymous_stands_alone() -> Rule {
+    rule(
+        "!has(self.anonymous) || !self.anonymous || \
+         !(has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.deny))",
+        "anonymous: true lets everybody call, so it excludes keysSecretRef, serviceAccounts and deny",
+    )
+    .field_path(".anonymous")
 }
 
 pub(super) fn tokens_are_encrypted() -> Rule {

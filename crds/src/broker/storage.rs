@@ -26,6 +26,10 @@ pub struct Storage {
     /// What happens to the volumes when the Broker is deleted. `Retain`: they stay, and the same Broker takes them back.
     /// `Delete`: they are deleted with all messages.
     pub deletion_policy: VolumeDeletionPolicy,
+    /// States that the volumes are encrypted. It encrypts nothing: the storage class must. Without it, a Broker that is not
+    /// anonymous refuses attributes that promise encryption, such as `KmsMasterKeyId`. A change restarts the pods.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted: bool,
 }
 
 impl Default for Storage {
@@ -34,6 +38,7 @@ impl Default for Storage {
             size: "10Gi".into(),
             storage_class_name: None,
             deletion_policy: VolumeDeletionPolicy::default(),
+            encrypted: false,
         }
     }
 }

@@ -149,14 +149,19 @@ struct Written {
     /// How clients reach the pods. Default: from inside the cluster only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     service: Option<ClientService>,
-    /// Who may call. Default: everybody, and signatures are not checked.
+    /// Who may call. Default: those with a key from the Secret `BROKER-cmq-keys`, which the operator generates. It has one key
+    /// for each admitted namespace, and binding Secrets pass it on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     access: Option<Access>,
 }
 
 #[derive(JsonSchema, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[schemars(extend("x-kubernetes-validations" = [security::some_credentials(), creators_have_tokens()]))]
+#[schemars(extend("x-kubernetes-validations" = [
+    security::some_credentials(),
+    security::anonymous_stands_alone(),
+    creators_have_tokens()
+]))]
 struct Access {
     #[serde(flatten)]
     base: security::Access,

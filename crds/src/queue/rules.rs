@@ -63,29 +63,24 @@ pub(super) fn broker_kept() -> Rule {
     .field_path(".spec")
 }
 
-/// A Queue's own Broker may have volumes with messages before the queue is declared.
+/// A Queue's own Broker may have volumes with messages before the queue is declared. Until the status names a Broker, the operator
+/// may write the default one.
 pub(super) fn own_broker_kept() -> Rule {
     rule(
-        "has(oldSelf.brokerRef) || !has(self.brokerRef)",
+        "has(oldSelf.spec.brokerRef) || !has(self.spec.brokerRef) || \
+         !(has(oldSelf.spec.broker) || (has(oldSelf.status) && has(oldSelf.status.broker)))",
         "brokerRef cannot be added: this Queue has a Broker of its own",
     )
+    .field_path(".spec")
 }
 
-/// A block that is dropped by mistake must not scale the Broker down and open it to everybody.
+/// A block that is dropped by mistake must not scale the Broker down and replace its keys.
 pub(super) fn broker_settings_kept() -> Rule {
     rule(
         "has(self.broker) || !has(oldSelf.broker)",
         "broker cannot be removed; write 'broker: {}' for the defaults",
     )
     .field_path(".broker")
-}
-
-pub(super) fn binding_has_name() -> Rule {
-    rule(
-        "!has(self.bindingCredentials) || has(self.bindingSecretName)",
-        "bindingCredentials needs bindingSecretName",
-    )
-    .field_path(".bindingCredentials")
 }
 
 pub(super) fn queue_name_kept() -> Rule {

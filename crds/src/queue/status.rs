@@ -33,7 +33,7 @@ pub struct QueueStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = QUALIFIED_NAME_LENGTH_MAX))]
     pub queue_name: Option<String>,
-    /// The Secret of `spec.bindingSecretName`, as servicebinding.io looks for it.
+    /// The binding Secret, as servicebinding.io looks for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding: Option<Binding>,
     /// The attributes that are in use. After a change of the spec they follow within seconds.

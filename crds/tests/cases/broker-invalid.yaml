@@ -179,7 +179,31 @@ kind: Broker
 metadata: {name: short-account}
 spec: {accountId: "123"}
 ---
-# spec.access: keysSecretRef, serviceAccounts, or both
+# spec.access: anonymous: false
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: truncated}
+spec: {access: {}}
+---
+# spec.access.anonymous: excludes keysSecretRef
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: open-with-keys}
+spec: {access: {anonymous: true, keysSecretRef: {name: a, key: b}}}
+---
+# spec.access.anonymous: excludes keysSecretRef
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: open-with-tokens}
+spec: {access: {anonymous: true, serviceAccounts: {allowPlainHttp: true}}}
+---
+# spec.access.anonymous: excludes keysSecretRef
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: open-with-denials}
+spec: {access: {anonymous: true, deny: [old/*]}}
+---
+# spec.access: keysSecretRef, serviceAccounts or anonymous
 apiVersion: cmq.dev/v1alpha1
 kind: Broker
 metadata: {name: only-deny}

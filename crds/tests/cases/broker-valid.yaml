@@ -115,3 +115,13 @@ kind: Broker
 metadata: {name: for-people}
 spec: {people: {issuer: "https://login.example.com/realms/staff", clientId: cmq, nameClaim: sub, groupsClaim: roles, scopes: [openid],
   caBundle: pem, jwks: "{}", roles: [{group: everyone, role: view}, {group: shop, role: admin, namespace: shop}]}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: open}
+spec: {access: {anonymous: true}}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: closed}
+spec: {access: {anonymous: false}, storage: {encrypted: true}}

@@ -456,11 +456,35 @@ apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: implicit-to-shared}
 spec: {}
+status: {broker: shop/implicit-to-shared}
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Queue
 metadata: {name: implicit-to-shared}
 spec: {brokerRef: {name: other}}
+status: {broker: shop/implicit-to-shared}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: default-broker}
+spec: {}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: default-broker}
+spec: {brokerRef: {name: other, namespace: a}}
+---
+# taken
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: default-broker}
+spec: {}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: default-broker}
+spec: {brokerRef: {name: other, namespace: a}}
 ---
 # spec.brokerRef: as before
 apiVersion: cmq.dev/v1alpha1

@@ -503,12 +503,6 @@ kind: Queue
 metadata: {name: qualified-account}
 spec: {grants: [{serviceAccount: shop/web, rights: [send]}]}
 ---
-# spec.bindingCredentials: needs bindingSecretName
-apiVersion: cmq.dev/v1alpha1
-kind: Queue
-metadata: {name: no-binding}
-spec: {bindingCredentials: ServiceAccount}
----
 # spec.schedules[1]: each item once
 apiVersion: cmq.dev/v1alpha1
 kind: Queue

@@ -64,9 +64,3 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: dropping}
 spec: {brokerRef: {name: other}, whenBacklogFull: Drop}
----
-# spec.bindingCredentials: needs bindingSecretName
-apiVersion: cmq.dev/v1alpha1
-kind: Topic
-metadata: {name: no-binding}
-spec: {brokerRef: {name: other}, bindingCredentials: ServiceAccount}

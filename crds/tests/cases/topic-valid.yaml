@@ -24,3 +24,8 @@ apiVersion: cmq.dev/v1alpha1
 kind: Topic
 metadata: {name: bound}
 spec: {brokerRef: {name: other}, bindingSecretName: bound, bindingCredentials: ServiceAccount}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Topic
+metadata: {name: defaults}
+spec: {bindingCredentials: ServiceAccount}

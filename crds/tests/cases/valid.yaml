@@ -296,3 +296,8 @@ kind: Queue
 metadata: {name: scheduled}
 spec: {schedules: [{name: least, cron: "@daily", body: a},
   {name: most, cron: 0 2 * * MON, timeZone: Asia/Tokyo, body: "${time}", startingDeadlineSeconds: 86400, suspend: true}]}
+---
+apiVersion: cmq.dev/v1alpha1
+kind: Queue
+metadata: {name: default-binding}
+spec: {bindingCredentials: ServiceAccount}

@@ -6,6 +6,9 @@ terraform {
 
 variable "endpoint" { type = string }
 
+# Whether the broker runs with --volumes-encrypted. One with keys refuses the attributes of encryption otherwise.
+variable "encrypted" { default = false }
+
 # Without skip_credentials_validation and skip_requesting_account_id: the provider asks the broker's STS.
 provider "aws" {
   region                  = "eu-west-1"

@@ -14,14 +14,14 @@ resource "aws_sqs_queue" "parked" {
 resource "aws_sqs_queue" "retries" {
   name              = "tofu-retries"
   delay_seconds     = 60
-  kms_master_key_id = "alias/aws/sqs"
+  kms_master_key_id = var.encrypted ? "alias/aws/sqs" : null
 }
 
 resource "aws_sqs_queue" "jobs" {
   name                       = "tofu-jobs"
   visibility_timeout_seconds = 120
   receive_wait_time_seconds  = 20
-  sqs_managed_sse_enabled    = true
+  sqs_managed_sse_enabled    = var.encrypted
   tags                       = { team = "shop", empty = "", "cmq.dev/grants" = "web:send worker:receive" }
 }
 

@@ -68,8 +68,8 @@ def another_team_sees_nothing(site):
     assert take(sqs, own) == "the rival's"
 
 
-with production(f"--account-id={ACCOUNT}") as site:
-    environment = site.environment(CREATOR) | {"TOFU_PREFIX": os.environ["TOFU_PREFIX"]}
+with production(f"--account-id={ACCOUNT}", "--volumes-encrypted") as site:
+    environment = site.environment(CREATOR) | {"TOFU_PREFIX": os.environ["TOFU_PREFIX"], "TF_VAR_encrypted": "true"}
     subprocess.run([Path(__file__).with_name("run"), site.url(), "--token"], env=environment, check=True, timeout=900)
     service_accounts_use_them(site)
     another_team_sees_nothing(site)

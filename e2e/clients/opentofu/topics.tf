@@ -2,6 +2,7 @@ resource "aws_sns_topic" "events" {
   name              = "events"
   display_name      = "Events"
   signature_version = 2
+  kms_master_key_id = var.encrypted ? "alias/aws/sns" : null
   tags              = { team = "shop", "cmq.dev/grants" = "web:send" }
 
   delivery_policy = jsonencode({
@@ -14,8 +15,18 @@ resource "aws_sns_topic" "events" {
 resource "aws_sns_topic_policy" "events" {
   arn = aws_sns_topic.events.arn
   policy = jsonencode({
-    Version   = "2012-10-17"
-    Statement = [{ Effect = "Allow", Principal = { AWS = "*" }, Action = "SNS:Publish", Resource = aws_sns_topic.events.arn }]
+    Version = "2012-10-17"
+    Statement = concat(
+      [{ Effect = "Allow", Principal = { AWS = "*" }, Action = "SNS:Publish", Resource = aws_sns_topic.events.arn }],
+      # Only a port with TLS takes this one.
+      [for _ in regexall("^https:", var.endpoint) : {
+        Effect    = "Deny"
+        Principal = { AWS = "*" }
+        Action    = "SNS:Publish"
+        Resource  = aws_sns_topic.events.arn
+        Condition = { Bool = { "aws:SecureTransport" = "false" } }
+      }],
+    )
   })
 }
 

@@ -1,4 +1,4 @@
-"""Loads this Python and its boto3 onto the nodes of a cluster that can pull no image.
+"""Loads this Python, its boto3 and its CMQ SDK onto the nodes of a cluster that can pull no image.
 
 Usage: load_image.py IMAGE CMD...; the command is called as `CMD IMAGE BINARY PATH=FILE...`.
 """
@@ -20,6 +20,7 @@ def modules() -> Iterator[tuple[Path, Path]]:
     """What Python can import from a zip file, with its name there."""
     tops = [top for top in STDLIB.iterdir() if top.name not in ("site-packages", "test")]
     tops += [PACKAGES / name for name in ("boto3", "dateutil", "jmespath", "s3transfer", "six.py", "urllib3")]
+    tops += [PACKAGES / name for name in ("cmq", "mailcap")]
     # Only older versions of dateutil bring six.
     for top in filter(Path.exists, tops):
         for file in [top] if top.suffix == ".py" else top.rglob("*.py"):

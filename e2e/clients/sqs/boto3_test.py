@@ -8,7 +8,7 @@
 Makes queues of its own and deletes them. Exits with 0 when every answer is the documented one. It goes on after a
 failed check. The version of boto3 decides about the protocol: the group `sdks` of pyproject.toml has one that speaks JSON,
 the group `query` one that speaks Query. With a key, calls signed wrongly must be refused; without a key or a token,
-the broker must check no signatures.
+the broker must check no signatures. It must run without --volumes-encrypted.
 """
 
 import argparse

@@ -59,6 +59,7 @@ class Sqs:
         self.client = client
         self.region = flags.region
         self.has_token = flags.token
+        self.has_credentials = bool(flags.token or flags.key)
         self.key = {"aws_access_key_id": flags.key, "aws_secret_access_key": flags.secret}
         # Makes another client, with another endpoint or key if it is given one.
         self.connect = functools.partial(connect, flags)

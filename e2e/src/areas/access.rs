@@ -8,15 +8,17 @@ use crate::scene::{PODS, QUEUE, Scene};
 use crate::wait;
 use crate::wire;
 
-/// Code of a call that lacks a parameter, here `SecretId`.
-const NOT_SIGNED: i64 = 4000;
-
 pub(super) fn closed(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     let set = |access| scene.change_broker(json!({ "access": access }));
-    scene.queue_with(json!({}))?;
-    let bodies = vec!["kept".to_owned()];
-    wire::send_all(kubectl, QUEUE, QUEUE, &bodies)?;
+    let is_open = || wire::is_open(kubectl, QUEUE, QUEUE);
+    scene.queue_with(json!({ "access": { "anonymous": true } }))?;
+    let uid = scene.pod_uid()?;
+
+    set(json!(null))?;
+    scene.wait_for_reason("queue", QUEUE, "ConsentRequired", 30)?;
+    check::that(is_open()?, "a dropped field has closed the Broker")?;
+    check::same("the pod", &uid, &scene.pod_uid()?)?;
 
     set(json!({ "keysSecretRef": { "name": "keys", "key": "keys.yaml" } }))?;
     wait::until("the open pod is gone", 60, || kubectl.list("pod", PODS), Vec::is_empty)?;
@@ -27,16 +29,14 @@ pub(super) fn closed(scene: &Scene<'_>) -> Result<()> {
     let (_, pods) = wait::until("a pod", 90, || kubectl.list("pod", PODS), |pods| !pods.is_empty())?;
     check::that(pods[0]["spec"].to_string().contains("CMQ_ACCESS_KEYS"), "a pod started without keys")?;
     scene.settle("queue", QUEUE, 90)?;
-    check::same(
-        "the code of an unsigned call",
-        &json!(NOT_SIGNED),
-        &wire::send(kubectl, QUEUE, QUEUE)?["code"],
-    )?;
+    check::that(!is_open()?, "an unsigned send succeeded")?;
 
+    // Without its own keys it gets generated ones, and stays closed.
     let uid = scene.pod_uid()?;
     kubectl.annotate("queue", QUEUE, "cmq.dev/allow-removal=access")?;
     set(json!(null))?;
     scene.wait_for_another_pod(&uid, 90)?;
     scene.settle("queue", QUEUE, 90)?;
-    check::same("the messages", &bodies, &wire::receive_all(kubectl, QUEUE, QUEUE)?)
+    check::that(!is_open()?, "the removal of its keys has opened the Broker")?;
+    check::same("the messages", &vec!["unsigned".to_owned()], &wire::receive_all(kubectl, QUEUE, QUEUE)?)
 }

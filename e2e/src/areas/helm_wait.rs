@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use crate::failure::Result;
-use crate::kubectl::{self, manifest};
+use crate::kubectl::manifest;
 use crate::load::{LIGHT, Load};
 use crate::scene::{PODS, QUEUE, Scene};
 use crate::{check, command};
@@ -21,16 +21,8 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     scene.settle("broker", "bus", WAIT_SECONDS)?;
     let chart = Chart::create(scene)?;
     chart.release("first", None, WAIT_SECONDS)?;
-    let load = |object: &str, queue| {
-        let object = kubectl.get("queue", object)?;
-        Load::start(
-            scene.flags,
-            kubectl::text(&object, "/status/address"),
-            queue,
-            &[&LIGHT[..], &["--lease", "5", "--hold"]].concat(),
-        )
-    };
-    let loads = [load("first", QUEUE)?, load("first-own", OWN)?];
+    let load = |object| Load::start(scene, object, &[&LIGHT[..], &["--lease", "5", "--hold"]].concat());
+    let loads = [load("first")?, load("first-own")?];
     let pods =
         || kubectl.run(&["get", "pod", "--selector", PODS, "--output=jsonpath={.items[*].metadata.uid}"]);
     let subscription = |name| -> Result<Value> { Ok(kubectl.get("csub", name)?["status"]["arn"].take()) };

@@ -32,7 +32,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
 
     fails_with(plugin.run(&["peek", DEAD_LETTERS]), "cmq-on-call")?;
     plugin.authorize(scene, QUEUE)?;
-    for secret in ["secrets", "secret/orders-cmq-ca", "secret/orders-cmq-tls"] {
+    for secret in ["secrets", "secret/orders-cmq-ca", "secret/orders-cmq-tls", "secret/orders-cmq-keys"] {
         fails_with(kubectl.run(&[AS_USER, "get", secret]), "Forbidden")?;
     }
     fails_with(plugin.run(&["queues"]), "--broker: idle, orders")?;

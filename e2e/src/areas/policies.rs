@@ -47,14 +47,15 @@ pub(super) fn class_under_quota(scene: &Scene<'_>) -> Result<()> {
     load.finish("another storage class under a quota").map(drop)
 }
 
-/// The status quotes a LimitRange, and the example policy refuses Brokers without access control.
+/// The status quotes a LimitRange, and the example policy refuses open Brokers.
 pub(super) fn refusals(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
     let limits = json!({ "limits": [{ "type": "Container", "default": { "cpu": "200m" } }] });
     let range =
         json!({ "apiVersion": "v1", "kind": "LimitRange", "metadata": { "name": "small" }, "spec": limits });
     kubectl.apply(&range.to_string())?;
-    kubectl.declare("Queue", QUEUE, json!({ "broker": { "storage": { "size": "1Gi" } } }))?;
+    let broker = json!({ "storage": { "size": "1Gi" }, "access": { "anonymous": true } });
+    kubectl.declare("Queue", QUEUE, json!({ "broker": broker }))?;
     says(&scene.wait_for_reason("queue", QUEUE, "Refused", WAIT_SECONDS)?, "Ready", "cpu limit")?;
 
     command::output("kubectl", &["apply", "--filename", REQUIRE_ACCESS])?;
@@ -65,12 +66,15 @@ pub(super) fn refusals(scene: &Scene<'_>) -> Result<()> {
             result => result.map(|_| true),
         }
     };
-    wait::until("the policy is in force", 60, || is_admitted("Broker", json!({})), |admitted| !admitted)?;
-    let access = json!({ "access": { "keysSecretRef": { "name": "keys", "key": "keys" } } });
+    let open = json!({ "access": { "anonymous": true } });
+    wait::until("the policy is in force", 60, || is_admitted("Broker", open.clone()), |admitted| !admitted)?;
     for (kind, spec, expected) in [
-        ("Broker", access.clone(), true),
-        ("Queue", json!({}), false),
-        ("Queue", json!({ "broker": access }), true),
+        ("Broker", json!({}), true),
+        ("Broker", json!({ "access": { "anonymous": false } }), true),
+        ("Broker", json!({ "access": { "keysSecretRef": { "name": "keys", "key": "keys" } } }), true),
+        ("Queue", json!({}), true),
+        ("Queue", json!({ "broker": {} }), true),
+        ("Queue", json!({ "broker": open }), false),
         ("Queue", json!({ "brokerRef": { "name": "bus" } }), true),
     ] {
         check::same(&format!("{kind} {spec} is admitted"), &expected, &is_admitted(kind, spec.clone())?)?;
@@ -79,7 +83,7 @@ pub(super) fn refusals(scene: &Scene<'_>) -> Result<()> {
     kubectl.run(&["delete", "queue,broker", QUEUE, "--ignore-not-found", "--timeout=120s"])?;
     command::output("kubectl", &["delete", "--filename", REQUIRE_ACCESS])?;
     // The API server enforces a deleted policy for a moment longer, and would refuse the objects of the next area.
-    wait::until("the policy has ended", 60, || is_admitted("Broker", json!({})), |admitted| *admitted)
+    wait::until("the policy has ended", 60, || is_admitted("Broker", open.clone()), |admitted| *admitted)
         .map(drop)
 }
 

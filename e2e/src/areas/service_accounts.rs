@@ -11,7 +11,7 @@ use crate::failure::Result;
 use crate::kubectl::{self, Kubectl};
 use crate::scene::{PODS, Scene};
 use crate::sdk::{MOUNT_PATH, Sdk};
-use crate::{check, command, release, wait};
+use crate::{check, command, program, release, wait};
 
 const EXAMPLE: &str = include_str!("../../../examples/service-accounts.yaml");
 const BROKER: &str = "shared";
@@ -32,6 +32,7 @@ pub(super) fn run(shop: &Scene<'_>) -> Result<()> {
     a_quota_stops_one_team(&billing, &mut web, &mut worker)?;
     tokens_work_without_the_operator(shop, &mut web)?;
     a_denial_stops_one_identity(shop, &mut web, &mut worker)?;
+    a_key_for_a_webhook_changes_no_binding(shop, &billing, &mut worker)?;
     billing.kubectl.run(&["delete", "queues", "--all"])?;
     billing.close().map(drop)
 }
@@ -100,10 +101,7 @@ pub(super) fn run_pod(
     pod["spec"]["terminationGracePeriodSeconds"] = json!(1);
     let container = &mut pod["spec"]["containers"][0];
     (container["image"], container["command"]) = (json!(image), json!(command));
-    container["securityContext"] = json!({
-        "runAsNonRoot": true, "runAsUser": 65532, "seccompProfile": { "type": "RuntimeDefault" },
-        "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] },
-    });
+    container["securityContext"] = program::restricted();
     team.kubectl.apply(
         &json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": account } }).to_string(),
     )?;
@@ -202,6 +200,34 @@ fn a_denial_stops_one_identity(shop: &Scene<'_>, web: &mut Sdk, worker: &mut Sdk
     refresh_mounts(&shop.kubectl)?;
     wait::until("the denial", WAIT_SECONDS, || web.send("m"), |sent| sent.code.contains("AccessDenied"))?;
     worker.send("m")?.is("Ok").map(drop)
+}
+
+/// The Broker's first key is of no use to the teams, whose pods must keep starting with their tokens.
+fn a_key_for_a_webhook_changes_no_binding(
+    shop: &Scene<'_>,
+    billing: &Scene<'_>,
+    worker: &mut Sdk,
+) -> Result<()> {
+    let queues = [(shop, QUEUE), (billing, "invoices")];
+    let bindings = || -> Result<Vec<Value>> {
+        queues.iter().map(|(team, name)| Ok(team.kubectl.get("secret", name)?["data"].take())).collect()
+    };
+    let before = bindings()?;
+    let key = format!("{{id: AKIDhooks, secret: {STATIC_SECRET}, serviceAccount: other/hooks, inbox: true}}");
+    shop.kubectl.run(&["create", "secret", "generic", "keys", &format!("--from-literal=keys=- {key}")])?;
+    change(
+        shop,
+        "broker",
+        BROKER,
+        json!({ "access": { "keysSecretRef": { "name": "keys", "key": "keys" } } }),
+    )?;
+    // A change of each Queue shows that the operator has looked at its binding since the rollout.
+    for (team, name) in queues {
+        change(team, "queue", name, json!({ "retentionSeconds": 400_000 }))?;
+    }
+    check::same("the bindings", &before, &bindings()?)?;
+    wait::until("a send with the token", WAIT_SECONDS, || worker.send("m"), |sent| sent.code == "Ok")
+        .map(drop)
 }
 
 /// Any change of a pod makes the kubelet update its mounted Secrets now, instead of within a minute or two.

@@ -10,12 +10,11 @@ use crate::scene::{PODS, QUEUE, Scene};
 use crate::{check, wait, wire};
 
 const WAIT_SECONDS: u64 = 180;
-const KEY: &str = "a-long-random-text";
 
 pub(super) fn block_vanishes(scene: &Scene<'_>) -> Result<()> {
     let kubectl = &scene.kubectl;
-    let keys = format!("--from-literal=keys=- {{id: AKIDload, secret: {KEY}}}");
-    kubectl.run(&["create", "secret", "generic", "keys", &keys])?;
+    let keys = "--from-literal=keys=- {id: AKIDload, secret: a-long-random-text}";
+    kubectl.run(&["create", "secret", "generic", "keys", keys])?;
     let bare = manifest("Queue", QUEUE, json!({ "visibilityTimeoutSeconds": 5 }));
     let mut whole = bare.clone();
     whole["spec"]["broker"] = json!({
@@ -25,12 +24,12 @@ pub(super) fn block_vanishes(scene: &Scene<'_>) -> Result<()> {
     scene.settle("queue", QUEUE, WAIT_SECONDS)?;
     let children =
         || kubectl.run(&["get", "pod,pvc", "--selector", PODS, "--output=jsonpath={.items[*].metadata.uid}"]);
-    let (before, load) = (children()?, scene.load(&["--secret-key", KEY])?);
+    let (before, load) = (children()?, scene.load(&[])?);
 
     kubectl.apply_server_side(&bare)?;
     asks_for(scene, "access,replicas")?;
     wait::seconds(10);
-    check::that(wire::send(kubectl, QUEUE, QUEUE)?["code"] != 0, "an unsigned send succeeded")?;
+    check::that(!wire::is_open(kubectl, QUEUE, QUEUE)?, "an unsigned send succeeded")?;
     kubectl.apply_server_side(&whole)?;
     scene.settle("queue", QUEUE, WAIT_SECONDS)?;
 
@@ -154,7 +153,14 @@ pub(super) fn renamed_with_own_broker(scene: &Scene<'_>) -> Result<()> {
         "-p",
         r#"{"spec":{"deletionPolicy":"Delete"}}"#,
     ])?;
-    wait::until("the children are gone", WAIT_SECONDS, || scene.children(), String::is_empty).map(drop)
+    // The keys stay with the kept volume.
+    wait::until(
+        "the children are gone",
+        WAIT_SECONDS,
+        || scene.child_names(),
+        |left| *left == ["orders-cmq-keys"],
+    )
+    .map(drop)
 }
 
 /// Objects of one name. With the policy `Delete`, a withdrawal would show as a loss.

@@ -1,12 +1,14 @@
-//! The quickstart file, as it is.
+//! The steps of the README, with the quickstart file as it is.
 
 use serde_json::json;
 
+use super::pods;
 use crate::check;
 use crate::command;
 use crate::failure::Result;
 use crate::kubectl;
 use crate::load::Load;
+use crate::program::Program;
 use crate::scene::{READY_MAX_SECONDS, Scene};
 use crate::wait;
 
@@ -20,7 +22,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
 
     let address = kubectl::text(&orders, "/status/address").to_owned();
     check::same("address", &format!("http://orders-cmq.{}.svc:9324", scene.kubectl.namespace()), &address)?;
-    let load = Load::start(scene.flags, &address, "orders", &["--lease", "30"])?;
+    let load = Load::start(scene, "orders", &["--lease", "30"])?;
     wait::seconds(3);
     load.finish("quickstart")?.expect_no_failed_call()?;
 
@@ -33,6 +35,9 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     server_side(scene, &file)?;
     check::same("the pod", &uid, &scene.pod_uid()?)?;
 
+    scene.kubectl.run(&["scale", "queue", "orders", "--replicas=3"])?;
+    only_the_binding_gets_in(scene, &address)?;
+
     let table = scene.kubectl.run(&["get", "cmq"])?;
     for line in table.lines() {
         check::fact(line);
@@ -41,6 +46,25 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
         table.contains("orders-dead") && table.contains(&address),
         "kubectl get cmq shows no queue or no address",
     )
+}
+
+fn only_the_binding_gets_in(scene: &Scene<'_>, address: &str) -> Result<()> {
+    let other = Scene::open(scene.flags, scene.release, "smoke-other")?;
+    let mut shop = Program::with_binding(scene, "orders-cmq-queue")?.boto3()?;
+    let stranger = Program::stranger(&other, address, "orders")?;
+    pods::wait_for_replicas(scene, 3)?;
+
+    shop.send("confidential")?.is("Ok")?;
+    for action in ["ReceiveMessage", "PurgeQueue"] {
+        check::same(
+            &format!("the status of a stranger's {action}"),
+            &"403",
+            &stranger.unsigned(action)?.as_str(),
+        )?;
+    }
+    let received = shop.receive(20)?.is("Ok")?;
+    check::same("the message", &"confidential", &kubectl::text(&received.response, "/Messages/0/Body"))?;
+    other.close().map(drop)
 }
 
 /// Server-side apply takes over from plain apply, also where all of `broker` is defaults.

@@ -9,6 +9,7 @@ use super::service_accounts::{change, run_pod};
 use crate::failure::{Failure, Result};
 use crate::kubectl::text;
 use crate::plugin::{AS_USER, Plugin};
+use crate::program::IDLE;
 use crate::scene::Scene;
 use crate::sdk::Sdk;
 use crate::{check, command, wait};
@@ -26,9 +27,6 @@ struct Team<'a> {
 
 pub(super) fn run(platform: &Scene<'_>) -> Result<()> {
     platform.release.upgrade(&["rbac.selfService=true"])?;
-    if let Some(load) = &platform.flags.load_python {
-        command::output("sh", &["-c", load])?;
-    }
     let open = |name| Scene::open(platform.flags, platform.release, name);
     let (staging, prod) = (open("staging")?, open("prod")?);
     let spec = json!({
@@ -78,8 +76,7 @@ impl<'a> Team<'a> {
             scene.settle(kind, name, WAIT_SECONDS)?;
         }
         let start = |account, binding| {
-            let idle = ["python", "-c", "import time; time.sleep(3600)"];
-            run_pod(platform, &scene, account, binding, &scene.flags.python_image, &idle)?;
+            run_pod(platform, &scene, account, binding, scene.python_image()?, &IDLE)?;
             Sdk::in_pod(&scene.kubectl, account)
         };
         let (web, worker) = (start("web", "events")?, start("worker", "jobs")?);

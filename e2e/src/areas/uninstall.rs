@@ -43,8 +43,9 @@ pub(crate) fn run(release: &Release<'_>, before: &Inventory) -> Result<()> {
     release.upgrade(&[])?;
 
     last.run(&["delete", "broker", "last", "--timeout=60s"])?;
-    let claims = last.run(&["get", "pvc", "--output=name"])?;
-    check::same("claims that are kept", &"persistentvolumeclaim/data-last-cmq-0", &claims.trim())?;
+    let kept = || last.run(&["get", "pvc,secret", "--output=name"]);
+    let expected = "persistentvolumeclaim/data-last-cmq-0\nsecret/last-cmq-keys\n";
+    wait::until("only the claim and its keys are kept", 60, kept, |kept| kept == expected)?;
     command::output("kubectl", &["delete", "namespace", namespace, "--timeout=90s"])?;
     release.uninstall()?;
     command::output("kubectl", &["delete", "namespace", release.kubectl.namespace(), "--timeout=90s"])?;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::AccessKey;
+use cmq_admin::access::scaler_token;
 use cmq_crds::current::Broker;
 
 use crate::names;
@@ -14,6 +15,8 @@ const DEFAULT_REGION: &str = "us-east-1";
 const DEFAULT_ACCOUNT: &str = "000000000000";
 /// The entry with an AWS config file. Its profile serves one client, whereas variables hold for all in the process.
 const CONFIG_FILE: &str = "aws.config";
+/// The entry that only a binding for tokens has.
+pub(super) const TOKEN_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
 /// Where pods mount their token and the CA certificates.
 const MOUNT_PATH: &str = "/var/run/secrets/cmq.dev";
 
@@ -78,9 +81,10 @@ impl Target<'_> {
                 ("uri", address),
             ],
         });
-        if let Some(AccessKey { id, secret, .. }) = key {
+        if let Some(key @ AccessKey { id, secret, .. }) = key {
             entries.extend([("AWS_ACCESS_KEY_ID", id.clone()), ("AWS_SECRET_ACCESS_KEY", secret.clone())]);
             entries.extend([("username", id.clone()), ("password", secret.clone())]);
+            entries.push(("scalerToken", scaler_token::of(key)));
             // SDKs disagree on spaces in a value, and a line break would begin another setting.
             if !secret.contains(|it: char| it.is_whitespace() || it.is_control()) {
                 let credentials = [("aws_access_key_id", &**id), ("aws_secret_access_key", secret)];
@@ -91,7 +95,7 @@ impl Target<'_> {
         entries.into_iter().map(|(name, text)| (name.to_owned(), text)).collect()
     }
 
-    /// The entries for programs that authenticate with their ServiceAccount token. There is no placeholder key: SDKs would prefer it.
+    /// The entries for programs that authenticate with their ServiceAccount token. There is no key: SDKs would prefer it.
     pub(crate) fn token_entries(&self, authorities: Option<String>) -> BTreeMap<String, String> {
         let address = address(self.broker, &self.at);
         // SDKs require a role, and the broker ignores it.
@@ -108,7 +112,7 @@ impl Target<'_> {
             ("AWS_ENDPOINT_URL_SQS", address.clone()),
             ("AWS_ENDPOINT_URL_STS", address.clone()),
             ("AWS_ENDPOINT_URL_SNS", address),
-            ("AWS_WEB_IDENTITY_TOKEN_FILE", token),
+            (TOKEN_FILE, token),
             ("AWS_ROLE_ARN", role),
         ];
         if authorities.is_some() {

@@ -1,4 +1,4 @@
-//! The Secrets by which pods authenticate and limit callers: the user's access keys, and the operator's `NAME-cmq-access`.
+//! The Secrets by which pods authenticate and limit callers: the access keys, and the operator's `NAME-cmq-access`.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +14,12 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 
-use super::Error;
 use super::refusal::Refusal;
 use super::render::policy::{self, DENY_FILE, PEOPLE_FILE, QUOTAS_FILE};
 use super::render::{Model, people};
 use super::status::Outcome;
+use super::{Error, keys};
+use crate::apply::ApplyError;
 use crate::context::Context;
 use crate::issuer::unusable_key;
 use crate::names;
@@ -63,7 +64,7 @@ pub(super) async fn ensure_secret(
     tokens.self_service_namespaces = Some(outcome.teams.iter().cloned().collect());
     let mut state = IssuerKeys::Current;
     if spec.service_accounts().is_some() {
-        signing_key.get_or_insert_with(new_signing_key);
+        signing_key.get_or_insert_with(|| keys::random_hex(SIGNING_KEY_BYTES));
         state = refresh(context, model, &mut issuer, &mut tokens).await;
         outcome.former_issuer = end_of_former_issuer(&tokens);
     }
@@ -127,17 +128,39 @@ fn end_of_former_issuer(tokens: &TokenPolicy) -> Option<Deadline> {
     Some(Deadline::new(Subject::FormerIssuer, Time(time), None))
 }
 
-fn new_signing_key() -> String {
-    let mut bytes = [0; SIGNING_KEY_BYTES];
-    let random = crate::pki::crypto_provider().secure_random;
-    random.fill(&mut bytes).expect("the system has a source of random bytes");
-    bytes.map(|byte| format!("{byte:02x}")).concat()
+/// Generates the access keys that are missing, and says what keeps pods from starting with theirs. Trouble that does not is noted.
+pub(super) async fn ensure_keys(
+    context: &Context,
+    broker: &Broker,
+    model: &Model<'_>,
+    notes: &mut Vec<Refusal>,
+) -> Result<Option<Refusal>, Error> {
+    let mut failure = match keys::ensure(context, broker).await {
+        Ok(()) => None,
+        Err(error @ ApplyError::NotOurs { .. }) => {
+            let message =
+                format!("{error}; delete it to get generated keys, or name it in access.keysSecretRef");
+            Some(Refusal::waiting(Reason::NameConflict, message))
+        }
+        Err(error) => Some(Error::from(error).sort()?),
+    };
+    let mut refusal = None;
+    if let Some(source) = keys::checked(model.name, model.spec) {
+        let unusable = check_keys(context, model, &source).await?;
+        // A key that cannot be appended takes nothing from the others.
+        refusal = failure.take_if(|failure| unusable.is_some() || !failure.is_of_api()).or(unusable);
+    }
+    notes.extend(failure);
+    Ok(refusal)
 }
 
 /// What is wrong with the access keys. A pod that runs follows good changes only: with others it keeps the keys that it had, also
 /// those that were withdrawn, and one that starts ends at once.
-pub(super) async fn check_keys(context: &Context, model: &Model<'_>) -> Result<Option<Refusal>, Error> {
-    let Some(SecretKeyRef { name, key }) = model.spec.access_keys() else { return Ok(None) };
+async fn check_keys(
+    context: &Context,
+    model: &Model<'_>,
+    SecretKeyRef { name, key }: &SecretKeyRef,
+) -> Result<Option<Refusal>, Error> {
     let secrets = context.api::<Secret>(model.namespace);
     let data = secrets.get_opt(name).await?.and_then(|secret| secret.data?.remove(key));
     let Some(data) = data else {
@@ -159,6 +182,6 @@ pub(crate) fn access_keys(bytes: &[u8]) -> Result<Vec<KeyEntry>, String> {
     let text = str::from_utf8(bytes).map_err(|_| "not text in UTF-8".to_owned())?;
     let keys: Option<Vec<KeyEntry>> =
         serde_saphyr::from_str(text).map_err(|_| "not a list of {id, secret}, each optionally with either namespaces or serviceAccount: NAMESPACE/NAME, and with either inbox or mayCreate, which needs one namespace".to_owned())?;
-    let keys = keys.unwrap_or_default();
+    let keys = keys.ok_or("the file is empty; write [] to revoke all keys")?;
     KeyEntry::check_all(&keys).map(|()| keys)
 }

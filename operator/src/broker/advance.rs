@@ -15,7 +15,7 @@ use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{ClaimView, Growth};
 use super::{
-    Error, backup, certificates, console, members, quorum, rollback_guard, self_service, set, upgrade,
+    Error, backup, certificates, console, members, open, quorum, rollback_guard, self_service, set, upgrade,
 };
 use crate::apply::{self, ApplyError};
 use crate::consent::InForce;
@@ -41,6 +41,8 @@ pub(super) async fn advance(
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
+    let anonymous = served.stays_open.then(|| open::anonymous(broker.spec.clone()));
+    model.spec = anonymous.as_ref().unwrap_or(&broker.spec);
     model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.options.cap_volumes);
     model.cluster_domain = context.options.cluster_domain;
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
@@ -57,9 +59,9 @@ pub(super) async fn advance(
         return Ok(());
     }
     check_credentials(context, broker, &model, outcome).await?;
-    let mut stopped = broker.spec.clone();
+    let mut stopped = model.spec.clone();
     stopped.stopped = true;
-    if decide::must_stop(&broker.spec, served, observed, outcome) {
+    if decide::must_stop(model.spec, served, observed, outcome) {
         model.spec = &stopped;
         if let Some(refusal) = &mut outcome.refusal {
             refusal.message.push_str(decide::stop_note(&model));
@@ -85,7 +87,7 @@ pub(super) async fn advance(
     done
 }
 
-/// Under a refused spec, pods may serve on for months. They still get their disruption budget, certificates and denials.
+/// Under a refused spec, pods may serve on for months. They still get their disruption budget, certificates, keys and denials.
 async fn maintain(
     context: &Context,
     broker: &Broker,
@@ -95,9 +97,11 @@ async fn maintain(
 ) -> Result<(), Error> {
     let budget = apply::child(&context.client, broker, render::network::disruption_budget(model)).await;
     let secret = access::ensure_secret(context, broker, model, outcome).await;
+    let keys = access::ensure_keys(context, broker, model, &mut outcome.notes).await;
     outcome.certificates = certificates::ensure(context, broker, model, &observed.loaded()).await?;
     self_service::ensure(context, broker, model, outcome).await;
     budget?;
+    outcome.notes.extend(keys?);
     secret.map(drop)
 }
 
@@ -118,7 +122,7 @@ async fn check_credentials(
         // A lasting failure, such as a name conflict, must not hold up the renewal of certificates.
         Err(error) => Some(error.sort()?),
     };
-    outcome.refusal = access::check_keys(context, model).await?.or(missing);
+    outcome.refusal = access::ensure_keys(context, broker, model, &mut outcome.notes).await?.or(missing);
     Ok(())
 }
 
@@ -249,7 +253,7 @@ async fn extras(
     ];
     for (kind, possible, wanted) in [
         (render::monitor::resource(), vec![names::child(model.name)], Vec::from_iter(all.pod_monitor)),
-        (render::certificates::resource(), secrets, all.certificates),
+        (render::certificates::resource(), secrets, outcome.certificates.in_order(model, all.certificates)),
     ] {
         if let Err(error) = optional(context, broker, model, &kind, &possible, wanted, outcome).await {
             outcome.notes.push(note(error));

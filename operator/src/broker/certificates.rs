@@ -8,8 +8,9 @@ use kube::{Api, ResourceExt};
 use serde_json::json;
 
 use super::deadlines::{CLIENT, Deadlines, INTERNAL};
+use super::kept;
 use super::refusal::Refusal;
-use super::render::certificates::{client_names, pod_names, resource};
+use super::render::certificates::{client_names, in_cluster, pod_names, resource};
 use super::render::{Model, push};
 use crate::admin::LoadedCertificate;
 use crate::apply::{self, ApplyError};
@@ -17,6 +18,7 @@ use crate::context::Context;
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names;
 use crate::pki::certificate::{self, LEAF_LIFE, Pair, Usage};
+use crate::pki::cluster;
 use crate::pki::identity::text;
 use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
@@ -26,7 +28,6 @@ use cmq_crds::current::{Broker, BrokerSpec};
 use cmq_crds::deadline::{Deadline, Subject};
 use lost::InUse;
 
-pub(super) mod kept;
 mod lost;
 
 /// On a Secret that cert-manager made: the Certificate that it is of.
@@ -49,6 +50,19 @@ pub(super) struct Standing {
     pub(super) ignores_order: bool,
     /// What a person has to do because the key of the CA is gone.
     pub(super) lost_authority: Option<Verdict>,
+    /// Whether the pods' certificate must not name the cluster yet, because one of cert-manager for their callers does not.
+    pub(super) pods_wait: bool,
+}
+
+impl Standing {
+    /// The Certificates as cert-manager may issue them now. It keeps no order of its own.
+    pub(super) fn in_order(&self, model: &Model<'_>, mut all: Vec<DynamicObject>) -> Vec<DynamicObject> {
+        let of_pods = all.iter_mut().find(|one| one.name_any() == names::tls_secret(model.name));
+        if let Some(of_pods) = of_pods.filter(|_| self.pods_wait) {
+            of_pods.data["spec"]["dnsNames"] = json!(pod_names(model.name, model.namespace));
+        }
+        all
+    }
 }
 
 /// Why the certificates are not as they should be.
@@ -108,22 +122,31 @@ pub(super) async fn ensure(
     let authorities = authorities?;
     let mut ends = Vec::new();
     if let Some(authorities) = authorities.as_ref().filter(|_| own_pods) {
-        ends.push(
-            keeper
-                .leaf(authorities, pods_secret, &pod_names(model.name, model.namespace), Usage::Both)
-                .await?,
-        );
+        // Before that of the pods, which then demand the name of the cluster. If it fails, theirs is renewed all the same.
+        let mut of_backups = Ok(None);
         if model.spec.backup.is_some() {
-            let secret = names::backup_tls_secret(model.name);
-            ends.push(keeper.leaf(authorities, secret, &[names::BACKUP_DNS_NAME.into()], Usage::Both).await?);
+            let dns_names = in_cluster(model, vec![names::BACKUP_DNS_NAME.into()]);
+            of_backups =
+                keeper.leaf(authorities, names::backup_tls_secret(model.name), &dns_names, Usage::Both).await;
         }
+        let dns_names = in_cluster(model, pod_names(model.name, model.namespace));
+        ends.push(keeper.leaf(authorities, pods_secret, &dns_names, Usage::Both).await?);
+        ends.push(of_backups?);
     } else if own_pods {
         ends.push(keeper.issued(&pods_secret, Usage::Both).await?);
     } else {
         keeper.standing.ignores_order = broker.annotations().contains_key(ROTATE_CERTIFICATES);
         // Only backups wait for theirs.
-        for secret in [pods_secret, names::operator_tls_secret(model.name)] {
-            ends.push(keeper.issued(&secret, Usage::Both).await?);
+        for secret in [&pods_secret, &names::operator_tls_secret(model.name)] {
+            ends.push(keeper.issued(secret, Usage::Both).await?);
+        }
+        if keeper.lacks_cluster(&pods_secret).await? {
+            keeper.standing.pods_wait = keeper.lacks_cluster(&names::operator_tls_secret(model.name)).await?
+                || (model.spec.backup.is_some()
+                    && keeper.lacks_cluster(&names::backup_tls_secret(model.name)).await?);
+            keeper.standing.rotating = true;
+            // The operator must show its new certificate before the pods demand it.
+            context.identities.forget(&model.key());
         }
     }
     let client_expires = match (client, authorities.as_ref().filter(|_| own_client)) {
@@ -142,7 +165,7 @@ pub(super) async fn ensure(
 }
 
 /// Whether the Broker's own CA signs the certificate that clients see.
-fn signs_for_clients(spec: &BrokerSpec) -> bool {
+pub(super) fn signs_for_clients(spec: &BrokerSpec) -> bool {
     spec.tls.client.as_ref().is_some_and(|client| client.secret_ref.is_none() && client.issuer_ref.is_none())
 }
 
@@ -356,6 +379,15 @@ impl Keeper<'_> {
                 Ok(None)
             }
         }
+    }
+
+    /// Whether a Secret holds a certificate without the name of the cluster.
+    async fn lacks_cluster(&self, secret: &str) -> kube::Result<bool> {
+        let chain = self.secrets.get_opt(secret).await?.and_then(|secret| text(&secret, "tls.crt").ok());
+        let name = cluster::name(self.model.name, self.model.namespace);
+        Ok(chain
+            .and_then(|chain| certificate::read(&chain).ok())
+            .is_some_and(|facts| !facts.dns_names.contains(&name)))
     }
 
     /// Notes when the certificate that signs SNS messages expires. Those behind it in the file only verify older messages.

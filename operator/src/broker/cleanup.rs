@@ -8,8 +8,8 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use serde_json::json;
 
-use super::certificates::kept;
 use super::former::{self, FORMER_BROKER, Former};
+use super::kept;
 use super::observe::Observed;
 use super::refusal::Refusal;
 use crate::context::Context;

@@ -9,9 +9,12 @@ use kube::api::PostParams;
 use kube::{Api, ResourceExt};
 use serde_json::json;
 
+use super::keys::random_hex;
 use crate::labels::{COMPONENT, FIELD_MANAGER, MANAGED_BY, MANAGED_BY_VALUE, PART_OF, PART_OF_VALUE};
 use crate::{apply, common_metadata};
 
+/// Random bytes in the key.
+const KEY_BYTES: usize = 16;
 const LABELS: [(&str, &str); 3] =
     [(COMPONENT, "console"), (PART_OF, PART_OF_VALUE), (MANAGED_BY, MANAGED_BY_VALUE)];
 
@@ -38,7 +41,7 @@ async fn create(secrets: &Api<Secret>, broker: &Broker, owner: OwnerReference) -
             owner_references: Some(vec![owner]),
             ..ObjectMeta::default()
         },
-        data: Some([(KEY.to_owned(), ByteString(random_key().into_bytes()))].into()),
+        data: Some([(KEY.to_owned(), ByteString(random_hex(KEY_BYTES).into_bytes()))].into()),
         ..Secret::default()
     };
     common_metadata::add(&broker.spec, &mut secret.metadata);
@@ -60,11 +63,4 @@ async fn add_owner(
     owners.sort_by(|a, b| a.name.cmp(&b.name));
     let metadata = json!({ "resourceVersion": secret.resource_version(), "ownerReferences": owners });
     apply::merge(secrets, SECRET, json!({ "metadata": metadata })).await
-}
-
-fn random_key() -> String {
-    let mut bytes = [0; 16];
-    let random = crate::pki::crypto_provider().secure_random;
-    random.fill(&mut bytes).expect("the system has a source of random bytes");
-    format!("{:032x}", u128::from_le_bytes(bytes))
 }

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 
 use super::observe::Observed;
 use super::render::policy::{self, DENY_FILE, PEOPLE_FILE};
-use super::served;
 use super::status::Outcome;
+use super::{keys, served};
 use crate::context::Context;
 use crate::names;
 use crate::namespaces::is_admitted;
@@ -24,7 +24,7 @@ pub(super) async fn inspect(
     outcome: &mut Outcome<'_>,
 ) -> kube::Result<()> {
     let served = served::read(context, broker, observed).await?;
-    outcome.is_open = served.is_open;
+    (outcome.is_open, outcome.stays_open) = (served.is_open, served.stays_open);
     if let Some(pod) = served.pod {
         outcome.paused_revocation = pending_revocation(context, broker, observed, pod).await?;
     }
@@ -60,14 +60,16 @@ async fn pending_revocation(
     pod: PodSpec,
 ) -> kube::Result<Option<&'static str>> {
     let (key, spec) = (Key::of(broker), &broker.spec);
-    let Some(access) = &spec.access else { return Ok(None) };
+    if spec.is_anonymous() {
+        return Ok(None);
+    }
     let secret = context.api::<Secret>(&key.namespace).get_opt(&names::access_secret(&key.name)).await?;
     let denied: Vec<String> = file(secret.as_ref().filter(|_| policy::reads_denials(&pod)), DENY_FILE);
-    if access.deny.iter().any(|identity| !denied.contains(identity)) {
+    if spec.access.iter().flat_map(|access| &access.deny).any(|identity| !denied.contains(identity)) {
         return Ok(Some("spec.access.deny"));
     }
     let mounted = served::client_secrets(Some(pod));
-    if mounted.keys.is_some_and(|keys| spec.access_keys() != Some(&keys))
+    if mounted.keys.is_some_and(|mounted| keys::source(broker) != Some(mounted))
         || (mounted.checks_tokens && spec.service_accounts().is_none())
     {
         return Ok(Some("spec.access"));

@@ -2,7 +2,6 @@
 //!
 //! The operator has the rights for this only with the chart's value `rbac.selfService`.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
@@ -185,10 +184,7 @@ async fn teams(
 ) -> Vec<String> {
     // Before all kinds are listed, a team would lose its access. Without their CRDs, Topics are never listed.
     let _ = timeout(LIST_WAIT, future::join(context.queues().filled(), context.pubsub.synced())).await;
-    let mut present = BTreeSet::from_iter(context.pubsub.namespaces_on(&model.key()));
-    present.extend(
-        context.neighbours.on_broker(&model.key()).iter().map(|(queue, _)| queue.namespace.to_string()),
-    );
+    let mut present = context.namespaces_on(&model.key());
     for denied in model.spec.access.iter().flat_map(|access| &access.deny) {
         if let Some((namespace, "*" | CONSOLE_ACCOUNT)) = denied.split_once('/') {
             present.remove(namespace);

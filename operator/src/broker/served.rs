@@ -7,7 +7,8 @@ use k8s_openapi::api::core::v1::{PodSpec, SecretVolumeSource};
 use kube::ResourceExt;
 
 use super::observe::Observed;
-use super::render::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME, broker_of};
+use super::open::{self, is_open};
+use super::render::pod::{ACCESS_VOLUME, CLIENT_TLS_VOLUME};
 use super::render::policy;
 use super::roll::SetView;
 use super::set;
@@ -20,8 +21,10 @@ use crate::names;
 pub(super) struct Served {
     /// The spec of its pods.
     pub(super) pod: Option<PodSpec>,
-    /// Whether pods take any call, though the spec has `access`.
+    /// Whether pods take any call, though they are to check keys or tokens.
     pub(super) is_open: bool,
+    /// See [`open::stays_open`].
+    pub(super) stays_open: bool,
 }
 
 impl Served {
@@ -40,20 +43,18 @@ impl Served {
     }
 }
 
-/// Reads it, for a Broker with access keys or backups.
+/// Reads it.
 pub(super) async fn read(context: &Context, broker: &Broker, observed: &Observed) -> kube::Result<Served> {
     let current = observed.set.as_ref().map(|set| SetView::of(set).current).filter(|name| !name.is_empty());
     // While the StatefulSet is made anew, its pods tell.
     let name = current.or_else(|| Some(observed.pods.first()?.revision.clone())).unwrap_or_default();
-    if broker.spec.access.is_none() && broker.spec.backup.is_none() {
-        return Ok(Served::default());
-    }
     let revision = set::revision(context, &broker.namespace().unwrap_or_default(), &name).await?;
     let pod = revision.and_then(|template| template.spec);
     let template = observed.set.as_ref().and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
     let lacks_keys = template.is_some_and(is_open)
         || (pod.as_ref().is_some_and(is_open) && observed.pods.iter().any(|pod| pod.revision == name));
-    Ok(Served { pod, is_open: broker.spec.access.is_some() && lacks_keys })
+    let stays_open = open::stays_open(broker, observed, pod.as_ref());
+    Ok(Served { pod, is_open: lacks_keys && !stays_open && !broker.spec.is_anonymous(), stays_open })
 }
 
 /// Whether a rollback has left the pods without the ServiceAccounts, deny list, quotas, naming or audit log of the spec. Pure.
@@ -108,11 +109,6 @@ pub(crate) async fn last_pod(context: &Context, broker: &Broker) -> kube::Result
     Ok(set::revision(context, &namespace, &current).await?.and_then(|template| template.spec))
 }
 
-fn is_open(pod: &PodSpec) -> bool {
-    let mut variables = broker_of(pod).into_iter().flat_map(|broker| broker.env.iter().flatten());
-    !variables.any(|variable| variable.name == "CMQ_ACCESS_KEYS") && !policy::checks_tokens(pod)
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::{from_value, json};
@@ -129,7 +125,7 @@ mod tests {
             (3, "CMQ_ACCESS_KEYS", false, false),
         ] {
             let pod = json!({ "containers": [{ "name": names::CONTAINER, "env": [{ "name": variable }] }] });
-            let served = Served { pod: from_value(pod).unwrap(), is_open: false };
+            let served = Served { pod: from_value(pod).unwrap(), ..Served::default() };
             let set = from_value(json!({ "spec": { "replicas": replicas } })).unwrap();
             let observed = Observed { set, ..Observed::default() };
             assert_eq!(served.must_stop(&observed, has_keys), stops, "{replicas} {variable} {has_keys}");

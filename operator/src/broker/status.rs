@@ -12,7 +12,7 @@ use super::certificates::Standing;
 use super::pods::{PodView, Trouble};
 use super::refusal::Refusal;
 use super::volumes::{ClaimView, Growth, REPLACING_PODS};
-use super::{backup, cluster, members, roll, shards, topology, upgrade};
+use super::{backup, cluster, members, open, roll, shards, topology, upgrade};
 use crate::admin::{BrokerInfo, EngineInfo};
 use crate::condition::{AnyFinding, ConditionType, Finding, State, find, merge_any};
 use crate::labels;
@@ -77,8 +77,10 @@ pub(super) struct Outcome<'a> {
     pub(super) role_remains: bool,
     /// A field of the spec that takes access away, and that a pause keeps from the pods.
     pub(super) paused_revocation: Option<&'static str>,
-    /// Whether pods take any call, though the spec has `access`.
+    /// Whether pods take any call, though they are to check keys or tokens.
     pub(super) is_open: bool,
+    /// See [`open::stays_open`].
+    pub(super) stays_open: bool,
     /// See [`super::served::lacks_policy`].
     pub(super) lacks_policy: bool,
     /// Whether somebody asked for no writes.
@@ -134,7 +136,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
         observed_generation: Some(generation),
         conditions: merge_any(
             &before.conditions,
-            with_holds(outcome, findings(name, broker, outcome, now)),
+            with_holds(broker, outcome, findings(name, broker, outcome, now)),
             generation,
             now,
         ),
@@ -280,7 +282,7 @@ fn missing_copy(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<
 }
 
 /// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
-fn with_holds(outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFinding> {
+fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFinding> {
     if let Some(field) = outcome.paused_revocation.filter(|_| findings[0].state == State::True) {
         let reason = AnyReason::RevocationPaused;
         let message = told(
@@ -295,7 +297,8 @@ fn with_holds(outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFi
             .insert(0, AnyFinding::new(ConditionType::CertificatesReady, state, lost.reason, lost.message()));
         lost.stall(&mut findings);
     }
-    if let Some(pending) = &outcome.pending_consent {
+    let question = outcome.stays_open.then(|| open::question(broker, outcome.pending_consent.as_ref()));
+    if let Some(pending) = question.as_ref().or(outcome.pending_consent.as_ref()) {
         pending.stall(&mut findings);
     }
     findings

@@ -12,8 +12,10 @@ use serde_json::{Value, json};
 use super::authorship::{Authorship, Origin};
 
 const BROKER: &[Guard] = &[
-    guard("access", "anybody may call"),
-    guard("access.deny", "denied callers get in"),
+    guard("access", GENERATED_KEYS).when(|old, _| names_credentials(old)),
+    guard("access.keysSecretRef", GENERATED_KEYS).when(leaves_only_anonymous),
+    guard("access.serviceAccounts", GENERATED_KEYS).when(leaves_only_anonymous),
+    guard("access.deny", "denied callers get in").when(|_, new| new["access"]["anonymous"] != true),
     guard("people.roles", "without its namespace, a role is for the whole Broker")
         .when(|old, new| has_truncated_item(&old["people"]["roles"], &new["people"]["roles"])),
     guard("tls.client", "no encryption"),
@@ -81,6 +83,7 @@ const SUBSCRIPTION: &[Guard] = &[
 const GRANTS: Guard = guard("grants", "without its namespace, a grant is for another ServiceAccount")
     .when(|old, new| has_truncated_item(&old["grants"], &new["grants"]));
 
+const GENERATED_KEYS: &str = "generated keys replace its keys and tokens";
 const MORE_NAMESPACES: &str = "more namespaces match";
 const ALL_MESSAGES: &str = "the target gets all messages";
 
@@ -121,6 +124,15 @@ impl Guard {
     const fn within_parent(self) -> Self {
         Self { needs_parent: true, ..self }
     }
+}
+
+fn names_credentials(spec: &Value) -> bool {
+    ["keysSecretRef", "serviceAccounts"].iter().any(|field| !spec["access"][field].is_null())
+}
+
+/// An `anonymous: false` that was there before keeps the block valid, and is no order to generate keys.
+fn leaves_only_anonymous(old: &Value, new: &Value) -> bool {
+    [old, new].iter().all(|spec| spec["access"]["anonymous"] == false) && !names_credentials(new)
 }
 
 fn has_load_balancer(_: &Value, new: &Value) -> bool {

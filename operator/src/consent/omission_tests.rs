@@ -15,6 +15,7 @@ const HARMLESS: &[(&str, &str)] = &[
          networkPolicy/monitoring/names networkPolicy/monitoring/selector service push/allowedNetworks push/allowedNamespaces \
          push/clusterDomain grants publishers subscribers bindingCredentials selfService people",
     ),
+    ("closed pods stay closed, and open ones wait for an answer", "access/anonymous"),
     (
         "people still need a token of the same issuer and client, and a group with a role",
         "people/nameClaim people/groupsClaim people/scopes people/caBundle people/jwks",
@@ -41,8 +42,9 @@ const HARMLESS: &[(&str, &str)] = &[
         "calls are refused, or served at another time or in another form",
         "stopped paused accountId region purgeWaitSeconds recreateWaitSeconds delaySeconds visibilityTimeoutSeconds retryBackoff/* \
          pollingWaitSeconds maxMessageBytes maxMessages maxInFlight maxDelayed groups fifo/contentBasedDeduplication format \
-         http/maxConcurrency access/mayCreate",
+         http/maxConcurrency access/mayCreate storage/encrypted",
     ),
+    ("the Secret gets its default name, and programs that run keep their credentials", "bindingSecretName"),
     ("calls may take longer, and all are served", "storage/iops service/trafficDistribution"),
     ("future ticks end or move, as those of a CronJob do, and stored messages stay", "schedules/*"),
     (

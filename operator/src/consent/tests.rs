@@ -92,6 +92,29 @@ fn consent_names_every_field_and_counts_once() {
 }
 
 #[test]
+fn only_keys_and_tokens_need_consent_to_give_way_to_generated_keys() {
+    let keys = json!({ "name": "a", "key": "b" });
+    let (open, closed) = (json!({ "anonymous": true }), json!({ "anonymous": false }));
+    let tokens = json!({ "anonymous": false, "serviceAccounts": { "allowPlainHttp": true } });
+    let spec = |access: &Value| if access.is_null() { json!({}) } else { json!({ "access": access }) };
+    for (old, new, held) in [
+        (json!({ "keysSecretRef": keys }), &Value::Null, Some("access")),
+        (json!({ "keysSecretRef": keys }), &closed, None),
+        (json!({ "keysSecretRef": keys, "deny": ["old/*"] }), &open, None),
+        (json!({ "keysSecretRef": keys, "anonymous": false }), &closed, Some("access.keysSecretRef")),
+        (json!({ "keysSecretRef": keys, "anonymous": false }), &tokens, None),
+        (tokens.clone(), &closed, Some("access.serviceAccounts")),
+        (json!({ "anonymous": false, "deny": ["old/*"] }), &Value::Null, Some("access.deny")),
+        (open.clone(), &Value::Null, None),
+        (closed.clone(), &Value::Null, None),
+    ] {
+        let found = change(&change(&Value::Null, &spec(&old)), &spec(new));
+        assert_eq!(found["held"].as_str().and_then(|held| held.split('"').nth(1)), held, "{old} {new}");
+        assert_eq!(&found["spec"]["access"], if held.is_some() { &old } else { new });
+    }
+}
+
+#[test]
 fn a_denial_takes_effect_while_the_rest_waits() {
     let access = |deny| json!({ "keysSecretRef": { "name": "a", "key": "b" }, "deny": deny });
     let old = change(&Value::Null, &json!({ "access": access(json!([])), "audit": "All" }));

@@ -114,7 +114,7 @@ fn a_broker_wakes_the_queue_that_made_it_by_whatever_it_says() {
 }
 
 #[test]
-fn pods_that_catch_up_with_their_spec_wake_the_queues_with_a_binding() {
+fn pods_that_catch_up_with_their_spec_wake_the_queues_for_their_bindings() {
     let bound = queue("bound", 0, json!({ "bindingSecretName": "secret" }));
     let (neighbours, mut part) = known(&[queue("orders", 0, json!({})), bound]);
     let mut main = broker("main");
@@ -123,5 +123,5 @@ fn pods_that_catch_up_with_their_spec_wake_the_queues_with_a_binding() {
     let all_serve = Condition { type_: "AllReplicasReady".into(), ..status.conditions[0].clone() };
     status.conditions.push(all_serve);
     status.observed_generation = main.metadata.generation;
-    assert_eq!(woken(&neighbours.note_broker(&mut part, &Event::Apply(main))), ["bound"]);
+    assert_eq!(woken(&neighbours.note_broker(&mut part, &Event::Apply(main))), ["bound", "orders"]);
 }

@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 
 use super::certificate::{self, OPERATOR_LIFE, Pair};
+use super::cluster;
 use super::rotation::Authorities;
 use crate::admin::Identity;
 use crate::names;
@@ -66,15 +67,15 @@ pub async fn identity(
     };
     let Some(secret) = secrets.get_opt(&name).await? else { return Err(IdentityError::Missing(name)) };
     let identity = match source {
-        Source::Authority => from_authority(&secret, now),
+        Source::Authority => from_authority(&secret, broker, now),
         Source::Issuer => from_issued(&secret),
     };
     identity.map_err(|problem| IdentityError::Invalid { secret: name, problem })
 }
 
-fn from_authority(secret: &Secret, now: Timestamp) -> Result<Identity, String> {
+fn from_authority(secret: &Secret, broker: &Key, now: Timestamp) -> Result<Identity, String> {
     let authorities = Authorities::read(secret)?;
-    let names = [names::OPERATOR_DNS_NAME.to_owned()];
+    let names = [names::OPERATOR_DNS_NAME.to_owned(), cluster::name(&broker.name, &broker.namespace)];
     let Pair { certificate, key } = certificate::leaf(
         &authorities.current,
         names::OPERATOR_DNS_NAME,

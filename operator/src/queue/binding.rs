@@ -17,7 +17,9 @@ pub(super) fn target<'a>(queue: &Queue, broker: &'a Broker, name: &'a str) -> Ta
 }
 
 impl Bindable for InForce<Queue> {
-    fn secret_name(&self) -> Option<&String> {
+    const SUFFIX: &str = "-cmq-queue";
+
+    fn given_name(&self) -> Option<&String> {
         self.spec.binding_secret_name.as_ref()
     }
 

@@ -79,8 +79,7 @@ pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &m
         && succession::successor(queue, context).is_none();
     let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
     if was_declared(queue)
-        && (end_schedules
-            || context.brokers().get(&broker).is_some_and(|broker| broker.spec.access.is_some()))
+        && (end_schedules || context.brokers().get(&broker).is_some_and(|broker| !broker.spec.is_anonymous()))
     {
         let mut request =
             GrantsRequest::new(HandoverKind::Queue, &key.namespace, &key.name, queue.spec.grants.clone());

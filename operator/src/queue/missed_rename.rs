@@ -71,7 +71,8 @@ pub(super) async fn find(context: &Context, queue: &Queue) -> kube::Result<Optio
     Ok(detail.map(|detail| Verdict { reason: AnyReason::RenameMissed, detail, ..Verdict::settled() }))
 }
 
-async fn retained_broker(context: &Context, queue: &Queue) -> kube::Result<Option<String>> {
+/// Another Broker than its own, whose claims were left with a queue of the same name.
+pub(super) async fn retained_broker(context: &Context, queue: &Queue) -> kube::Result<Option<String>> {
     let marked = ListParams::default().labels(&format!("{RETAINED_QUEUE}=true"));
     let marked = claims(context, queue).list(&marked).await?;
     let unused = marked.iter().filter(|claim| {

@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use super::{declare, inheritance};
 use crate::binding::{Standing, address};
 use crate::broker_state;
-use crate::broker_state::{backup_trouble, is_open, ready_reason, volume_trouble};
+use crate::broker_state::{backup_trouble, is_closing, is_open, ready_reason, volume_trouble};
 use crate::coarse::Coarse;
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue_state::{broker_of, was_declared};
@@ -123,7 +123,7 @@ pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> 
     let may_revoke = broker.is_some_and(|broker| may_hold_revocation(queue, broker));
     let situation = Situation {
         was_ready: serves(&status.conditions) && !may_revoke,
-        serves_earlier_spec: broker.is_some_and(|broker| broker_state::serves(broker) && !is_open(broker)),
+        serves_earlier_spec: broker.is_some_and(|broker| broker_state::serves(broker) && !is_closing(broker)),
         failing_for: Duration::ZERO,
         deleting: false,
     };
@@ -144,9 +144,9 @@ fn may_hold_revocation(queue: &Queue, broker: &Broker) -> bool {
     });
     let is_in_force = (was_in_sync(queue) || is_unchanged)
         && !(queue.has_own_broker() && ready_reason(broker) == Some(AnyReason::RevocationPaused));
-    let has_access =
-        broker.spec.access.is_some() || queue.spec.broker.as_ref().is_some_and(|own| own.access.is_some());
-    has_access && was_declared(queue) && !is_in_force
+    let checks_grants = broker.spec.names_credentials()
+        || queue.spec.broker.as_ref().is_some_and(|own| own.names_credentials());
+    checks_grants && was_declared(queue) && !is_in_force
 }
 
 /// The Queue that gets the dead letters now, whatever the spec says.
@@ -255,7 +255,7 @@ fn unenforced(queue: &Queue, broker: &Broker) -> Option<(AnyReason, String)> {
         {
             passed_on(reason)
         }
-        _ if broker.spec.access.is_none() && !queue.spec.grants.is_empty() => {
+        _ if is_open(broker) && !queue.spec.grants.is_empty() => {
             Some((AnyReason::GrantsNotEnforced, told(AnyReason::GrantsNotEnforced, "")))
         }
         _ => None,

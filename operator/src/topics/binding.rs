@@ -22,12 +22,13 @@ pub(super) async fn keep(
     if labels::is_paused(topic) || finalizer::orphans(topic) {
         return Ok(Standing::noted(topic));
     }
-    let at = broker_key(topic);
-    let broker = context.brokers().get(&at).filter(|_| topic.secret_name().is_some());
+    let Some(at) = broker_key(topic) else { return Ok(Standing::noted(topic)) };
+    let broker = context.brokers().get(&at);
     let arn = row.map(|row| row.arn.as_str()).or_else(|| topic.status.as_ref()?.arn.as_deref());
     let target = match (broker.as_deref(), arn) {
         (Some(broker), Some(arn))
-            if is_admitted(&context.client, broker, &Key::of(topic).namespace).await? =>
+            // Only the Topic of an admitted namespace is declared.
+            if row.is_some() || is_admitted(&context.client, broker, &Key::of(topic).namespace).await? =>
         {
             Some(Target { broker, at, destination: Destination::Topic { name: name_in(arn), arn } })
         }
@@ -37,7 +38,9 @@ pub(super) async fn keep(
 }
 
 impl Bindable for InForce<Topic> {
-    fn secret_name(&self) -> Option<&String> {
+    const SUFFIX: &str = "-cmq-topic";
+
+    fn given_name(&self) -> Option<&String> {
         self.spec.binding_secret_name.as_ref()
     }
 

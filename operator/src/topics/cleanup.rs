@@ -45,6 +45,9 @@ pub(super) async fn withdraw<K: PubSubKind>(
     let mut dependents = object.dependents(context);
     dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
     let may_be_renamed = is_deleting(object) && !namespace_ends;
+    if may_be_renamed {
+        object.await_successor(context)?;
+    }
     match may_be_renamed.then(|| succession::successor::<K>(object, context)).flatten() {
         Some(successor) => {
             if !is_deleting(&successor) {

@@ -123,7 +123,7 @@ async fn report<K: PubSubKind>(
 ) -> kube::Result<Duration> {
     let binding = K::keep_binding(object, context, outcome.as_ref().ok()).await?;
     write_status(object, context, &object.next_status(context, &outcome, &binding)).await?;
-    Ok(next_delay::<K>(object, context, outcome.err().or(binding.trouble)))
+    Ok(binding.sooner(next_delay::<K>(object, context, outcome.err().or(binding.trouble.clone()))))
 }
 
 fn next_delay<K: PubSubKind>(object: &K, context: &Context, verdict: Option<Verdict>) -> Duration {

@@ -9,6 +9,7 @@ use super::{PubSubKind, is_deleting};
 use crate::broker_state::{is_stopped, serves};
 use crate::consent::InForce;
 use crate::context::Context;
+use crate::default_broker::{self, Placeable};
 use crate::namespaces::is_admitted;
 use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
@@ -16,9 +17,46 @@ use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, queue_state};
 
-pub(super) fn broker_key(topic: &Topic) -> Key {
-    let reference = &topic.spec.broker_ref;
-    Key::new(reference.namespace.clone().or_else(|| topic.namespace()).unwrap_or_default(), &*reference.name)
+/// `None` until the Topic has a `brokerRef`.
+pub(super) fn broker_key(topic: &Topic) -> Option<Key> {
+    let reference = topic.spec.broker_ref.as_ref()?;
+    let namespace = reference.namespace.clone().or_else(|| topic.namespace());
+    Some(Key::new(namespace.unwrap_or_default(), &*reference.name))
+}
+
+/// The Broker that a Topic is on, or is about to get from its predecessor.
+pub(super) fn expected_broker(context: &Context, topic: &Topic) -> Option<Key> {
+    broker_key(topic).or_else(|| broker_key(&*default_broker::predecessor(topic, context)?))
+}
+
+/// The Broker that a Topic names. One that names none gets the default, which counts from its next reconcile on.
+pub(super) async fn place(context: &Context, topic: &Topic) -> Result<Key, Verdict> {
+    match (broker_key(topic), &context.options.default_broker) {
+        (Some(key), _) => Ok(key),
+        (None, Some(default)) => Err(default_broker::place(topic, default, context).await),
+        (None, None) => Err(Verdict::user_error(
+            AnyReason::Invalid,
+            "spec.brokerRef must name a Broker, because the operator's chart has no defaultBroker",
+        )),
+    }
+}
+
+impl Placeable for Topic {
+    fn is_unplaced(&self) -> bool {
+        self.spec.broker_ref.is_none()
+    }
+
+    fn named_broker(&self) -> Option<Key> {
+        broker_key(self)
+    }
+
+    fn homonyms(&self, context: &Context) -> Vec<InForce<Self>> {
+        context.pubsub.topics.view().filter(|other| {
+            other.wire_name() == self.wire_name()
+                && other.metadata.namespace == self.metadata.namespace
+                && other.metadata.name != self.metadata.name
+        })
+    }
 }
 
 pub(super) fn topic_key(subscription: &Subscription) -> Key {

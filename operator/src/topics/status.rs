@@ -61,9 +61,7 @@ pub(super) fn of_topic(
 
 /// `Ready` of a topic that the broker has accepted.
 fn declared(topic: &Topic, broker: Option<&Broker>) -> AnyFinding {
-    if !topic.spec.grants.is_empty()
-        && broker.is_some_and(|broker| broker.spec.access.is_none() || is_open(broker))
-    {
+    if !topic.spec.grants.is_empty() && broker.is_some_and(is_open) {
         let reason = AnyReason::GrantsNotEnforced;
         return finding(ConditionType::Ready, State::False, reason, reason.meaning());
     }

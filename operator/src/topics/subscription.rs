@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::controller::Tracked;
-use super::references::{self, broker_key, secret, stored_name, topic_key};
+use super::references::{self, broker_key, expected_broker, secret, stored_name, topic_key};
 use super::{PubSubKind, calls, cleanup, is_deleting, object_name, status};
 use crate::binding::Standing;
 use crate::consent::InForce;
@@ -76,7 +76,9 @@ impl PubSubKind for Subscription {
     fn is_twin(&self, other: &Self, context: &Context) -> bool {
         let topic = |of: &Self| {
             let found = context.pubsub.topics.view().get(&topic_key(of)).ok_or_else(|| topic_key(of));
-            found.map(|topic| (broker_key(&topic), topic_key(of).namespace, topic.wire_name().to_owned()))
+            found.map(|topic| {
+                (expected_broker(context, &topic), topic_key(of).namespace, topic.wire_name().to_owned())
+            })
         };
         let queue = |of: &Self| {
             let key = Key::new(Key::of(of).namespace, &*of.spec.queue_ref.as_ref()?.name);
@@ -114,7 +116,9 @@ impl PubSubKind for Subscription {
     ) -> Result<admin::SubscriptionStatus, Verdict> {
         let topic = references::topic(context, object)?;
         check_same_topic(context, object, &topic)?;
-        let key = broker_key(&topic);
+        let key = broker_key(&topic).ok_or_else(|| {
+            Verdict::waiting(AnyReason::TopicMissing, format!("Topic {} has no Broker", Key::of(&topic)))
+        })?;
         let broker = references::broker(context, &key, &**object).await?;
         // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
         let mut wanted = SubscriptionDeclaration::from(declaration(context, object, &broker).await?);
@@ -177,7 +181,7 @@ fn check_same_topic(context: &Context, subscription: &Subscription, topic: &Topi
     let is_taking_over = |other: &Topic| {
         let names = [other.wire_name(), &qualify(&Key::of(other).namespace, other.wire_name())]
             .map(|name| name == subscribed);
-        other.renaming() && names.contains(&true) && subscription.bound_broker() == Some(broker_key(other))
+        other.renaming() && names.contains(&true) && subscription.bound_broker() == broker_key(other)
     };
     if !context.pubsub.topics.view().any(|other| is_subscribed(subscription, other) || is_taking_over(other))
     {
@@ -192,7 +196,7 @@ fn check_same_topic(context: &Context, subscription: &Subscription, topic: &Topi
 pub(super) fn is_subscribed(subscription: &Subscription, topic: &Topic) -> bool {
     topic.was_declared()
         && subscribed_topic(subscription) == Some(stored_name(topic))
-        && subscription.bound_broker() == Some(broker_key(topic))
+        && subscription.bound_broker() == broker_key(topic)
 }
 
 fn subscribed_topic(subscription: &Subscription) -> Option<&str> {

@@ -25,7 +25,7 @@ use crate::naming::{self, Claim};
 use crate::reason::{AnyReason, Reason};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{finalizer, grants, labels, succession, watch};
+use crate::{default_broker, finalizer, grants, labels, succession, watch};
 
 impl PubSubKind for Topic {
     const LABEL: &str = "topic";
@@ -58,7 +58,7 @@ impl PubSubKind for Topic {
     }
 
     fn bound_broker(&self) -> Option<Key> {
-        finalizer::is_set(self).then(|| broker_key(self))
+        broker_key(self).filter(|_| finalizer::is_set(self))
     }
 
     fn is_twin(&self, other: &Self, _: &Context) -> bool {
@@ -71,6 +71,10 @@ impl PubSubKind for Topic {
             )
         };
         self.wire_name() == other.wire_name() && fixed(self) == fixed(other)
+    }
+
+    fn await_successor(&self, context: &Context) -> Result<(), Verdict> {
+        default_broker::await_successor(self, context)
     }
 
     fn dependents(&self, context: &Context) -> Vec<Key> {
@@ -89,11 +93,12 @@ impl PubSubKind for Topic {
     }
 
     async fn put_in_force(topic: &mut InForce<Self>, context: &Context) -> Result<TopicRow, Verdict> {
-        let mut outcome = declare_whole(context, topic).await;
+        let key = references::place(context, topic).await?;
+        let mut outcome = declare_whole(context, topic, &key).await;
         if let Err(verdict) = &mut outcome
             && topic.was_declared()
         {
-            grants::enforce(context, &broker_key(topic), &grants_request(topic), verdict).await;
+            grants::enforce(context, &key, &grants_request(topic), verdict).await;
         }
         outcome
     }
@@ -130,7 +135,7 @@ impl PubSubKind for Topic {
         outcome: &Result<TopicRow, Verdict>,
         binding: &Standing,
     ) -> TopicStatus {
-        let broker = context.brokers().get(&broker_key(self));
+        let broker = broker_key(self).and_then(|key| context.brokers().get(&key));
         let failing_for = Self::tracked(context).failing_for(self, outcome);
         status::of_topic(self, outcome, broker.as_deref(), binding, failing_for, context.clock.now())
     }
@@ -150,13 +155,12 @@ fn subscriptions_of(context: &Context, topic: &Topic) -> Vec<InForce<Subscriptio
     all
 }
 
-async fn declare_whole(context: &Context, topic: &Topic) -> Result<TopicRow, Verdict> {
-    let key = broker_key(topic);
+async fn declare_whole(context: &Context, topic: &Topic, key: &Key) -> Result<TopicRow, Verdict> {
     if !topic.was_declared() {
-        claim_name(context, topic).await?;
-        wait_for_name(context, topic)?;
+        claim_name(context, topic, key).await?;
+        wait_for_name(context, topic, key)?;
     }
-    let broker = references::broker(context, &key, topic).await?;
+    let broker = references::broker(context, key, topic).await?;
     // Message groups stay on the shards that exist when the topic is created.
     if topic.spec.fifo.is_some() && lacks_shards(&broker) && !topic.was_declared() {
         return Err(Verdict::waiting(
@@ -171,18 +175,18 @@ async fn declare_whole(context: &Context, topic: &Topic) -> Result<TopicRow, Ver
     }
     finalizer::put(&context.api::<Topic>(&Key::of(topic).namespace), topic).await?;
     let mut request = Declarations::default();
-    request.topics.push(declaration(topic));
-    calls::declare(context, &key, &request, |response| response.topics).await
+    request.topics.push(declaration(topic, key));
+    calls::declare(context, key, &request, |response| response.topics).await
 }
 
 /// Keeps a new Topic from the name of another namespace.
-async fn claim_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
-    let (name, broker) = (topic.wire_name(), &broker_key(topic));
+async fn claim_name(context: &Context, topic: &Topic, broker: &Key) -> Result<(), Verdict> {
+    let name = topic.wire_name();
     let has_name = |rival: &Topic| {
         rival.wire_name() == name
             && rival.was_declared()
             && rival.namespace() != topic.namespace()
-            && broker_key(rival) == *broker
+            && broker_key(rival).as_ref() == Some(broker)
     };
     let is_taken = match context.brokers().get(broker).filter(|_| context.pubsub.topics.view().any(has_name))
     {
@@ -195,16 +199,16 @@ async fn claim_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
 }
 
 /// Has a new Topic wait while another one of its namespace has the name, which may be the first half of a correct change.
-fn wait_for_name(context: &Context, topic: &Topic) -> Result<(), Verdict> {
+fn wait_for_name(context: &Context, topic: &Topic, broker: &Key) -> Result<(), Verdict> {
     let holders = context.pubsub.topics.view().filter(|other| {
         other.wire_name() == topic.wire_name()
             && other.metadata.namespace == topic.metadata.namespace
             && other.metadata.name != topic.metadata.name
-            && broker_key(other) == broker_key(topic)
+            && broker_key(other).as_ref() == Some(broker)
             && succession::precedes(other, topic)
     });
     let Some(holder) = holders.iter().map(Key::of).min() else { return Ok(()) };
-    let detail = format!("Topic {holder} has the name {} on Broker {}", topic.wire_name(), broker_key(topic));
+    let detail = format!("Topic {holder} has the name {} on Broker {broker}", topic.wire_name());
     let is_renamed = succession::predecessor(topic, context).is_some();
     Err(Verdict::waiting(
         if is_renamed { AnyReason::Renaming } else { AnyReason::OtherTopicDeclares },
@@ -219,13 +223,13 @@ fn grants_request(topic: &Topic) -> GrantsRequest {
     request
 }
 
-fn declaration(topic: &Topic) -> TopicDeclaration {
+fn declaration(topic: &Topic, broker: &Key) -> TopicDeclaration {
     let (key, spec) = (Key::of(topic), &topic.spec);
     let mut declaration = TopicDeclaration::from(DeclaredTopic {
         object: object_name(&key),
         topic_name: topic.wire_name().to_owned(),
         // A topic that a client created belongs to the Broker's owner, not to the teams that share the Broker.
-        adopt: labels::is_on(topic, labels::ADOPT) && key.namespace == broker_key(topic).namespace,
+        adopt: labels::is_on(topic, labels::ADOPT) && key.namespace == broker.namespace,
         fifo: spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
         content_based_deduplication: spec.fifo.as_ref().is_some_and(|fifo| fifo.content_based_deduplication),
         filter_type: match spec.filter {

@@ -32,9 +32,11 @@ pub(super) async fn run(context: &Context) {
         sleep(TICK).await;
         let subscribers = subscriber_counts(context);
         topics = requeue_changed(context, &topics, |topic: &Topic, hasher| {
-            hash_broker(context, &broker_key(topic), hasher);
+            if let Some(broker) = broker_key(topic).or_else(|| context.options.default_broker.clone()) {
+                hash_broker(context, &broker, hasher);
+                hash_rollout(context, &broker, hasher);
+            }
             hash_binding(context, topic, hasher);
-            hash_rollout(context, &broker_key(topic), hasher);
             subscribers.get(&Key::of(topic)).hash(hasher);
         });
         subscriptions = requeue_changed(context, &subscriptions, |subscription: &Subscription, hasher| {
@@ -105,8 +107,7 @@ fn hash_rollout(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 
 /// A binding Secret follows the keys and the CAs that the pods have.
 fn hash_binding(context: &Context, topic: &Topic, hasher: &mut DefaultHasher) {
-    if topic.spec.binding_secret_name.is_some()
-        && let Some(broker) = context.brokers().get(&broker_key(topic))
+    if let Some(broker) = broker_key(topic).and_then(|key| context.brokers().get(&key))
         && let Some(status) = &broker.status
     {
         let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
@@ -120,7 +121,9 @@ fn hash_topic(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
     let ready =
         topic.status.as_ref().and_then(|status| condition::find(&status.conditions, ConditionType::Ready));
     ready.map(|ready| (&ready.status, ready.observed_generation)).hash(hasher);
-    hash_broker(context, &broker_key(&topic), hasher);
+    if let Some(broker) = broker_key(&topic) {
+        hash_broker(context, &broker, hasher);
+    }
 }
 
 fn hash_queues(context: &Context, subscription: &Subscription, hasher: &mut DefaultHasher) {

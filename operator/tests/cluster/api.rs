@@ -3,6 +3,7 @@
 //! Served are discovery, get, list, watch, create, replace, the three patches and delete of the kinds in [`kinds`]; anything
 //! else is answered as the real server answers what it does not know, so that it shows.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -50,6 +51,8 @@ pub(crate) struct Server {
     absent: Vec<&'static str>,
     /// A kind whose watches show nothing new.
     lagging: Mutex<Option<&'static str>>,
+    /// How often each object was read, by its kind and name.
+    gets: Mutex<BTreeMap<String, usize>>,
 }
 
 impl Server {
@@ -65,12 +68,18 @@ impl Server {
             revision,
             absent: absent.to_vec(),
             lagging: Mutex::default(),
+            gets: Mutex::default(),
         })
     }
 
     /// Holds back what the watches of a kind would show from now on.
     pub(crate) fn hold_back(&self, kind: &'static str) {
         *self.lagging.lock().expect("no holder panics") = Some(kind);
+    }
+
+    /// How often each object was read since the last time, by keys such as `Secret orders`.
+    pub(crate) fn take_gets(&self) -> BTreeMap<String, usize> {
+        std::mem::take(&mut self.gets.lock().expect("no holder panics"))
     }
 
     /// Looks at the objects.
@@ -118,6 +127,8 @@ impl Server {
         match call.verb {
             Verb::Watch => stream::open(self, call),
             Verb::Get => {
+                let object = format!("{} {}", call.kind.name, call.name);
+                *self.gets.lock().expect("no holder panics").entry(object).or_default() += 1;
                 let store = self.read();
                 let found = store.get(call.kind, &call.namespace, &call.name);
                 let object = found.ok_or_else(|| Refusal::not_found(call.kind, &call.name))?;

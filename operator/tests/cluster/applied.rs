@@ -54,6 +54,12 @@ fn iops() {
 }
 
 #[test]
+fn anonymous_on_encrypted_volumes() {
+    let spec = json!({ "access": { "anonymous": true }, "storage": { "encrypted": true } });
+    check("anonymous", spec, Options::default());
+}
+
+#[test]
 fn keep_expired() {
     let restore = json!({ "volumeClaimName": "backups", "name": "missing", "keepExpired": true });
     check("keep-expired", json!({ "restore": restore }), Options::default());

@@ -15,6 +15,7 @@ use cmq_operator::admin::{
 use cmq_operator::config::Options;
 use cmq_operator::context::{Clock, Context, Settings, Writers};
 use cmq_operator::metrics::Metrics;
+use cmq_operator::wakes::Key;
 use cmq_operator::watch::Scope;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -28,7 +29,7 @@ use crate::cluster::api::{Body, Call, Server, refused};
 use crate::cluster::broker::Brokers;
 use crate::cluster::end::{self, End};
 use crate::cluster::faults::{Faults, WriteFailure};
-use crate::cluster::scenarios::get;
+use crate::cluster::scenarios::{default_broker, get};
 use crate::cluster::world::World;
 
 /// The image of brokers that name none.
@@ -58,6 +59,7 @@ pub(crate) struct Operator {
     task: JoinHandle<()>,
     /// The image of brokers that it was installed with.
     image: String,
+    default_broker: Option<Key>,
     pub(crate) metrics: Arc<Metrics>,
 }
 
@@ -67,7 +69,9 @@ impl Operator {
     }
 
     pub(crate) fn start_with(world: &World, faults: &Faults, settings: Settings) -> Self {
-        Self::start_with_options(world, faults, settings, Options::default())
+        let mut options = Options::default();
+        options.default_broker = default_broker::of_chart(world);
+        Self::start_with_options(world, faults, settings, options)
     }
 
     pub(crate) fn start_with_options(
@@ -88,13 +92,13 @@ impl Operator {
         let client = world.server.client(move |server, request| calls.clone().api_call(server, request));
         let connector = Arc::new(life.clone());
         let clock = Arc::new(life.clone());
-        let image = settings.broker_image.clone();
+        let (image, default_broker) = (settings.broker_image.clone(), options.default_broker.clone());
         let metrics = Arc::new(Metrics::new());
         let (context, writers) =
             Context::with_options(client, settings, options, connector, clock, metrics.clone());
         let never = std::future::pending::<()>().boxed().shared();
         let task = tokio::spawn(cmq_operator::run(context, writers, never));
-        Self { life, task, image, metrics }
+        Self { life, task, image, default_broker, metrics }
     }
 
     /// Ends it as a kill would.
@@ -154,7 +158,7 @@ async fn run_until(world: &World, faults: &Faults, operator: &mut Operator, is_k
     /// No scenario takes longer.
     const LONGEST: Duration = Duration::from_secs(4 * 60 * 60);
     let started = tokio::time::Instant::now();
-    if operator.image != world.image() {
+    if operator.image != world.image() || operator.default_broker != default_broker::of_chart(world) {
         *operator = Operator::start(world, faults);
     }
     let mut quiet = Duration::ZERO;

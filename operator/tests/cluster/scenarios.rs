@@ -15,11 +15,14 @@ mod bindings;
 mod children;
 mod console;
 mod deadlines;
+pub(crate) mod default_broker;
 mod deleted_claims;
 mod deletion;
 mod guards;
+mod keys;
 mod lost_ca;
 mod members;
+mod open;
 mod outages;
 pub(crate) mod people;
 mod policies;
@@ -46,6 +49,7 @@ mod upgrade;
 pub(crate) fn all() -> Vec<Scenario> {
     [
         queues::SCENARIOS,
+        default_broker::SCENARIOS,
         shape::SCENARIOS,
         specs::SCENARIOS,
         traffic::SCENARIOS,
@@ -66,7 +70,11 @@ pub(crate) fn all() -> Vec<Scenario> {
         teams::SCENARIOS,
         teams::revocation::SCENARIOS,
         access::SCENARIOS,
+        keys::SCENARIOS,
+        open::SCENARIOS,
         bindings::SCENARIOS,
+        bindings::unnamed::SCENARIOS,
+        bindings::tokens::SCENARIOS,
         children::SCENARIOS,
         console::SCENARIOS,
         deletion::SCENARIOS,

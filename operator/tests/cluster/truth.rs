@@ -85,8 +85,11 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         );
         let memory = spec.memory.as_deref().map(|memory| bytes(&memory.into()).to_string());
         compare(format!("memory budget of {pod_name}"), memory.into(), setting("CMQ_MEMORY"));
+        let has_keys = spec.access_keys().is_some() || !(spec.is_anonymous() || spec.names_credentials());
         let signed = !setting("CMQ_ACCESS_KEYS").is_null();
-        compare(format!("signed calls of {pod_name}"), spec.access_keys().is_some().into(), signed.into());
+        compare(format!("signed calls of {pod_name}"), has_keys.into(), signed.into());
+        let open = spec.is_anonymous().then_some("client");
+        compare(format!("open ports of {pod_name}"), open.into(), setting("CMQ_ALLOW_ANONYMOUS"));
         for (name, is_wanted) in
             [("CMQ_IDENTITY", spec.service_accounts().is_some()), ("CMQ_QUOTAS", !spec.quotas.is_empty())]
         {
@@ -173,7 +176,9 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
             }
         }
     }
-    if let Some(binding) = &spec.binding_secret_name {
+    if let Some(binding) =
+        spec.binding_secret_name.as_deref().or(object["status"]["binding"]["name"].as_str())
+    {
         let secret = world.server.read().get(named("Secret"), &namespace, binding).cloned();
         let address = secret.map(|secret| decoded(&secret["data"]["AWS_ENDPOINT_URL_SQS"]));
         if address.as_deref() != object["status"]["address"].as_str() {

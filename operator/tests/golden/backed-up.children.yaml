@@ -351,6 +351,8 @@ spec:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
+        - name: CMQ_ACCESS_KEYS
+          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -420,6 +422,9 @@ spec:
           name: data
         - mountPath: /etc/cmq/tls
           name: tls
+          readOnly: true
+        - mountPath: /etc/cmq/access
+          name: access
           readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
@@ -503,6 +508,13 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-tls
+      - name: access
+        secret:
+          defaultMode: 288
+          items:
+          - key: keys.yaml
+            path: keys.yaml
+          secretName: orders-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

@@ -1,28 +1,29 @@
-AWS_ACCESS_KEY_ID: any
+AWS_ACCESS_KEY_ID: shop-0a1b2c3d
 AWS_DEFAULT_REGION: us-east-1
 AWS_ENDPOINT_URL_SQS: http://orders-cmq.shop.svc:9324
 AWS_REGION: us-east-1
-AWS_SECRET_ACCESS_KEY: any
+AWS_SECRET_ACCESS_KEY: made-up
 QUEUE_NAME: orders
 QUEUE_URL: http://orders-cmq.shop.svc:9324/000000000000/orders
 aws.config: |
   [profile cmq]
   region = us-east-1
   endpoint_url = http://orders-cmq.shop.svc:9324
-  aws_access_key_id = any
-  aws_secret_access_key = any
+  aws_access_key_id = shop-0a1b2c3d
+  aws_secret_access_key = made-up
   services = cmq
 
   [services cmq]
   sts =
     endpoint_url = http://orders-cmq.shop.svc:9324
 host: orders-cmq.shop.svc
-password: any
+password: made-up
 port: "9324"
 provider: cmq
+scalerToken: shop-0a1b2c3d:e3915dec67de7a90bcb2be9533dae198508e36cf174e7bafbab81e97926314bf
 type: sqs
 uri: http://orders-cmq.shop.svc:9324/000000000000/orders
-username: any
+username: shop-0a1b2c3d
 ---
 AWS_ACCESS_KEY_ID: AKIDshop
 AWS_DEFAULT_REGION: us-east-1
@@ -37,6 +38,7 @@ host: bus-cmq.bank.svc
 password: a b=c
 port: "9324"
 provider: cmq
+scalerToken: AKIDshop:b8452172400921b8e968248561fe2f430e4e2f0378158f7c0886d508ec5d510c
 type: sqs
 uri: https://bus-cmq.bank.svc:9324/000000000000/Bills.fifo
 username: AKIDshop

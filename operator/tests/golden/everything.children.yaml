@@ -269,6 +269,8 @@ spec:
           value: "true"
         - name: CMQ_CLIENT_TLS
           value: /etc/cmq/client-tls
+        - name: CMQ_ACCESS_KEYS
+          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -351,6 +353,9 @@ spec:
         - mountPath: /etc/cmq/client-tls
           name: client-tls
           readOnly: true
+        - mountPath: /etc/cmq/access
+          name: access
+          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -394,6 +399,13 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-client-tls
+      - name: access
+        secret:
+          defaultMode: 288
+          items:
+          - key: keys.yaml
+            path: keys.yaml
+          secretName: orders-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

@@ -211,6 +211,7 @@ spec:
   commonName: orders-cmq-pods.shop.svc
   dnsNames:
   - "*.orders-cmq-pods.shop.svc"
+  - cmq-cluster-name.orders-cmq-pods.shop.svc
   - orders-cmq-pods.shop.svc
   - orders-cmq.shop.svc
   issuerRef:
@@ -241,6 +242,7 @@ metadata:
 spec:
   commonName: operator.cmq.dev
   dnsNames:
+  - cmq-cluster-name.orders-cmq-pods.shop.svc
   - operator.cmq.dev
   issuerRef:
     group: awspca.cert-manager.io
@@ -271,6 +273,7 @@ spec:
   commonName: backup.cmq.dev
   dnsNames:
   - backup.cmq.dev
+  - cmq-cluster-name.orders-cmq-pods.shop.svc
   issuerRef:
     group: awspca.cert-manager.io
     kind: AWSPCAIssuer
@@ -386,6 +389,8 @@ spec:
           value: "true"
         - name: CMQ_CLIENT_TLS
           value: /etc/cmq/client-tls
+        - name: CMQ_ACCESS_KEYS
+          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -459,6 +464,9 @@ spec:
         - mountPath: /etc/cmq/client-tls
           name: client-tls
           readOnly: true
+        - mountPath: /etc/cmq/access
+          name: access
+          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -491,6 +499,13 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-cmq-client-tls
+      - name: access
+        secret:
+          defaultMode: 288
+          items:
+          - key: keys.yaml
+            path: keys.yaml
+          secretName: orders-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

@@ -52,7 +52,7 @@ impl Audited {
         let event = self.record.event();
         let identity = match principal {
             Principal::Anonymous => "anonymous",
-            Principal::Key => "console-key",
+            Principal::Key | Principal::AdminKey => "console-key",
             Principal::Operator => "operator",
             Principal::Backup => "backup",
             Principal::Token(holder) => {

@@ -76,7 +76,10 @@ pub enum ConsolePort {
     /// The admin port, whose API then asks for this key.
     Admin(Option<ConsoleKey>),
     /// The one of [`super::serve_console`].
-    Own,
+    Own {
+        /// What the API of the admin port asks for.
+        admin_key: Option<ConsoleKey>,
+    },
 }
 
 pub(super) struct Opened {

@@ -27,8 +27,10 @@ pub(super) const REQUESTED_BY: &str = "x-requested-by";
 pub(super) enum Principal {
     /// Nothing, on a listener that asks for nothing.
     Anonymous,
-    /// It has the console key.
+    /// It has the console key, where that is for the people on call.
     Key,
+    /// It has the console key, on an admin port that knows no higher credential.
+    AdminKey,
     /// It has the operator's certificate.
     Operator,
     /// It has a certificate for backups.
@@ -65,18 +67,25 @@ impl Principal {
 pub(super) struct Guard {
     tls: Option<Tls>,
     key: Option<ConsoleKey>,
+    /// Whether the key makes a [`Principal::AdminKey`].
+    is_admin_key: bool,
     /// With it, nothing but the ID token of a person counts.
     sign_in: Option<SignIn>,
     is_read_only: bool,
 }
 
 impl Guard {
-    pub(super) fn new(tls: Option<Tls>, key: Option<ConsoleKey>, is_read_only: bool) -> Self {
-        Self { tls, key, sign_in: None, is_read_only }
+    /// Without TLS, the key is the only way to change the members or to make a complete backup. The viewers of a read-only console get neither.
+    pub(super) fn of_admin_port(tls: Option<Tls>, key: Option<ConsoleKey>, is_read_only: bool) -> Self {
+        Self { is_admin_key: tls.is_none() && !is_read_only, tls, key, sign_in: None, is_read_only }
+    }
+
+    pub(super) fn of_console(key: ConsoleKey, is_read_only: bool) -> Self {
+        Self { tls: None, key: Some(key), is_admin_key: false, sign_in: None, is_read_only }
     }
 
     pub(super) fn of_people(sign_in: SignIn, is_read_only: bool) -> Self {
-        Self { tls: None, key: None, sign_in: Some(sign_in), is_read_only }
+        Self { tls: None, key: None, is_admin_key: false, sign_in: Some(sign_in), is_read_only }
     }
 
     pub(super) fn sign_in(&self) -> Option<&SignIn> {
@@ -95,6 +104,7 @@ impl Guard {
             _ if let Some(sign_in) = &self.sign_in => person::authenticate(sign_in, head).await?,
             (Some(Ok(principal)), _) => principal,
             (_, Some(key)) => match (key.check(head).await, bearer_token(head)) {
+                (Ok(()), _) if self.is_admin_key => Principal::AdminKey,
                 (Ok(()), _) => Principal::Key,
                 (Err(_), Some(token)) if team::is_token(token) => {
                     Principal::Token(team::authenticate(access, token)?)
@@ -122,19 +132,19 @@ impl Guard {
             (Principal::Roleless { refusal, .. }, _) => Err(refusal.clone()),
             (Principal::Person(_), Need::Backup | Need::Operate) => Err(person::not_for_people()),
             (Principal::Token(_), Need::Backup | Need::Operate) => Err(team::not_for_teams()),
-            (Principal::Operator, _)
+            (Principal::Operator | Principal::AdminKey, _)
             | (_, Need::Backup)
             | (
                 Principal::Anonymous | Principal::Key | Principal::Token(_) | Principal::Person(_),
                 Need::Read,
             ) => Ok(()),
-            (Principal::Backup, _) | (Principal::Key, Need::Operate) => refuse(
-                "operator_only",
-                "the console key does not allow this call: use the admin port, with --admin-tls or beside --console-addr",
-            ),
             _ if self.is_read_only => {
                 refuse("changes_off", "this console is read-only (--console-changes off)")
             }
+            (Principal::Backup, _) | (Principal::Key, Need::Operate) => refuse(
+                "operator_only",
+                "the console key does not allow this call here: use the admin port, with the operator's certificate if it has --admin-tls",
+            ),
             (Principal::Person(acting), Need::Change) => acting.require(Role::Operate, false),
             (Principal::Anonymous, _) | (Principal::Key | Principal::Token(_), Need::Change) => Ok(()),
         }

@@ -100,9 +100,9 @@ impl Port {
         let (has_pages, guard) = match &options.port {
             // A browser has no client certificate, so with TLS the console needs a key.
             ConsolePort::Admin(key) => {
-                (tls.is_none() || key.is_some(), Guard::new(tls, key.clone(), options.is_read_only))
+                (tls.is_none() || key.is_some(), Guard::of_admin_port(tls, key.clone(), options.is_read_only))
             }
-            ConsolePort::Own => (false, Guard::new(tls, None, false)),
+            ConsolePort::Own { admin_key } => (false, Guard::of_admin_port(tls, admin_key.clone(), false)),
         };
         Self {
             console,

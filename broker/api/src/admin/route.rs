@@ -24,7 +24,7 @@ pub(super) enum Need {
     /// To read everything at once, which the certificate of a backup job allows too.
     Backup,
     Change,
-    /// To do the operator's work, which the console key does not allow.
+    /// To do the operator's work, which the console key allows only on an admin port without TLS.
     Operate,
 }
 

@@ -431,7 +431,8 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("POST /backup", "backUp", Backup, backup::stream)
             .query(&[backup::COMPLETE])
             .about("Stream a backup of everything. If it fails, the response is cut off, and a restore refuses the file. A broker \
-                works on one backup at a time. With the console key, the backup omits the credentials of webhooks. With \
+                works on one backup at a time. With the console key, the backup omits the credentials of webhooks, except on an admin \
+                port without TLS. With \
              `--admin-tls`, this call alone also accepts a client certificate for `backup.cmq.dev`, or for all DNS names of the broker."),
         Route::new("GET /clock", "getClock", Read, clock::get).about("Read the clock that queues use."),
         Route::new("POST /clock", "advanceClock", Change, clock::advance)

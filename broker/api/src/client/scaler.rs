@@ -1,15 +1,16 @@
 //! Tells an autoscaler how many workers a queue needs, in the form of a Prometheus instant query.
 //!
-//! KEDA's `prometheus` trigger takes both a ServiceAccount token and a private CA from a `TriggerAuthentication`. Its `metrics-api`
+//! KEDA's `prometheus` trigger takes both a bearer token and a private CA from a `TriggerAuthentication`. Its `metrics-api`
 //! trigger ignores the CA unless it has a client certificate, and `aws-sqs-queue` takes neither.
 
 use std::net::IpAddr;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
-use cmq_access::Access;
 use cmq_access::audit::{Event, Level};
 use cmq_access::exchange::Holder;
+use cmq_access::{Access, Key};
+use cmq_admin::access::scaler_token;
 use cmq_base::wall_clock;
 use cmq_net::http::{Response, text};
 use cmq_service::autoscaling::ScalingPolicy;
@@ -24,13 +25,22 @@ use serde_json::json;
 
 use crate::admin::bearer_token;
 use crate::pages;
-use crate::rules::Right;
+use crate::rules::{self, Right};
 use crate::sqs::assume_role::Throttle;
 
 const PATH: &str = "/scaler/api/v1/query";
 
 pub(super) fn is_query(head: &Parts) -> bool {
     head.method == Method::GET && head.uri.path() == PATH
+}
+
+/// Who asks.
+enum Caller {
+    /// The broker is open.
+    Anybody,
+    /// By the `scalerToken` of this key.
+    Key(Arc<Key>),
+    ServiceAccount(Holder),
 }
 
 /// Serves the queries of one port.
@@ -63,36 +73,53 @@ impl Scaler {
         event: &mut Event,
     ) -> Result<u64, Error> {
         let mut service = self.service.with_trail(trail.clone());
-        if let Some(holder) = self.authenticate(head, address)? {
-            (event.identity, event.pod) = (Some(holder.identity.to_string()), holder.pod);
-            service = service.for_call(Arc::new(Scope::of_identity(holder.identity)), Right::View)?;
+        match self.authenticate(head, address)? {
+            Caller::Anybody => {}
+            Caller::Key(key) => {
+                event.key_id = Some(key.id().into());
+                event.identity = key.identity().map(ToString::to_string);
+                service = rules::restrict(&service, Some(&key), Right::View)?.unwrap_or(service);
+            }
+            Caller::ServiceAccount(holder) => {
+                (event.identity, event.pod) = (Some(holder.identity.to_string()), holder.pod);
+                service = service.for_call(Arc::new(Scope::of_identity(holder.identity)), Right::View)?;
+            }
         }
         let (queue, policy) = parse(head.uri.query().unwrap_or_default())?;
         Ok(service.desired_workers(&queue, &policy).await?)
     }
 
-    /// None: the broker is open to anybody.
-    fn authenticate(&self, head: &Parts, address: IpAddr) -> Result<Option<Holder>, Error> {
+    fn authenticate(&self, head: &Parts, address: IpAddr) -> Result<Caller, Error> {
         let Some((keys, _)) = self.access.keys() else {
             pages::check_call(head, address)
                 .map_err(|foreign| Error::new(StatusCode::FORBIDDEN, foreign.with_advice()))?;
-            return Ok(None);
+            return Ok(Caller::Anybody);
         };
         let refused = |message: &str| Error::new(StatusCode::UNAUTHORIZED, message);
-        let exchange = keys.exchange().ok_or_else(|| {
-            refused(
-                "this broker takes no tokens; set spec.access.serviceAccounts of the Broker, or --identity",
-            )
-        })?;
         let token = bearer_token(head).ok_or_else(|| {
-            refused("send a ServiceAccount token as bearer token; in KEDA, set authModes: bearer")
+            refused(
+                "send the scalerToken of the queue's binding Secret, or a ServiceAccount token, as bearer token; \
+                 in KEDA, set authModes: bearer",
+            )
         })?;
         let now_s = wall_clock::now().as_secs();
         if !self.throttle.lock().admit(address, now_s) {
             let message = "too many queries from this address; poll less often";
             return Err(Error::new(StatusCode::TOO_MANY_REQUESTS, message));
         }
-        exchange.verify(token, now_s).map(Some).map_err(|error| refused(&error.to_string()))
+        if let Some(id) = scaler_token::key_id(token) {
+            let key = keys.shared(id).filter(|key| scaler_token::is_valid(token, key.secret.hmac_sha256()));
+            return key.cloned().map(Caller::Key).ok_or_else(|| {
+                refused(
+                    "the scalerToken belongs to no access key of this broker; take the current one from the queue's \
+                     binding Secret",
+                )
+            });
+        }
+        let exchange = keys.exchange().ok_or_else(|| {
+            refused("this broker takes no ServiceAccount tokens; send the scalerToken of the queue's binding Secret")
+        })?;
+        exchange.verify(token, now_s).map(Caller::ServiceAccount).map_err(|error| refused(&error.to_string()))
     }
 }
 

@@ -149,14 +149,16 @@ async fn a_framework_annotates_a_declared_queue() {
     };
     call("TagQueue", "Tags", json!({"team": "shop", "stage": "test"})).await.unwrap();
     call("UntagQueue", "TagKeys", json!(["stage"])).await.unwrap();
-    let attributes = json!({"KmsMasterKeyId": "k", "DelaySeconds": "0"});
+    let attributes = json!({"KmsDataKeyReusePeriodSeconds": "60", "DelaySeconds": "0"});
     call("CreateQueue", "Attributes", attributes.clone()).await.unwrap();
     call("SetQueueAttributes", "Attributes", attributes.clone()).await.unwrap();
-    let other = json!({"KmsMasterKeyId": "other", "DelaySeconds": "1"});
+    let other = json!({"KmsDataKeyReusePeriodSeconds": "90", "DelaySeconds": "1"});
     assert_refused(call("SetQueueAttributes", "Attributes", other).await, "is declared by");
 
     teams.declare("shop", "shop", None).await;
-    let shown = call("GetQueueAttributes", "AttributeNames", json!(["KmsMasterKeyId", "DelaySeconds"])).await;
+    let shown =
+        call("GetQueueAttributes", "AttributeNames", json!(["KmsDataKeyReusePeriodSeconds", "DelaySeconds"]))
+            .await;
     assert_eq!(shown.unwrap()["Attributes"], attributes);
     let tags = teams.sqs("shop", "ListQueueTags", json!({"QueueUrl": "shop"})).await;
     assert_eq!(tags.unwrap()["Tags"], json!({"team": "shop"}));

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use cmq_service::claims::FalseClaim;
 use cmq_service::filter::FilterError;
 use cmq_service::topics::TopicError;
 use cmq_service::types::ServiceError;
@@ -118,6 +119,13 @@ impl Error {
             Some(detail) => Self::invalid(format_args!("Attributes Reason: {detail}")),
             None => self,
         }
+    }
+}
+
+/// Not `InvalidParameter`, on which Terraform's provider repeats a call for minutes.
+impl From<FalseClaim> for Error {
+    fn from(claim: FalseClaim) -> Self {
+        Self::new(Code::ParameterValueInvalid, claim)
     }
 }
 

@@ -112,8 +112,8 @@ pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Re
 
 pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (service, arn) = (&context.service, parameters.subscription()?);
-    let is_by_token = matches!(context.credential, Credential::Token);
-    if is_by_token {
+    let is_link = matches!(context.credential, Credential::Token | Credential::Link);
+    if matches!(context.credential, Credential::Token) {
         service.check_unsubscribe_token(&arn.uuid, &parameters.required("Token")?)?;
         service.admit_management()?;
     }
@@ -123,13 +123,19 @@ pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -
             let text = "The subscription was confirmed with AuthenticateOnUnsubscribe; sign the request";
             return Err(Error::new(Code::AuthorizationError, text));
         }
-        Ok(_) if is_by_token => match service.deactivate_subscription(&arn.topic, arn.key()).await {
+        Ok(found) if is_link && matches!(found.settings.target, Target::Queue(_)) => {
+            Err(TopicError::Forbidden(
+                "a link does not end the subscription of a queue; call Unsubscribe with an SDK",
+            ))
+        }
+        // What a link does, its endpoint can undo.
+        Ok(_) if is_link => match service.deactivate_subscription(&arn.topic, arn.key()).await {
             Ok(false) => Err(TopicError::Forbidden(
-                "the subscription is declared or pending, or an upgrade is not finished; ask its owner to remove it",
+                "the subscription is pending, was not made by an SNS client, or awaits an upgrade; ask its owner to remove it",
             )),
             outcome => outcome.map(drop),
         },
-        Ok(_) => service.unsubscribe_by_link(&arn.topic, arn.key()).await,
+        Ok(_) => service.unsubscribe(&arn.topic, arn.key()).await,
         Err(error) => Err(error),
     };
     match outcome {

@@ -64,13 +64,7 @@ async fn both_protocols_share_a_topic() {
     let received = broker.post("Action=ReceiveMessage&queueName=q").await;
     let envelope: Value = serde_json::from_str(received["msgBody"].as_str().unwrap()).unwrap();
     assert_eq!(envelope["Message"], "m");
-
-    let link = envelope["UnsubscribeURL"].as_str().unwrap().strip_prefix("http://mq.test").unwrap();
-    let response = broker
-        .raw(format!("GET {link} HTTP/1.1\r\nhost: mq.test\r\nconnection: close\r\n\r\n").as_bytes())
-        .await;
-    assert!(response.contains("<UnsubscribeResponse"), "{response}");
-    assert_eq!(broker.post("Action=ListSubscriptionByTopic&topicName=t").await["totalCount"], 0);
+    assert_eq!(broker.post("Action=ListSubscriptionByTopic&topicName=t").await["totalCount"], 1);
 
     call(&broker, &set("Topic", TOPIC, "MaximumMessageSize", "2048")).await.unwrap();
     assert_eq!(broker.said("Action=SetTopicAttributes&topicName=t&maxMsgSize=1024").await, "0 ");
@@ -78,6 +72,25 @@ async fn both_protocols_share_a_topic() {
         attributes(&broker, &format!("GetTopicAttributes&{TOPIC}")).await["MaximumMessageSize"],
         "1024"
     );
+}
+
+#[tokio::test]
+async fn the_link_in_the_message_of_a_queue_changes_nothing() {
+    let (broker, subscription) = subscribed().await;
+    let publish = async || {
+        call(&broker, &format!("Publish&{TOPIC}&Message=m")).await.unwrap();
+        broker.post("Action=ReceiveMessage&queueName=q").await["msgBody"].as_str().map(str::to_owned)
+    };
+    let envelope: Value = publish().await.unwrap().parse().unwrap();
+    let link = envelope["UnsubscribeURL"].as_str().unwrap().strip_prefix("http://mq.test").unwrap();
+    for method in ["GET", "POST"] {
+        let request = format!("{method} {link} HTTP/1.1\r\nhost: mq.test\r\nconnection: close\r\n\r\n");
+        let response = broker.raw(request.as_bytes()).await;
+        assert!(response.starts_with("HTTP/1.1 403") && response.contains("with an SDK"), "{response}");
+        assert!(publish().await.is_some(), "{method}");
+    }
+    call(&broker, &format!("Unsubscribe&{subscription}")).await.unwrap();
+    assert_eq!(publish().await, None);
 }
 
 #[tokio::test]

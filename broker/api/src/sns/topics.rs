@@ -7,9 +7,10 @@ use cmq_engine::catalogue::Labels;
 use cmq_service::topics::{IfSubscribed, Topic, TopicError, TopicSettings};
 use serde_json::{Value, json};
 
-use super::labels::TAGS;
+use super::labels::{ATTRIBUTES, TAGS};
 use super::parameters::{Attributes, boolean};
 use super::{Code, Context, Error, Parameters, page, tags};
+use crate::rules::{Right, check_claims};
 use crate::sqs::value::is_word;
 
 const NAME_CHARS_MAX: usize = 256;
@@ -29,6 +30,7 @@ pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Res
         TopicSettings { fifo: is_fifo.then_some(DeduplicationScope::Queue), ..TopicSettings::default() };
     let mut labels = tags.clone();
     attributes::set_all(&given, &mut settings, &mut labels)?;
+    check_new_claims(context, &name, &given).await?;
     match context.service.create_topic(&name, settings, labels).await {
         Ok(_) => {}
         Err(TopicError::TopicExists(_)) => {
@@ -48,6 +50,17 @@ pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Res
     }
     given.iter().for_each(|(name, value)| attributes::warn_if_ignored(context, name, value));
     Ok(json!({"TopicArn": context.origin.topic_arn(&name)}))
+}
+
+/// Programs repeat `CreateTopic` at each start, so what their topic has already is no new claim.
+async fn check_new_claims(context: &Context, name: &str, given: &Attributes) -> Result<(), Error> {
+    let service = &context.service;
+    let Err(claim) = check_claims(service, given, |_| None) else { return Ok(()) };
+    match service.needing(Right::View).topic(name).await {
+        Ok(topic) => Ok(check_claims(service, given, |name| ATTRIBUTES.get(&topic.labels, name))?),
+        Err(TopicError::TopicMissing(_)) => Err(claim.into()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// `CreateTopic` is idempotent. A declaration has no tags, and the frameworks that always send some must still start.
@@ -88,7 +101,11 @@ pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters
 pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic, name) = (parameters.topic("TopicArn")?, parameters.required("AttributeName")?);
     let value = parameters.take("AttributeValue").unwrap_or_default();
-    let set = |settings: &mut _, labels: &mut _| attributes::set(&name, &value, settings, labels);
+    let given = Attributes::from([(name.clone(), value.clone())]);
+    let set = |settings: &mut _, labels: &mut Labels| {
+        check_claims(&context.service, &given, |name| ATTRIBUTES.get(labels, name))?;
+        attributes::set(&name, &value, settings, labels)
+    };
     match context.service.update_topic(&topic, set).await {
         // Frameworks set these at every start, and must not need `manage` for that.
         Err(error) if error.code == Code::AuthorizationError && attributes::has_no_effect(&name) => {}

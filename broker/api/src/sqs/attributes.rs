@@ -14,7 +14,7 @@ use super::error::{Error, Kind};
 use super::names::{self, Names};
 use super::redrive::RedrivePolicy;
 use super::{Context, permissions};
-use crate::rules::Right;
+use crate::rules::{Right, check_claims};
 
 pub(super) use read::Changes;
 
@@ -125,6 +125,7 @@ impl SetQueueAttributes {
         let queue = context.queue_to_repeat(self.queue_url.as_deref()).await?;
         let given = self.attributes.ok_or_else(|| Error::lacking("Attributes"))?.of_queue()?;
         let mut changes = Changes::read(&given, queue.attributes.kind != QueueKind::Standard)?;
+        check_claims(context.service, &given, |name| queue.labels.get(name))?;
         let throughput = given.get(THROUGHPUT).map(String::as_str).or(queue.labels.get(THROUGHPUT));
         if changes.applied_to(&queue.attributes, throughput)?.kind == queue.attributes.kind {
             // Engine version 1 cannot be sent a scope, not even the present one.

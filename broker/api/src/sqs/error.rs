@@ -6,6 +6,7 @@ use std::fmt::{Debug, Display};
 
 use cmq_access::Repeated;
 use cmq_net::http::body;
+use cmq_service::claims::FalseClaim;
 use cmq_service::quotas::QuotaExceeded;
 use cmq_service::types::ServiceError;
 use hyper::{Method, StatusCode};
@@ -244,6 +245,13 @@ impl Error {
     /// A call without a signature that may have been sent by a page of another site.
     pub(crate) fn foreign_page(foreign: &Foreign) -> Self {
         Self::new(Kind::InvalidSecurity, foreign.with_advice())
+    }
+}
+
+/// Without the usual words about an invalid value, on which Terraform's provider repeats a `Policy` for minutes.
+impl From<FalseClaim> for Error {
+    fn from(claim: FalseClaim) -> Self {
+        Self::new(Kind::InvalidAttributeValue, claim.to_string())
     }
 }
 

@@ -3,6 +3,7 @@
 use cmq_admin::names::{Naming, split};
 use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::Labels;
+use cmq_service::Service;
 use cmq_service::types::{IfInUse, ServiceError};
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +12,7 @@ use super::attributes::{ANNOTATIONS, Changes, GivenAttributes, Texts, find_diffe
 use super::error::{Error, Kind};
 use super::tags::{self, GivenTags};
 use super::value::{Integer, is_word};
+use crate::rules::{Right, check_claims};
 
 const NAME_CHARS_MAX: usize = 80;
 /// What the names of FIFO queues, and of no others, end with.
@@ -98,6 +100,7 @@ impl CreateQueue {
         let short = split(&name).filter(|_| context.service.naming() == Naming::PerNamespace);
         check_name(short.map_or(&*name, |(_, short)| short), is_fifo)?;
         let (changes, attributes) = Changes::of_new_queue(&given, is_fifo)?;
+        check_new_claims(context.service, &name, &given).await?;
         changes.check_dead_letter_queue(context, &name).await?;
         let dead_letter_queue = match &changes.patch.dead_letter {
             DeadLetterChange::Bind { queue, .. } => Some(&**queue),
@@ -137,6 +140,16 @@ impl CreateQueue {
             Err(error) => return Err(error.into()),
         }
         Ok(Url { queue_url: context.client.names.url(&name) })
+    }
+}
+
+/// Programs repeat `CreateQueue` at each start, so what their queue has already is no new claim.
+async fn check_new_claims(service: &Service, name: &str, given: &Texts) -> Result<(), Error> {
+    let Err(claim) = check_claims(service, given, |_| None) else { return Ok(()) };
+    match service.needing(Right::View).find_latest(name).await {
+        Ok(queue) => Ok(check_claims(service, given, |name| queue.labels.get(name))?),
+        Err(ServiceError::QueueMissing(_)) => Err(claim.into()),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -37,6 +37,9 @@ impl Member {
             program = program.with(&["--access-keys", file.to_str().unwrap()]);
             program = program.with(&["--clock-skew", "0", "--replay-guard", "off"]);
         }
+        if setup.has_encrypted_volumes {
+            program = program.with(&["--volumes-encrypted"]);
+        }
         let mut command = program.command_at(&dir.path().join("data"), &ports);
         let mut server = Server::spawn("broker", &mut command, &dir.path().join(LOG)).unwrap();
         server.ready().await.unwrap();

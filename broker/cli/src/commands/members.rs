@@ -155,7 +155,7 @@ impl Change {
                     plan.set_own_address(&state, own, address)?;
                     // With --volume, no admin port is asked.
                     if volumes.is_empty() {
-                        newcomer::confirm_move(target, own, address, None).await?;
+                        newcomer::confirm_move(target, client, own, address, None).await?;
                     }
                 }
                 for (index, address) in addresses.iter().enumerate() {
@@ -163,7 +163,8 @@ impl Change {
                         plan.keep(leaving);
                         continue;
                     }
-                    let volume = newcomer::volume(target, &state, address, volumes.get(index)).await?;
+                    let volume =
+                        newcomer::volume(target, client, &state, address, volumes.get(index)).await?;
                     plan.add(address, volume, zones.get(index).cloned().unwrap_or_default())?;
                 }
             }
@@ -171,7 +172,7 @@ impl Change {
                 let old = state.find(member)?;
                 let address = address.as_ref().unwrap_or(&old.address);
                 let is_emptied = volume.is_none() && *address == old.address;
-                let volume = newcomer::volume(target, &state, address, volume.as_ref()).await?;
+                let volume = newcomer::volume(target, client, &state, address, volume.as_ref()).await?;
                 plan.replace(old, address, volume, is_emptied)?;
             }
             Self::Remove { members, .. } => {
@@ -182,7 +183,7 @@ impl Change {
             Self::Relocate { member, address, volume, zone, .. } => {
                 let old = state.find(member)?;
                 if let Some(address) = address {
-                    newcomer::confirm_move(target, old, address, volume.as_ref()).await?;
+                    newcomer::confirm_move(target, client, old, address, volume.as_ref()).await?;
                 }
                 plan.relocate(old, address.as_deref(), zone.as_deref())?;
             }

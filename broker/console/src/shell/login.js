@@ -78,7 +78,8 @@ function keyForm() {
       <h1>Sign in to CMQ</h1>
       <p class="muted">
         In Kubernetes, <code>kubectl cmq console</code> signs you in. Elsewhere, the key is in the broker's
-        <code>--console-key</code> file, or in <code>console.key</code> in its data directory.
+        <code>--console-key</code> file, or in <code>console.key</code> in its data directory. From a container,
+        <code>docker cp NAME:/data/console.key .</code> fetches it.
       </p>
       ${when(currentKey(), () => notice("bad", "This key is wrong, has expired, or has been replaced."))}
       ${field("Console key", "key", { type: "password", required: true })}<button class="primary">Sign in</button>

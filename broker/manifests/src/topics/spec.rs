@@ -24,7 +24,7 @@ pub(crate) fn read<T: DeserializeOwned>(kind: Kind, object: Value) -> Result<T, 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Topic {
-    broker_ref: Reference,
+    broker_ref: Option<Reference>,
     topic_name: Option<String>,
     fifo: Option<Fifo>,
     filter: FilterType,
@@ -121,8 +121,9 @@ impl<T> Object<T> {
 }
 
 impl Object<Topic> {
-    pub(super) fn broker(&self) -> (&str, &str) {
-        self.content.broker_ref.within(&self.namespace)
+    /// `None`: the default Broker of the cluster, which files do not tell.
+    pub(super) fn broker(&self) -> Option<(&str, &str)> {
+        Some(self.content.broker_ref.as_ref()?.within(&self.namespace))
     }
 
     pub(super) fn admits_subscriber(&self, namespace: &str) -> bool {

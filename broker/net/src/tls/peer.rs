@@ -9,7 +9,7 @@ use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use super::{Tls, dns_names};
+use super::{NotOfCluster, Tls, dns_names};
 
 /// The DNS name in a certificate that permits the admin API.
 pub const OPERATOR_NAME: &str = "operator.cmq.dev";
@@ -29,6 +29,9 @@ pub enum NotOperator {
     /// No authority of `ca.crt` vouches for it.
     #[error("the client certificate is not one of this broker's authority: {0}")]
     NotVouchedFor(String),
+    /// It is not for this cluster.
+    #[error(transparent)]
+    Cluster(#[from] NotOfCluster),
     /// It is somebody else's.
     #[error("the client certificate is not in the name {OPERATOR_NAME}")]
     OtherName,
@@ -40,19 +43,21 @@ pub enum NotOperator {
 }
 
 impl Tls {
-    /// Whether a peer is the operator, by the authority as it is now: a connection from before a change counts no more
+    /// Whether a peer is the operator of this cluster, by the files as they are now: a connection from before a change counts no more
     /// than a new one.
     pub fn check_operator(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
         let parsed = ParsedCertificate::try_from(self.vouched_for(peer)?)
             .map_err(|error| NotOperator::NotVouchedFor(super::rejection(&error)))?;
+        self.check_cluster(peer)?;
         let name = ServerName::try_from(OPERATOR_NAME).expect("a well-formed name");
         verify_server_name(&parsed, &name).map_err(|_| NotOperator::OtherName)
     }
 
-    /// Whether a peer may have a backup: the operator, [`BACKUP_NAME`], and whoever has a certificate for all names that this broker's
-    /// own is for. Others of the same authority have at most some of these names.
+    /// Whether a peer of this cluster may have a backup: the operator, [`BACKUP_NAME`], and whoever has a certificate for all names
+    /// that this broker's own is for. Others of the same authority have at most some of these names.
     pub fn check_backup(&self, peer: &PeerCertificates) -> Result<(), NotOperator> {
         let (shown, state) = (dns_names(self.vouched_for(peer)?), self.state());
+        self.check_cluster(peer)?;
         if shown.contains(BACKUP_NAME) || (!state.names.is_empty() && state.names.is_subset(&shown)) {
             return Ok(());
         }

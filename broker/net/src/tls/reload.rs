@@ -7,6 +7,7 @@ use cmq_base::file_watch::{self, FileWatcher};
 use cmq_base::wall_clock;
 use tokio::sync::watch;
 
+use super::cluster::clusters;
 use super::files::{Files, Part};
 use super::{State, Tls};
 use crate::metrics::TlsMetrics;
@@ -62,9 +63,11 @@ fn show(tls: &Tls, metrics: &TlsMetrics) {
     let not_after_ms = tls.facts().not_after_ms;
     metrics.took(not_after_ms);
     let dir: &Path = &tls.shared.dir;
-    if let Err(why) = tls.state().check_usable(wall_clock::now()) {
+    let state = tls.state();
+    if let Err(why) = state.check_usable(wall_clock::now()) {
         tracing::warn!(dir = %dir.display(), not_after_ms, "the TLS certificate is taken, but does not work: {why}");
     } else {
-        tracing::info!(dir = %dir.display(), not_after_ms, "TLS certificate taken");
+        let cluster = clusters(&state.names).next();
+        tracing::info!(dir = %dir.display(), not_after_ms, cluster, "TLS certificate taken");
     }
 }

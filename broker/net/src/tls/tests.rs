@@ -170,6 +170,36 @@ fn the_name_and_the_authority_make_the_operator() {
 }
 
 #[test]
+fn operator_and_backups_need_the_cluster_that_the_broker_has() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("shared"));
+    let (ours, theirs) = ("cmq-cluster-name.orders.example", "cmq-cluster-name.billing.example");
+    let port = |names: &[&str]| {
+        write(dir.path(), &authority.leaf_for(names, ServerAuth, 2_100), &[&authority]);
+        Tls::open(dir.path(), Peers::MayShowCertificate).unwrap()
+    };
+    let (old, new) = (port(&[BROKER_NAME]), port(&[BROKER_NAME, ours]));
+    let unnamed = Err(NotOfCluster::Unnamed { own: ours.into() }.into());
+    let other = Err(NotOfCluster::Other { own: ours.into(), shown: theirs.into() }.into());
+    for (clusters, due) in [
+        (&[ours][..], Ok(())),
+        (&[theirs, ours], Ok(())),
+        (&[theirs], other),
+        (&[], unnamed.clone()),
+        (&["*.orders.example"], unnamed),
+    ] {
+        let [operator, backup, broker] = [OPERATOR_NAME, BACKUP_NAME, BROKER_NAME]
+            .map(|role| shows(&authority.leaf_for(&[&[role], clusters].concat(), ClientAuth, 2_100)));
+        assert_eq!((old.check_operator(&operator), new.check_operator(&operator)), (Ok(()), due.clone()));
+        for caller in [&operator, &backup, &broker] {
+            assert_eq!((old.check_backup(caller), new.check_backup(caller)), (Ok(()), due.clone()));
+        }
+        for caller in [&backup, &broker] {
+            assert_eq!(new.check_operator(caller), due.clone().and(Err(NotOperator::OtherName)));
+        }
+    }
+}
+
+#[test]
 fn an_intermediate_certificate_that_ends_sooner_tells_the_end() {
     let (dir, authority) = (TempDir::new().unwrap(), Authority::new("a"));
     let mut chain = authority.broker();

@@ -10,6 +10,7 @@ use cmq_admin::topics::SubscriptionStatus;
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::ledger::{RemovalCause, Removals};
 
+use crate::claims::FalseClaim;
 use crate::replica::{BlockedGroups, QueueReading};
 use crate::room::Room;
 use crate::types::stored;
@@ -279,6 +280,21 @@ impl Findings {
         let remedy =
             format!("Apply its manifest again, or have an administrator run `cmq queue delete {queue}`.");
         self.add(ProblemKind::Retained, queue, held, summary, remedy);
+    }
+
+    pub(super) fn add_false_claims(&mut self, subject: &Subject, claims: impl Iterator<Item = FalseClaim>) {
+        for claim in claims {
+            let summary = match claim {
+                FalseClaim::Deny => format!("{subject} has a Policy with a Deny, which denies nothing."),
+                FalseClaim::Tls => {
+                    format!("{subject} has a Policy that demands TLS, but takes calls without it.")
+                }
+                FalseClaim::Encryption(name) => {
+                    format!("{subject} asks for encryption with {name}, which encrypts nothing.")
+                }
+            };
+            self.add(ProblemKind::NotEnforced, subject, 0, summary, claim.remedy());
+        }
     }
 
     pub(super) fn check_deleted<'a>(&mut self, all: impl Iterator<Item = &'a Deleted>) {

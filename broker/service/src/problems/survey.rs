@@ -147,6 +147,7 @@ async fn survey_queues(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
             dead_letter_queues.contains(&queue.id),
         );
         findings.check_intake(&subject, &queue.attributes, &reading.counts);
+        findings.add_false_claims(&subject, core.protections().false_claims_of_queue(&queue.labels));
         if queue.is_retained() {
             findings.add_retained(&Subject::queue(queue.tenant(), &queue.name), &reading);
         }
@@ -160,8 +161,13 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     let (subscriptions, now_ms) = (core.subscription_overviews().await?, findings.now_ms());
     let mut topics = core.directory.topics().topics();
     findings.check_catalogue(core.directory.len(), topics.len(), subscriptions.len());
-    for topic in topics.iter().filter(|topic| topic.is_leaving()) {
-        findings.add_closed_topic(&subject_of_topic(topic));
+    for topic in &topics {
+        consume_budget().await;
+        let subject = subject_of_topic(topic);
+        if topic.is_leaving() {
+            findings.add_closed_topic(&subject);
+        }
+        findings.add_false_claims(&subject, core.protections().false_claims_of_topic(&topic.labels));
     }
     topics.retain(|topic| topic.settings.fifo.is_some());
     let mut hidden = Vec::from_iter(topics.iter().map(|topic| topic.id));

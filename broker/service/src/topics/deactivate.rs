@@ -1,5 +1,5 @@
 //! Whoever sees a message can fetch its `UnsubscribeURL`, also by accident. So that only deactivates the subscription of an endpoint: it is
-//! pending again, and a token restores it with its backlog until it expires.
+//! pending again, and a token restores it with its backlog until it expires. A queue could not ask for that, so its link does nothing.
 //!
 //! Any other unsubscription is final. Otherwise an endpoint could undo its removal by the topic's owner.
 //!
@@ -63,18 +63,6 @@ impl Service {
         bool::from(is_valid).then_some(()).ok_or(TopicError::Forbidden(
             "the token is not that of this subscription; use the UnsubscribeURL as it is, or sign the request",
         ))
-    }
-
-    /// [`Service::unsubscribe`] for an anonymous caller. An SNS endpoint is sent a token that restores the subscription.
-    ///
-    /// # Errors
-    /// As [`Service::unsubscribe`].
-    pub async fn unsubscribe_by_link(&self, name: &str, key: SubscriptionKey<'_>) -> Result<(), TopicError> {
-        if self.deactivate_subscription(name, key).await? {
-            Ok(())
-        } else {
-            self.unsubscribe(name, key).await
-        }
     }
 
     /// Deactivates a subscription, and sends its endpoint a token that restores it. False: no token could, so nothing was done.

@@ -97,8 +97,11 @@ spec:
               runs alone ignores all of it.
             properties:
               access:
-                description: "Who may call. Default: everybody, and signatures are not checked."
+                description: "Who may call. Default: those with a key from the Secret `BROKER-cmq-keys`, which the operator generates. It has one key for each admitted namespace, and binding Secrets pass it on."
                 properties:
+                  anonymous:
+                    description: "`true`: whoever reaches the client port may read and change all messages, and no other field of `access` is allowed. `false`: calls need a key or token. A change restarts the pods. Default: as `false`, but pods that are open stay so, and report `ConsentRequired`, until the spec has `access`."
+                    type: boolean
                   deny:
                     description: "ServiceAccounts that are refused whatever their grants. A change takes effect in about a minute. Without `serviceAccounts`: adding the first entry or removing the last restarts the pods. Keys without `serviceAccount` are not affected."
                     items:
@@ -111,7 +114,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   keysSecretRef:
-                    description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
+                    description: "The access keys: a key of a Secret with a YAML list of `{id, secret}`. One that also has a list `namespaces` reaches only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity. Default: the generated keys in `keys.yaml` of the Secret `BROKER-cmq-keys`, or none beside `serviceAccounts`. CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key."
                     properties:
                       key:
                         description: Key of the Secret's data.
@@ -153,9 +156,13 @@ spec:
                     x-kubernetes-map-type: atomic
                 type: object
                 x-kubernetes-validations:
-                - message: access has keysSecretRef, serviceAccounts, or both
+                - message: "access has keysSecretRef, serviceAccounts or anonymous; write 'anonymous: false' for generated keys"
                   reason: FieldValueInvalid
-                  rule: has(self.keysSecretRef) || has(self.serviceAccounts)
+                  rule: has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.anonymous)
+                - fieldPath: .anonymous
+                  message: "anonymous: true lets everybody call, so it excludes keysSecretRef, serviceAccounts and deny"
+                  reason: FieldValueInvalid
+                  rule: "!has(self.anonymous) || !self.anonymous || !(has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.deny))"
                 - fieldPath: .mayCreate
                   message: "mayCreate needs serviceAccounts; an access key gets mayCreate: true in its entry"
                   reason: FieldValueInvalid
@@ -2442,6 +2449,9 @@ spec:
                     - Retain
                     - Delete
                     type: string
+                  encrypted:
+                    description: "States that the volumes are encrypted. It encrypts nothing: the storage class must. Without it, a Broker that is not anonymous refuses attributes that promise encryption, such as `KmsMasterKeyId`. A change restarts the pods."
+                    type: boolean
                   iops:
                     description: "Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It provisions nothing. A change restarts the pods. Images before 0.5.0 ignore it. Default: the broker assumes no limit."
                     format: int32
@@ -2553,7 +2563,7 @@ spec:
                       reason: FieldValueInvalid
                       rule: "!has(self.omitServiceNames) || !self.omitServiceNames || (has(self.dnsNames) && self.dnsNames.size() > 0)"
                   internalIssuerRef:
-                    description: "Issuer of cert-manager for the certificates between pods and operator. Use one that issues nothing else: anyone with a certificate from it can read and change all messages. Default: the operator makes them."
+                    description: "Issuer of cert-manager for the certificates between pods and operator. Brokers may share it, but anyone who can have it sign this Broker's DNS names can read and change all messages. Default: the operator makes them."
                     properties:
                       group:
                         description: "API group of an external issuer, such as `awspca.cert-manager.io`. Default: `cert-manager.io`."

@@ -122,6 +122,12 @@ def of_fifo_queues(sqs):
 
 def encryption(sqs):
     queue = sqs.queue()
+    queue.set(KmsMasterKeyId="", SqsManagedSseEnabled="false")
+    if sqs.has_credentials:
+        for claim in {"KmsMasterKeyId": "alias/aws/sqs"}, {"SqsManagedSseEnabled": "true"}:
+            refused(BAD_ATTRIBUTE_VALUE, queue.set_queue_attributes, Attributes=claim)
+            refused(BAD_ATTRIBUTE_VALUE, sqs.create_queue, QueueName=sqs.new_name(), Attributes=claim)
+        return
     queue.set(KmsMasterKeyId="alias/aws/sqs")
     equal(queue.attribute("KmsMasterKeyId"), "alias/aws/sqs")
     equal(queue.attribute("SqsManagedSseEnabled"), "false", "SqsManagedSseEnabled with a KMS key")

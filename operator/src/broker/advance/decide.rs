@@ -65,7 +65,7 @@ pub(super) fn must_stop(
 ) -> bool {
     let has_credentials = outcome.refusal.is_none();
     let is_rolled_back_open = served.is_open && outcome.lacks_policy;
-    spec.access.is_some() && (is_rolled_back_open || served.must_stop(observed, has_credentials))
+    !spec.is_anonymous() && (is_rolled_back_open || served.must_stop(observed, has_credentials))
 }
 
 /// What a refusal says about such a stop.

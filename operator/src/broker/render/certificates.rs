@@ -7,6 +7,7 @@ use serde_json::json;
 use super::Model;
 use super::meta;
 use crate::pki::certificate::Usage;
+use crate::pki::cluster;
 use crate::{common_metadata, names};
 
 /// Longest common name that X.509 allows, in bytes.
@@ -22,13 +23,13 @@ pub(crate) fn certificates(model: &Model<'_>) -> Vec<DynamicObject> {
     let tls = &model.spec.tls;
     let mut all = Vec::new();
     if let Some(issuer) = &tls.internal_issuer_ref {
-        let pods = pod_names(model.name, model.namespace);
-        all.push(certificate(model, names::tls_secret(model.name), issuer, &pods, Usage::Both));
-        let operator = [names::OPERATOR_DNS_NAME.to_owned()];
-        all.push(certificate(model, names::operator_tls_secret(model.name), issuer, &operator, Usage::Both));
+        let mut add = |secret: String, holder: Vec<String>| {
+            all.push(certificate(model, secret, issuer, &in_cluster(model, holder), Usage::Both));
+        };
+        add(names::tls_secret(model.name), pod_names(model.name, model.namespace));
+        add(names::operator_tls_secret(model.name), vec![names::OPERATOR_DNS_NAME.into()]);
         if model.spec.backup.is_some() {
-            let backups = [names::BACKUP_DNS_NAME.to_owned()];
-            all.push(certificate(model, names::backup_tls_secret(model.name), issuer, &backups, Usage::Both));
+            add(names::backup_tls_secret(model.name), vec![names::BACKUP_DNS_NAME.into()]);
         }
     }
     if let Some(issuer) = tls.client.as_ref().and_then(|client| client.issuer_ref.as_ref()) {
@@ -59,7 +60,7 @@ fn certificate(
     }));
     // Vault and Venafi require a common name by default. ACME accepts one only if it is among the DNS names.
     let fits = |name: &&String| name.len() <= COMMON_NAME_BYTES_MAX && !name.starts_with('*');
-    if let Some(name) = dns_names.iter().find(fits) {
+    if let Some(name) = dns_names.iter().filter(|name| !cluster::is_name(name)).find(fits) {
         object.data["spec"]["commonName"] = json!(name);
     }
     if model.spec.common_metadata.is_some() {
@@ -69,7 +70,14 @@ fn certificate(
     object
 }
 
-/// DNS names of the pods' certificate, sorted: every pod by its name, however many there are, the Service of all of them, and the
+/// All DNS names of an internal certificate, sorted: those of its holder, and that of the cluster.
+pub(crate) fn in_cluster(model: &Model<'_>, mut holder: Vec<String>) -> Vec<String> {
+    holder.push(cluster::name(model.name, model.namespace));
+    holder.sort();
+    holder
+}
+
+/// DNS names of the pods, sorted: every pod by its name, however many there are, the Service of all of them, and the
 /// client Service, by which Prometheus checks a pod that it reached by address.
 pub fn pod_names(broker: &str, namespace: &str) -> Vec<String> {
     let pods = format!("{}.{namespace}.svc", names::pods_service(broker));
@@ -93,6 +101,8 @@ pub(crate) fn client_names(model: &Model<'_>) -> Vec<String> {
         all.clear();
     }
     all.extend(model.spec.tls.client.iter().flat_map(|client| client.dns_names.clone()));
+    // Some issuers make every certificate good for clients too, and this one would then open the ports of another Broker.
+    all.retain(|name| !cluster::is_name(name));
     all.sort();
     all.dedup();
     all

@@ -20,6 +20,7 @@ use super::{
     config, console, overrides, people, policy, push, region, restore, scheduling, self_service, store,
     volume_cap,
 };
+use crate::broker::keys;
 use crate::common_metadata;
 use crate::labels::{self, RESTART_AT};
 use crate::names::{
@@ -299,7 +300,7 @@ fn probe(path: &str, period_seconds: i32, timeout_seconds: i32, failures: i32) -
 
 fn environment(model: &Model<'_>) -> Vec<EnvVar> {
     let every = model.any_address();
-    let access = model.spec.access_keys().map(|keys| &keys.key);
+    let access = keys::checked(model.name, model.spec).map(|keys| keys.key);
     [
         ("CMQ_DATA_DIR", Some(DATA_DIR.to_owned())),
         ("CMQ_CLIENT_ADDR", Some(format!("{every}:{CLIENT_PORT}"))),
@@ -331,7 +332,7 @@ fn secrets(model: &Model<'_>) -> Vec<(&'static str, String, Option<String>)> {
         let given = client.secret_ref.as_ref().map(|secret| secret.name.clone());
         (CLIENT_TLS_VOLUME, given.unwrap_or_else(|| names::client_tls_secret(model.name)), None)
     });
-    let access = spec.access_keys().map(|keys| (ACCESS_VOLUME, keys.name.clone(), Some(keys.key.clone())));
+    let access = keys::checked(model.name, spec).map(|keys| (ACCESS_VOLUME, keys.name, Some(keys.key)));
     let policy = policy::needs_secret(spec).then(|| (policy::VOLUME, names::access_secret(model.name), None));
     let signing = push::signing_secret(model).map(|name| (push::SIGNING_VOLUME, name, None));
     [Some((TLS_VOLUME, names::tls_secret(model.name), None)), client, access, policy, signing]

@@ -252,7 +252,7 @@ fn a_queue_is_not_ready_while_programs_wait_for_their_secret() {
     let (orders, main) = (queue("orders", 0, json!({ "bindingSecretName": "binding" })), broker("main"));
     let settled = Verdict::settled();
     let with = |missing, trouble| {
-        let binding = Standing { name: Some("binding".into()), missing, trouble };
+        let binding = Standing { name: Some("binding".into()), missing, trouble, retry: None };
         conditions(&status(&orders, &Found { binding, ..found(&settled, &main) }, at(10)))
     };
     let waiting = Verdict::waiting(Reason::SecretMissing, "Secret keys does not exist yet");

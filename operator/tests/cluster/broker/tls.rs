@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use cmq_broker::tls::{OPERATOR_NAME, dns_names, is_cluster_name};
 use cmq_operator::admin::{Identity, LoadedCertificate};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -44,7 +45,7 @@ impl Loaded {
         }
     }
 
-    /// Whether both sides trust each other, and the caller is the operator.
+    /// Whether both sides trust each other, and the caller is the operator of this cluster.
     pub(super) fn meets(&mut self, operator: &Arc<Identity>) -> Result<(), String> {
         if !self.met.as_ref().is_some_and(|met| Arc::ptr_eq(met, operator)) {
             self.check(operator)?;
@@ -64,11 +65,15 @@ impl Loaded {
         if !signed(&theirs, self.trusted.as_deref().unwrap_or_default()) {
             return Err("the broker does not trust the operator's certificate".into());
         }
-        let (_, certificate) =
-            x509_parser::parse_x509_certificate(&theirs).map_err(|error| error.to_string())?;
-        let names = certificate.subject_alternative_name().ok().flatten();
-        let named = names.is_some_and(|names| format!("{:?}", names.value).contains("\"operator.cmq.dev\""));
-        if named { Ok(()) } else { Err("403: the certificate is not the operator's".into()) }
+        let names = dns_names(&theirs);
+        if dns_names(&self.leaf).iter().any(|own| is_cluster_name(own) && !names.contains(own)) {
+            return Err("403: the certificate is not for this cluster".into());
+        }
+        if names.contains(OPERATOR_NAME) {
+            Ok(())
+        } else {
+            Err("403: the certificate is not the operator's".into())
+        }
     }
 }
 

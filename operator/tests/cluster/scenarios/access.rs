@@ -12,7 +12,7 @@ use crate::cluster::world::World;
 
 pub(super) const OLD_IMAGE: &str = "registry.test/cmq-broker:0.1.0";
 
-fn publish_issuer(world: &World) {
+pub(super) fn publish_issuer(world: &World) {
     let metadata = json!({ "name": ISSUER, "namespace": SHOP });
     let map =
         json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": { "kid": "first" } });
@@ -20,22 +20,25 @@ fn publish_issuer(world: &World) {
 }
 
 fn open(world: &World) {
-    broker(world, "bus", json!({}));
+    broker(world, "bus", json!({ "access": { "anonymous": true } }));
 }
 
-fn with_keys(world: &World) {
+pub(super) fn with_keys(world: &World) {
     let keys = "[{id: web, secret: s, serviceAccount: shop/web}, {id: all, secret: s}]";
     secret(world, "keys", &[("keys.yaml", keys)]);
     broker(world, "bus", json!({ "access": { "keysSecretRef": { "name": "keys", "key": "keys.yaml" } } }));
 }
 
-fn accept_tokens(world: &World) {
-    set(world, "Broker", "bus", "/spec/access/serviceAccounts", json!({ "allowPlainHttp": true }));
+pub(super) fn accept_tokens(world: &World) {
+    edit(world, "Broker", "bus", &mut |broker| {
+        let tokens = json!({ "anonymous": null, "serviceAccounts": { "allowPlainHttp": true } });
+        json_patch::merge(&mut broker["spec"]["access"], &tokens);
+    });
 }
 
 pub(super) fn with_tokens(world: &World) {
     publish_issuer(world);
-    open(world);
+    broker(world, "bus", json!({}));
     accept_tokens(world);
 }
 
@@ -108,6 +111,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 assert_eq!(binding(world, "AWS_SECRET_ACCESS_KEY") + &binding(world, "password"), "");
                 set(world, "Queue", "work", "/spec/bindingCredentials", Value::Null);
             },
+            |world| {
+                assert_eq!(binding(world, "AWS_ACCESS_KEY_ID"), "");
+                set(world, "Queue", "work", "/spec/bindingCredentials", json!("AccessKey"));
+            },
         ],
         |world| {
             assert_eq!(binding(world, "AWS_ACCESS_KEY_ID"), "all");
@@ -154,7 +161,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[
         publish_issuer,
-        |world| broker(world, "bus", json!({ "replicas": 3, "image": OLD_IMAGE })),
+        |world| {
+            broker(
+                world,
+                "bus",
+                json!({ "replicas": 3, "image": OLD_IMAGE, "access": { "anonymous": true } }),
+            )
+        },
         accept_tokens,
     ]),
     Scenario::new(
@@ -165,7 +178,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert_eq!(get(world, "Broker", "bus")["status"]["readyReplicas"], 0);
         },
     )
-    .after(&[|world| broker(world, "bus", json!({ "image": OLD_IMAGE })), accept_tokens]),
+    .after(&[
+        |world| broker(world, "bus", json!({ "image": OLD_IMAGE, "access": { "anonymous": true } })),
+        accept_tokens,
+    ]),
     Scenario::new(
         "service accounts and quotas are not ready on an old image with keys",
         &[

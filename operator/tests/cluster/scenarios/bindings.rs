@@ -11,6 +11,10 @@ use crate::cluster::api::kinds::named;
 use crate::cluster::scenario::Scenario;
 use crate::cluster::world::World;
 
+mod calls;
+pub(super) mod tokens;
+pub(super) mod unnamed;
+
 /// The namespace of another team.
 const BANK: &str = "bank";
 
@@ -77,7 +81,7 @@ fn has_no_key(world: &World) {
     assert!(said.contains("Broker bank/vault has none with namespaces: [shop]"), "{said}");
     assert_eq!(entry(world, "AWS_ENDPOINT_URL_SQS"), "http://vault-cmq.bank.svc:9324");
     let held = get(world, "Secret", "work-binding")["data"].clone();
-    for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "username", "password"] {
+    for name in ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "username", "password", "scalerToken"] {
         assert!(held[name].is_null(), "{name}");
     }
 }
@@ -95,7 +99,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ready(world, "Queue", &["work"]);
         assert_eq!(get(world, "Queue", "work")["status"]["binding"], json!({ "name": "work-binding" }));
         assert_eq!(entry(world, "QUEUE_URL"), "http://bus-cmq.shop.svc:9324/000000000000/work");
-        assert_eq!(access_key(world), ("any".into(), "any".into()));
+        super::keys::has_key(world, super::SHOP, "work-binding", 0);
+        assert!(get(world, "Secret", "work-cmq-queue").is_null());
         assert_eq!(get(world, "Secret", "work-binding")["metadata"]["ownerReferences"][0]["kind"], "Queue");
     })
     .after(&[bus]),
@@ -198,7 +203,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[bus, work, |world| world.brokers().put_messages("work", 7)]),
     Scenario::new(
-        "a binding gets another name, and goes",
+        "a binding gets another name, and then the default one",
         &[
             |world| set(world, "Queue", "work", "/spec/bindingSecretName", json!("other")),
             |world| {
@@ -210,7 +215,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| {
             ready(world, "Queue", &["work"]);
             assert!(get(world, "Secret", "other").is_null());
-            assert!(get(world, "Queue", "work")["status"]["binding"].is_null());
+            assert_eq!(get(world, "Queue", "work")["status"]["binding"]["name"], "work-cmq-queue");
+            assert!(get(world, "Secret", "work-cmq-queue").is_object());
         },
     )
     .after(&[bus, work]),
@@ -270,6 +276,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         guarded,
         |world| set(world, "Broker", "bus", "/spec/tls", json!({ "client": {} })),
         work,
-        |world| keys(world, "[]"),
+        |world| keys(world, "[{id: first}]"),
     ]),
 ];

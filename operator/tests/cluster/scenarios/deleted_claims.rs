@@ -169,7 +169,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         }],
         is_backed_up,
     )
-    .after(&[shared, fill, back_up, remember_pods, |world| delete_claim(world, 0)]),
+    .after(&[super::open::open, fill, back_up, remember_pods, |world| delete_claim(world, 0)]),
     Scenario::new("a claim is deleted while a policy fails", &[|world| delete_claim(world, 0)], |world| {
         assert_eq!(budget(world)["maxUnavailable"], 0);
     })

@@ -52,7 +52,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "a claim is deleted while the keys are broken",
         &[|world| {
-            secret(world, "keys", &[("keys.yaml", "[]")]);
+            secret(world, "keys", &[("keys.yaml", "- {id: a}")]);
             super::delete(world, "PersistentVolumeClaim", "data-bus-cmq-1");
         }],
         |world| all_stay(world, "SecretInvalid"),

@@ -98,7 +98,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(&[with_tokens]),
     Scenario::new("teams: the binding of a Topic follows its spec and its Broker", TOPIC_BINDING, |world| {
         ready(world, "Topic", &["events"]);
-        assert!(get(world, "Topic", "events")["status"]["binding"].is_null());
+        assert_eq!(get(world, "Topic", "events")["status"]["binding"]["name"], "events-cmq-topic");
         assert_eq!(entry(world, "jobs", "type"), "sqs");
     })
     .after(&[|world| broker(world, "bus", json!({}))]),
@@ -249,7 +249,7 @@ const TOPIC_BINDING: &[Act] = &[
         // Blocking would need a right on topics/finalizers, which roles written for 0.2.0 lack.
         let owner = &get(world, "Secret", "events")["metadata"]["ownerReferences"][0];
         assert!(owner["kind"] == "Topic" && owner["blockOwnerDeletion"] != true, "{owner}");
-        assert_eq!(entry(world, "events", "AWS_ACCESS_KEY_ID"), "any");
+        super::keys::has_key(world, SHOP, "events", 0);
         set(world, "Broker", "bus", "/spec/tls/client", json!({}));
     },
     |world| {

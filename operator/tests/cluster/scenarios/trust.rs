@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use cmq_operator::names::OPERATOR_DNS_NAME;
-use cmq_operator::pki::certificate::{self, LEAF_LIFE, Usage};
+use cmq_broker::tls::is_cluster_name;
+use cmq_operator::pki::certificate::{self, LEAF_LIFE, Pair, Usage};
 use serde_json::json;
 
 use super::{
@@ -15,6 +15,10 @@ use crate::cluster::world::World;
 
 /// The Secret of the client port's certificate.
 const CLIENT_TLS: &str = "bus-cmq-client-tls";
+const PODS_TLS: &str = "bus-cmq-tls";
+const OPERATOR_TLS: &str = "bus-cmq-operator-tls";
+const BACKUP_TLS: &str = "bus-cmq-backup-tls";
+const CLUSTER: &str = "cmq-cluster-name.bus-cmq-pods.shop.svc";
 
 /// Sees that a spec waits for its Secret, and that its pods serve on.
 fn waits(world: &World, reason: &str) {
@@ -72,6 +76,69 @@ fn give_certificate(world: &World) {
     set(world, "Broker", "bus", "/spec/tls/client", json!({ "secretRef": { "name": "public" } }));
 }
 
+/// A Broker whose internal certificates come from the CA in the Secret `inner`.
+fn with_issuer(world: &World) {
+    let authority = certificate::authority("inner", world.server.write(|store| store.now())).unwrap();
+    secret(world, "inner", &[("ca.crt", &authority.certificate), ("ca.key", &authority.key)]);
+    super::broker(world, "bus", json!({ "tls": { "internalIssuerRef": { "name": "inner" } } }));
+}
+
+fn back_up(world: &World) {
+    secret(world, "s3", &[("AWS_ACCESS_KEY_ID", "a"), ("AWS_SECRET_ACCESS_KEY", "b")]);
+    let s3 = json!({ "bucket": "backups", "credentialsSecretRef": { "name": "s3" } });
+    set(world, "Broker", "bus", "/spec/backup", json!({ "schedule": "0 3 * * *", "s3": s3 }));
+}
+
+/// Puts a certificate into a Secret, from the CA in another.
+fn sign(world: &World, authority: &str, name: &str, dns_names: &[String]) {
+    let entry = |key: &str| super::decoded(&get(world, "Secret", authority)["data"][key]);
+    let authority = Pair { certificate: entry("ca.crt"), key: entry("ca.key") };
+    let now = world.server.write(|store| store.now());
+    let leaf = certificate::leaf(&authority, name, dns_names, Usage::Both, now, LEAF_LIFE).unwrap();
+    secret(
+        world,
+        name,
+        &[("tls.crt", &leaf.certificate), ("tls.key", &leaf.key), ("ca.crt", &authority.certificate)],
+    );
+}
+
+fn requested_names(world: &World, certificate: &str) -> Vec<String> {
+    serde_json::from_value(get(world, "Certificate", certificate)["spec"]["dnsNames"].take()).unwrap()
+}
+
+fn issued_names(world: &World, secret: &str) -> Vec<String> {
+    certificate::read(&super::decoded(&get(world, "Secret", secret)["data"]["tls.crt"])).unwrap().dns_names
+}
+
+/// Does what cert-manager does for a Certificate.
+fn issue(world: &World, name: &str) {
+    sign(world, "inner", name, &requested_names(world, name));
+}
+
+fn issue_as_for_0_5_0(world: &World) {
+    for name in [PODS_TLS, OPERATOR_TLS, BACKUP_TLS] {
+        let names = requested_names(world, name).into_iter().filter(|name| name != CLUSTER);
+        sign(world, "inner", name, &Vec::from_iter(names));
+    }
+}
+
+fn pods_wait(world: &World) {
+    assert!(!requested_names(world, PODS_TLS).contains(&CLUSTER.into()));
+    assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesRotating");
+}
+
+/// Sees that a broker finds its cluster in the certificates of these Secrets, and that nothing is under way.
+fn name_the_cluster(world: &World, secrets: &[&str]) {
+    for secret in secrets {
+        assert!(
+            issued_names(world, secret).into_iter().filter(|name| is_cluster_name(name)).eq([CLUSTER]),
+            "{secret}"
+        );
+    }
+    assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesValid");
+    ready(world, "Broker", &["bus"]);
+}
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "rotate certificates",
@@ -107,7 +174,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             |world| {
                 ready(world, "Broker", &["bus"]);
                 // The pods keep the key that was to go.
-                secret(world, "keys", &[("keys.yaml", "[]")]);
+                secret(world, "keys", &[("keys.yaml", "")]);
             },
             |world| {
                 assert_eq!(condition(world, "Broker", "bus", "Ready"), "True SecretInvalid");
@@ -119,7 +186,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             assert!(!same_pod(world, "bus-cmq-0"));
         },
     )
-    .after(&[shared, remember_pods]),
+    .after(&[super::open::open, remember_pods]),
     Scenario::new(
         "an issuer is named, and no longer",
         &[
@@ -209,12 +276,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             is_closed(world);
             let claim = |pod| get(world, "PersistentVolumeClaim", &format!("data-bus-cmq-{pod}"));
             assert!((0..3).all(|pod| claim(pod).is_object()));
-            super::allow_removal(world, "Broker", "bus", "access");
-            set(world, "Broker", "bus", "/spec/access", json!(null));
+            set(world, "Broker", "bus", "/spec/access", json!({ "anonymous": true }));
         }],
         |world| ready(world, "Broker", &["bus"]),
     )
-    .after(&[super::three]),
+    .after(&[super::open::three_open]),
     Scenario::new(
         "access keys come with a change that is taken back",
         &[
@@ -231,7 +297,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         ],
         |world| ready(world, "Queue", &["work"]),
     )
-    .after(&[shared]),
+    .after(&[super::open::open]),
     Scenario::new(
         "a certificate is due while the spec is invalid",
         &[|world| {
@@ -266,30 +332,81 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "an order to rotate what cert-manager makes",
         &[|world| {
-            let now = world.server.write(|store| store.now());
-            let authority = certificate::authority("inner", now).unwrap();
-            let pods = format!("*.bus-cmq-pods.{}.svc", super::SHOP);
-            for (name, host) in [("bus-cmq-tls", pods), ("bus-cmq-operator-tls", OPERATOR_DNS_NAME.into())] {
-                let leaf = certificate::leaf(&authority, name, &[host], Usage::Both, now, LEAF_LIFE).unwrap();
-                secret(
-                    world,
-                    name,
-                    &[
-                        ("tls.crt", &leaf.certificate),
-                        ("tls.key", &leaf.key),
-                        ("ca.crt", &authority.certificate),
-                    ],
-                );
-            }
+            issue(world, PODS_TLS);
+            issue(world, OPERATOR_TLS);
             annotate(world, "Broker", "bus", "cmq.dev/rotate-certificates", json!("1"));
         }],
         |world| {
             assert_eq!(condition(world, "Broker", "bus", "CertificatesReady"), "True CertificatesNotRotated")
         },
     )
-    .after(&[|world| {
-        super::broker(world, "bus", json!({ "tls": { "internalIssuerRef": { "name": "inner" } } }))
-    }]),
+    .after(&[with_issuer]),
+    Scenario::new(
+        "certificates of 0.5.0 get the name of their cluster",
+        &[|world| {
+            for name in [PODS_TLS, BACKUP_TLS] {
+                let names = issued_names(world, name).into_iter().filter(|name| name != CLUSTER);
+                sign(world, "bus-cmq-ca", name, &Vec::from_iter(names));
+            }
+        }],
+        |world| {
+            name_the_cluster(world, &[PODS_TLS, BACKUP_TLS]);
+            assert!(same_pod(world, "bus-cmq-0"));
+        },
+    )
+    .after(&[shared, back_up, remember_pods]),
+    Scenario::new(
+        "cert-manager names the cluster for the pods last",
+        &[
+            |world| {
+                pods_wait(world);
+                issue(world, BACKUP_TLS);
+            },
+            |world| {
+                pods_wait(world);
+                issue(world, OPERATOR_TLS);
+                let world = world.clone();
+                tokio::spawn(async move {
+                    while !requested_names(&world, PODS_TLS).iter().any(|name| name == CLUSTER) {
+                        tokio::time::sleep(Duration::from_millis(100)).await;
+                    }
+                    issue(&world, PODS_TLS);
+                });
+            },
+        ],
+        |world| {
+            name_the_cluster(world, &[PODS_TLS, OPERATOR_TLS, BACKUP_TLS]);
+            assert!(same_pod(world, "bus-cmq-0"));
+        },
+    )
+    .after(&[with_issuer, back_up, issue_as_for_0_5_0, remember_pods]),
+    Scenario::new(
+        "the pods' certificate waits for that of backups",
+        &[|world| issue(world, OPERATOR_TLS)],
+        pods_wait,
+    )
+    .after(&[with_issuer, back_up, issue_as_for_0_5_0]),
+    Scenario::new(
+        "a certificate for clients names no cluster",
+        &[|world| {
+            let names = json!(["queues.example.com", "cmq-cluster-name.main-cmq-pods.rival.svc"]);
+            set(
+                world,
+                "Broker",
+                "bus",
+                "/spec/tls/client",
+                json!({ "issuerRef": { "name": "public" }, "dnsNames": names }),
+            );
+        }],
+        |world| {
+            let names = requested_names(world, CLIENT_TLS);
+            assert!(
+                names.contains(&"queues.example.com".into())
+                    && !names.iter().any(|name| is_cluster_name(name))
+            );
+        },
+    )
+    .after(&[shared]),
     Scenario::new(
         "access keys that are not UTF-8",
         &[|world| {
@@ -311,7 +428,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         }],
         |world| ready(world, "Broker", &["bus"]),
     )
-    .after(&[super::three]),
+    .after(&[super::open::three_open]),
     Scenario::new(
         "clients get the next authority long before it signs",
         &[

@@ -1,4 +1,4 @@
-//! Keeps the credentials of webhooks out of a backup for the console key, which no other call shows them either.
+//! Keeps the credentials of webhooks out of a backup for the people on call, whom no other call shows them either.
 
 use cmq_engine::catalogue::{Catalogue, Role};
 use cmq_engine::codec::Writer;
@@ -22,8 +22,8 @@ pub(super) async fn are_omitted(call: &Call) -> Result<bool, ApiError> {
     match subscriptions.iter().find(|one| has_any(&one.settings.target)) {
         Some(found) if call.query.flag(COMPLETE.name) => {
             let message = format!(
-                "the console key may not read the credentials of subscription {}/{}: use spec.backup of the Broker, \
-                 or the admin port, with --admin-tls or beside --console-addr",
+                "the console key may not read the credentials of subscription {}/{} here: use spec.backup of the Broker, \
+                 or an admin port that allows changes, with a certificate if it has --admin-tls",
                 found.topic_name, found.name
             );
             Err(ApiError::new(StatusCode::FORBIDDEN, "backup_has_secrets", message))

@@ -58,7 +58,8 @@ async fn the_consoles_port_needs_the_key_for_every_call_and_leaves_some_to_the_o
     let (_dir, key) = key_file();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (address, (_stop, stopped)) = (listener.local_addr().unwrap(), watch::channel(false));
-    let (console, ready) = (Arc::new(console(ConsolePort::Own, false)), watch::channel(Ok(())).1);
+    let (console, ready) =
+        (Arc::new(console(ConsolePort::Own { admin_key: None }, false)), watch::channel(Ok(())).1);
     tokio::spawn(async move { serve_console(listener, key, &Metrics::new(), console, ready, stopped).await });
 
     assert_eq!(routes_with("key_missing", address, BY).await.len(), ROUTES.len());
@@ -78,6 +79,23 @@ async fn the_consoles_port_needs_the_key_for_every_call_and_leaves_some_to_the_o
     for header in ["text/html", "default-src 'none'", "frame-ancestors 'none'", "nosniff"] {
         assert!(head.contains(header), "{head}");
     }
+}
+
+#[tokio::test]
+async fn an_admin_port_without_tls_needs_the_key_for_every_call_and_refuses_it_none() {
+    let (_dir, key) = key_file();
+    for port in [ConsolePort::Admin(Some(key.clone())), ConsolePort::Own { admin_key: Some(key.clone()) }] {
+        let broker = Broker::start_with(1, console(port, false)).await;
+        assert_eq!(routes_with("key_missing", broker.address, BY).await.len(), ROUTES.len());
+        assert_eq!(routes_with("operator_only", broker.address, WITH_KEY).await, [""; 0]);
+        for page in ["GET /livez", "GET /readyz", "GET /metrics"] {
+            assert_eq!(outcome(broker.address, page, "").await, "200", "{page}");
+        }
+        broker.end().await;
+    }
+    let broker = Broker::start_with(1, console(ConsolePort::Admin(Some(key)), true)).await;
+    assert_eq!(outcome(broker.address, "PUT /api/v1/members", WITH_KEY).await, "changes_off");
+    broker.end().await;
 }
 
 #[tokio::test]

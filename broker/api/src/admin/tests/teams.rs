@@ -320,8 +320,8 @@ async fn a_token_counts_only_as_far_as_the_owner_of_the_broker_allows() {
 }
 
 #[tokio::test]
-async fn the_console_key_gets_no_backup_with_the_credentials_of_a_webhook() {
-    let teams = Teams::start(false).await;
+async fn the_consoles_port_gives_no_backup_with_the_credentials_of_a_webhook() {
+    let teams = forwards::on_console_port().await;
     let object = |name| json!({"namespace": "shop", "name": name});
     for (field, value, expected) in [
         ("authorization", "hidden", "backup_has_secrets"),

@@ -401,7 +401,7 @@ async fn frameworks_start_without_manage_and_store_nothing() {
         let before = state().await;
         site.create("prod", queue, "app:manage").await.unwrap();
         site.with_tag("prod", "CreateTopic", topic, "app:manage").await.unwrap();
-        site.set("prod", queue, json!({"Policy": "{}", "KmsMasterKeyId": "k"})).await.unwrap();
+        site.set("prod", queue, json!({"Policy": "{}", "KmsDataKeyReusePeriodSeconds": "60"})).await.unwrap();
         site.sns("prod", "SetTopicAttributes", topic, "AttributeName=Policy&AttributeValue={}")
             .await
             .unwrap();

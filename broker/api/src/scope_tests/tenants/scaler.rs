@@ -2,6 +2,8 @@
 
 use cmq_access::settings::read_identity;
 use cmq_access::testing::TestIssuer;
+use cmq_admin::AccessKey;
+use cmq_admin::access::scaler_token;
 use cmq_base::wall_clock;
 
 use super::*;
@@ -37,6 +39,62 @@ fn bearer(issuer: &TestIssuer, account: &str, audience: &str) -> String {
     format!("authorization: Bearer {}\r\n", issuer.token(&claims.to_string()))
 }
 
+fn token_of(id: &str, secret: &str) -> String {
+    scaler_token::of(&AccessKey { id: id.into(), secret: secret.into(), namespaces: None })
+}
+
+fn sending(token: &str) -> String {
+    format!("authorization: Bearer {token}\r\n")
+}
+
+#[tokio::test]
+async fn a_scaler_token_has_the_scope_of_its_key_and_ends_with_it() {
+    let site = Site::of_one_base("view").await;
+    let broker = &site.teams.broker;
+    let [all, prod, staging, app] =
+        ["AKIDall", "AKIDprodkey", "AKIDstagingkey", "AKIDprod"].map(|id| sending(&token_of(id, "s")));
+    site.service.send("prod__jobs", vec![Outgoing::text("m")]).await.unwrap();
+    assert_eq!(query(broker, &all, "prod__jobs").await, "1");
+    assert_eq!(query(broker, &prod, "jobs").await, "1");
+    assert_eq!(query(broker, &app, "jobs").await, "1");
+    assert_eq!(query(broker, &staging, "jobs").await, "0");
+    assert_begins(&query(broker, &staging, "prod__jobs").await, "404 ");
+    assert_begins(&query(broker, &app, "dead").await, "404 ");
+    for wrong in [
+        staging.replace("AKIDstagingkey", "AKIDall"),
+        sending(&token_of("AKIDall", "other")),
+        sending(&token_of("AKIDstaginghook", "s")),
+        sending("AKIDall:s"),
+        sending("AKIDall:"),
+    ] {
+        assert_begins(&query(broker, &wrong, "prod__jobs").await, "401 the scalerToken belongs to no");
+    }
+    broker.access.replace(cmq_access::keys_in("[{id: AKIDall, secret: s}]"));
+    assert_begins(&query(broker, &prod, "jobs").await, "401 the scalerToken belongs to no");
+}
+
+#[tokio::test]
+async fn a_scaler_token_does_nothing_else() {
+    let site = Site::of_one_base(ALL).await;
+    let (broker, token) = (&site.teams.broker, token_of("AKIDall", "s"));
+    for line in
+        ["POST /inbox/queues/prod__jobs", "POST /?Action=SendMessage&QueueUrl=prod__jobs&MessageBody=m"]
+    {
+        let (head, body) = exchange(broker.address, line, &sending(&token), "m").await;
+        assert!(["400", "401", "403"].contains(&&head[9..12]), "{line}: {head} {body}");
+    }
+    let form = "Action=SendMessage&Nonce=1&SecretId=AKIDall&Timestamp=1&msgBody=m&queueName=prod__jobs";
+    let send = async |secret: &str| {
+        let signature = mac(secret.as_bytes(), &format!("POSTmq.example/v2/index.php?{form}"));
+        broker.post(&format!("{form}&Signature={}", encode(&STANDARD.encode(signature)))).await["code"].take()
+    };
+    for secret in [&token, token.trim_start_matches("AKIDall:")] {
+        assert_eq!(send(secret).await, 4100);
+    }
+    assert_eq!(query(broker, &sending(&token), "prod__jobs").await, "0");
+    assert_eq!(send("s").await, 0);
+}
+
 #[tokio::test]
 async fn a_token_reads_only_the_queues_on_which_it_has_a_grant() {
     let site = Site::of_one_base("view").await;
@@ -58,10 +116,14 @@ async fn a_token_reads_only_the_queues_on_which_it_has_a_grant() {
 async fn a_broker_with_access_control_needs_a_valid_token() {
     let site = Site::of_one_base("view").await;
     let broker = &site.teams.broker;
-    assert_begins(&query(broker, "", "prod__jobs").await, "401 this broker takes no tokens");
+    let early = bearer(&TestIssuer::es256("k"), "prod:app", "broker");
+    assert_begins(
+        &query(broker, &early, "prod__jobs").await,
+        "401 this broker takes no ServiceAccount tokens",
+    );
     let issuer = trust(&site);
     for (header, expected) in [
-        (String::new(), "401 send a ServiceAccount token"),
+        (String::new(), "401 send the scalerToken"),
         (bearer(&issuer, "prod:app", "api-server"), "401 the token is for"),
         (bearer(&TestIssuer::es256("k"), "prod:app", "broker"), "401 the token's signature"),
     ] {

@@ -9,7 +9,7 @@ use cmq_engine::catalogue::Labels;
 use cmq_service::topics::{Subscription, Topic, TopicSettings, with_backlog_policy};
 use serde_json::{Map, Value, json};
 
-use crate::rules::{warn_of_encryption, warn_once};
+use crate::rules::warn_once;
 use crate::sns::labels::ATTRIBUTES;
 use crate::sns::parameters::{self, Attributes, boolean, is_equivalent};
 use crate::sns::{Context, Error, delivery_policy, permissions};
@@ -86,7 +86,6 @@ pub(in crate::sns) fn set(
 pub(super) fn warn_if_ignored(context: &Context, name: &str, value: &str) {
     match (name, value) {
         (_, "") => {}
-        ("KmsMasterKeyId", _) => warn_of_encryption(),
         ("SignatureVersion", version) => {
             if version == "1" {
                 warn_once(

@@ -243,9 +243,6 @@ impl Changes {
 
     /// Stores a value that has no effect. The default needs no place.
     fn keep(&mut self, name: &str, value: &str, default: &str) {
-        if matches!(name, KMS_KEY | SSE) && value != default {
-            crate::rules::warn_of_encryption();
-        }
         self.labels.push((name.into(), (value != default).then(|| value.into())));
     }
 }

@@ -5,13 +5,14 @@ use cmq_admin::{MemberStatus, MembersAnswer};
 use http::uri::Authority;
 
 use super::state::State;
-use crate::client::{Path, classify_repeatable};
+use crate::client::{ApiError, Client, Path, classify_repeatable};
 use crate::retry::{self, Retry};
 use crate::target::Target;
 
 /// The volume of the broker at a peer address: the `given` one, or else what its admin port says.
 pub(super) async fn volume(
     target: &Target,
+    cluster: &Client,
     state: &State,
     address: &str,
     given: Option<&String>,
@@ -19,9 +20,9 @@ pub(super) async fn volume(
     if let Some(volume) = given {
         return Ok(volume.clone());
     }
-    let remedy = "Start it with --join on an empty directory. If its admin port is elsewhere or asks for a key, pass the volume id \
+    let remedy = "Start it with --join on an empty directory. If its admin port is elsewhere or has another key, pass the volume id \
                   from its log with --volume.";
-    let answer = ask(target, address, remedy).await?;
+    let answer = ask(target, cluster, address, remedy).await?;
     let is_empty = answer.node == 0 && !answer.distrusts_data;
     // A command that is run again finds the broker that it has added.
     let is_member = state.wanted().any(|member| member.volume == answer.volume);
@@ -37,16 +38,17 @@ pub(super) async fn volume(
 /// connections go on, and the quorum is lost only when the brokers restart.
 pub(super) async fn confirm_move(
     target: &Target,
+    cluster: &Client,
     member: &MemberStatus,
     address: &str,
     given: Option<&String>,
 ) -> Result<()> {
-    let remedy = "Give the peer port, and start the broker there first. If its admin port is not the next higher one or asks for a key, \
+    let remedy = "Give the peer port, and start the broker there first. If its admin port is not the next higher one or has another key, \
                   pass --volume.";
     let volume = match given {
         _ if address == member.address => return Ok(()),
         Some(volume) => volume.clone(),
-        None => ask(target, address, remedy).await?.volume,
+        None => ask(target, cluster, address, remedy).await?.volume,
     };
     ensure!(
         volume == member.volume,
@@ -58,14 +60,27 @@ pub(super) async fn confirm_move(
 }
 
 /// What the broker at a peer address says of itself, on the port above it.
-async fn ask(target: &Target, address: &str, remedy: &'static str) -> Result<MembersAnswer> {
+async fn ask(
+    target: &Target,
+    cluster: &Client,
+    address: &str,
+    remedy: &'static str,
+) -> Result<MembersAnswer> {
     let (host, port) = split(address).context("this member has no peer address; pass --address")?;
-    let client = target.connect_to_admin_port(&format!("{host}:{}", port.saturating_add(1)), remedy)?;
-    // A broker that was just started does not listen yet.
-    Retry::new(retry::BRIEF)
-        .run(async || client.get(&Path::new(["members"])).await.map_err(classify_repeatable))
-        .await
-        .with_context(|| format!("cannot ask the broker at {address} for its volume"))
+    let ask_with = async |key_from| {
+        let client =
+            target.connect_to_admin_port(&format!("{host}:{}", port.saturating_add(1)), key_from, remedy)?;
+        // A broker that was just started does not listen yet.
+        Retry::new(retry::BRIEF)
+            .run(async || client.get(&Path::new(["members"])).await.map_err(classify_repeatable))
+            .await
+    };
+    // The port is a guess and the address may be mistyped, so only a broker that asks for the key gets it.
+    let answer = match ask_with(None).await {
+        Err(refusal) if ApiError::code_of(&refusal) == Some("key_missing") => ask_with(Some(cluster)).await,
+        answer => answer,
+    };
+    answer.with_context(|| format!("cannot ask the broker at {address} for its volume"))
 }
 
 pub(super) fn parse_address(text: &str) -> Result<String> {

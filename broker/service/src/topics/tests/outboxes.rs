@@ -149,7 +149,7 @@ async fn a_deactivated_subscription_holds_its_backlog_until_it_is_restored_or_ex
     }
     publish(&service, "t", message("m")).await.unwrap();
     for name in ["kept", "kept", "lost"] {
-        service.unsubscribe_by_link("t", SubscriptionKey::Name(name)).await.unwrap();
+        assert!(service.deactivate_subscription("t", SubscriptionKey::Name(name)).await.unwrap());
     }
     assert!(service.core.jobs().is_empty());
     assert_eq!(publish(&service, "t", message("late")).await.unwrap().matched, 0);

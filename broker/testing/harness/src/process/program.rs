@@ -51,8 +51,8 @@ impl Program {
                 command.env_remove(variable);
             }
         }
-        // A variable, because releases without pushes would refuse the flag.
-        command.env("CMQ_PUSH_LOOPBACK_ONLY", "true");
+        // Variables, because older releases would refuse the flags. Partitioned brokers have addresses beyond loopback.
+        command.env("CMQ_PUSH_LOOPBACK_ONLY", "true").env("CMQ_ALLOW_ANONYMOUS", "client,peer,admin");
         command.arg("--data-dir").arg(data_dir).args(["--log-format", "json"]);
         let ports =
             [("--client-addr", ports.client), ("--peer-addr", ports.peer), ("--admin-addr", ports.admin)];

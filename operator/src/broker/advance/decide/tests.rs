@@ -50,12 +50,14 @@ fn a_volume_is_replaced_only_when_the_others_can_spare_it() {
 #[test]
 fn open_pods_stop_unless_a_rollout_can_close_them() {
     let closed: BrokerSpec = from_value(json!({ "access": { "serviceAccounts": {} } })).unwrap();
+    let anonymous = crate::broker::open::anonymous(BrokerSpec::default());
     let fine = Outcome::default();
     let no_issuer =
         Outcome { refusal: Some(Refusal::waiting(Reason::IssuerUnavailable, "")), ..fine.clone() };
     let rolled_back = Outcome { lacks_policy: true, ..fine.clone() };
     for (what, spec, is_open, outcome, expected) in [
-        ("open on purpose", &BrokerSpec::default(), true, &rolled_back, false),
+        ("open on purpose", &anonymous, true, &rolled_back, false),
+        ("generated keys are missing", &BrokerSpec::default(), true, &no_issuer, true),
         ("the rollout goes on", &closed, true, &fine, false),
         ("the rollout cannot begin", &closed, true, &no_issuer, true),
         ("the rollout failed", &closed, true, &rolled_back, true),
@@ -63,7 +65,7 @@ fn open_pods_stop_unless_a_rollout_can_close_them() {
         ("closed pods after a rollback", &closed, false, &rolled_back, false),
     ] {
         assert_eq!(
-            must_stop(spec, &Served { pod: None, is_open }, &observed("s"), outcome),
+            must_stop(spec, &Served { is_open, ..Served::default() }, &observed("s"), outcome),
             expected,
             "{what}"
         );

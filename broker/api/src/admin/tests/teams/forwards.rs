@@ -10,7 +10,7 @@ use crate::admin::{CONNECTIONS_MAX, serve_console};
 const LEAKED: usize = CONNECTIONS_MAX / 2 + 16;
 
 /// Teams that call the console's own listener, as in a pod.
-async fn on_console_port() -> Teams {
+pub(super) async fn on_console_port() -> Teams {
     let mut teams = Teams::start(false).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     teams.address = listener.local_addr().unwrap();
