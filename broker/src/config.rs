@@ -131,7 +131,7 @@ pub struct Config {
     /// Let these ports serve callers without a credential. Otherwise the broker starts only if each port beyond loopback is protected: the
     /// client port by --access-keys or --identity, the peer port by --peer-tls, and the admin port by a console key or --admin-tls. With
     /// --access-keys, --identity or --people, the admin port needs that on loopback too.
-    #[arg(long, env = "CMQ_ALLOW_ANONYMOUS", value_enum, value_name = "PORT,...", value_delimiter = ',')]
+    #[arg(long, env = unless_empty("CMQ_ALLOW_ANONYMOUS"), value_enum, value_name = "PORT,...", value_delimiter = ',')]
     pub allow_anonymous: Vec<Port>,
     /// Use TLS on the client port, with tls.crt and tls.key from this directory. The broker reloads them when they change.
     #[arg(long, env = "CMQ_CLIENT_TLS", value_name = "DIR")]
@@ -298,6 +298,11 @@ pub enum ApiQueues {
     Allow,
     /// Clients cannot create queues. Existing queues stay.
     Deny,
+}
+
+/// The variable of a list. clap would take an empty one, as Compose's `${X:-}` gives it, for a list with an invalid item.
+fn unless_empty(variable: &'static str) -> Option<&'static str> {
+    std::env::var_os(variable).is_none_or(|value| !value.is_empty()).then_some(variable)
 }
 
 /// Reads where to listen.

@@ -187,8 +187,11 @@ async fn serve(
         parts.serve_people(people, console.clone())?;
     }
 
+    // A member may wait for long, and needs its generated key meanwhile: `cmq members` asks it for its volume.
+    let announce_console =
+        || console_url.iter().for_each(|url| console::announce(&config, &console_key, url));
     let (node, store, service, recovered) = tokio::select! {
-        started = parts.start_node(ports.peer, inputs.peer_tls, &console, &ports.client, &inputs.client_tls) => started?,
+        started = parts.start_node(ports.peer, inputs.peer_tls, &console, &ports.client, &inputs.client_tls, announce_console) => started?,
         // Nothing was served yet, and the volume is as a crash would leave it. A temporary directory cannot be deleted while it is opened.
         () = signals.heard(), if !options.ephemeral => return Ok(()),
     };
@@ -217,8 +220,8 @@ async fn serve(
     service.refresh_quota_usage().await;
     drop(putting_off);
     parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, declarer);
-    if let Some(url) = console_url {
-        console::announce(&config, &console_key, &url);
+    if config.is_alone() {
+        announce_console();
     }
     parts.run_until_stopped(node, &service, recovered, announcement, signals).await
 }

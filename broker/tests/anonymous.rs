@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::Command;
 
+use cmq_base::testing::until;
 use cmq_harness::process::{Program, Server};
 use tempfile::TempDir;
 
@@ -49,7 +50,7 @@ fn status(address: SocketAddr, path: &str, key: Option<&str>) -> u16 {
 #[test]
 fn a_broker_with_keys_and_an_open_admin_port_ends_before_it_has_data() {
     let place = place();
-    let output = command(place.path(), &[]).output().unwrap();
+    let output = command(place.path(), &[]).env("CMQ_ALLOW_ANONYMOUS", "").output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1), "{said}");
     assert!(said.contains("--console-key") && said.contains("--allow-anonymous=admin"), "{said}");
@@ -104,4 +105,15 @@ async fn the_link_in_the_log_opens_only_the_console_and_only_until_a_restart() {
     let (_broker, later) = start(place.path(), &["--console-addr=127.0.0.1:0"]).await;
     let keys = [logged, Some(lasting.trim())];
     assert_eq!(keys.map(|key| status(console_address(&later), "/api/v1/queues", key)), [401, 200]);
+}
+
+#[tokio::test]
+async fn a_broker_that_waits_for_its_cluster_has_its_key_already() {
+    let (place, flags) = (place(), ["--join", "--console-addr=127.0.0.1:0"]);
+    let log = place.path().join("log");
+    let _broker = Server::spawn("broker", &mut command(place.path(), &flags), &log).unwrap();
+    let link = || Some(fs::read_to_string(&log).unwrap().split_once("console: http://")?.1.to_owned());
+    until("the link", || link().is_some_and(|rest| rest.contains('\n'))).await;
+    let key = fs::read_to_string(place.path().join("data/console.key")).unwrap();
+    assert_eq!(status(console_address(&link().unwrap()), "/api/v1/members", Some(key.trim())), 200);
 }

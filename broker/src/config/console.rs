@@ -19,7 +19,7 @@ pub struct ConsoleFlags {
     /// it is missing.
     #[arg(long, env = "CMQ_CONSOLE_KEY", value_name = "FILE")]
     pub console_key: Option<PathBuf>,
-    /// Allow changes through the console's port. With off, it allows only reads and backups.
+    /// Allow changes through the console's port, and with the console key. With off, they allow only reads and backups.
     #[arg(long, env = "CMQ_CONSOLE_CHANGES", value_enum, value_name = "on|off", default_value = "on")]
     pub console_changes: Switch,
     /// Show this name for the broker in the console and `cmq`. Default: the host name.

@@ -158,7 +158,7 @@ impl Parts {
         Ok(())
     }
 
-    /// Finds the other brokers, opens the volume and starts the node on it.
+    /// Finds the other brokers, opens the volume and starts the node on it. A member calls `before_waiting` once it has its directory.
     pub(super) async fn start_node(
         &mut self,
         listener: Option<TcpListener>,
@@ -166,6 +166,7 @@ impl Parts {
         console: &Console,
         client: &TcpListener,
         client_tls: &Option<Tls>,
+        before_waiting: impl FnOnce(),
     ) -> Result<(Node, DiskStore, Service, watch::Receiver<bool>), Failure> {
         let config = &self.config;
         node::wait_until_unused(&config.data_dir).await?;
@@ -177,6 +178,7 @@ impl Parts {
                 self.tasks.push(talking);
                 self.members = Some(meeting.members.clone());
                 console.meet(meeting.members.clone(), config.cluster_id);
+                before_waiting();
                 let _early = meeting
                     .lacks()
                     .map(|why| self.put_off(client, why, Duration::ZERO, client_tls))

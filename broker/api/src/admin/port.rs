@@ -102,7 +102,11 @@ impl Port {
             ConsolePort::Admin(key) => {
                 (tls.is_none() || key.is_some(), Guard::of_admin_port(tls, key.clone(), options.is_read_only))
             }
-            ConsolePort::Own { admin_key } => (false, Guard::of_admin_port(tls, admin_key.clone(), false)),
+            ConsolePort::Own { admin_key } => {
+                // Whoever has the key of a read-only console must not get around that here.
+                let is_read_only = options.is_read_only && admin_key.is_some();
+                (false, Guard::of_admin_port(tls, admin_key.clone(), is_read_only))
+            }
         };
         Self {
             console,

@@ -93,9 +93,18 @@ async fn an_admin_port_without_tls_needs_the_key_for_every_call_and_refuses_it_n
         }
         broker.end().await;
     }
-    let broker = Broker::start_with(1, console(ConsolePort::Admin(Some(key)), true)).await;
-    assert_eq!(outcome(broker.address, "PUT /api/v1/members", WITH_KEY).await, "changes_off");
-    broker.end().await;
+}
+
+#[tokio::test]
+async fn the_key_of_a_read_only_console_changes_nothing_on_the_admin_port() {
+    let (_dir, key) = key_file();
+    for port in [ConsolePort::Admin(Some(key.clone())), ConsolePort::Own { admin_key: Some(key) }] {
+        let broker = Broker::start_with(1, console(port, true)).await;
+        for line in ["PUT /api/v1/members", "POST /api/v1/queues/q/purge"] {
+            assert_eq!(outcome(broker.address, line, WITH_KEY).await, "changes_off", "{line}");
+        }
+        broker.end().await;
+    }
 }
 
 #[tokio::test]
