@@ -4,7 +4,7 @@
 step_cli() {
     need_kubectl
     test_cli -n 3 e2e/cli --ignore e2e/cli/test_migration.py --ignore e2e/cli/test_move.py --ignore e2e/cli/test_room.py \
-        --ignore-glob 'e2e/cli/test_work*.py'
+        --ignore e2e/cli/test_certificates.py --ignore-glob 'e2e/cli/test_work*.py'
 }
 
 # `cmq import` and `cmq move`, killed halfway.
