@@ -47,6 +47,11 @@ pub(crate) fn is_open(broker: &Broker) -> bool {
     broker.spec.is_anonymous() || stays_open(broker) || is_closing(broker)
 }
 
+/// Whether grants restrict anybody. Generated keys have no identity, and reach all queues of their namespace.
+pub(crate) fn enforces_grants(broker: &Broker) -> bool {
+    broker.spec.names_credentials() && !is_open(broker)
+}
+
 /// Whether the status asks if open pods are to stay so.
 pub(crate) fn stays_open(broker: &Broker) -> bool {
     broker.status.as_ref().is_some_and(|status| Remembered::StaysOpen.is_among(&status.conditions))

@@ -243,7 +243,7 @@ reasons! {
         => "Ask the owner of the Broker to add an access key for this namespace alone.",
     ServiceAccountsOff: "spec.bindingCredentials is ServiceAccount, but the Broker does not accept tokens. The binding Secret is not written."
         => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.bindingCredentials.",
-    GrantsNotEnforced: "The object has grants, but its Broker does not authenticate callers, so anybody may call."
+    GrantsNotEnforced: "The object has grants, but they restrict nobody, because its Broker is open or has only generated keys."
         => "Ask the owner of the Broker to set access.serviceAccounts, or remove spec.grants.",
     NotEmpty: "The queue will be deleted when it is empty. Until then it refuses sends."
         => "To finish the deletion, receive or purge the messages, or set spec.deletionPolicy to Delete.",

@@ -43,6 +43,7 @@ pub(super) async fn advance(
     let (mut model, restart) = decide::model(broker, &context.settings, observed);
     let anonymous = served.stays_open.then(|| open::anonymous(broker.spec.clone()));
     model.spec = anonymous.as_ref().unwrap_or(&broker.spec);
+    model.has_open_revision = served.pod.as_ref().is_some_and(open::is_open);
     model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.options.cap_volumes);
     model.cluster_domain = context.options.cluster_domain;
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);

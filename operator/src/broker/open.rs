@@ -12,6 +12,7 @@ use super::former::owning_queue;
 use super::observe::Observed;
 use super::render::pod::broker_of;
 use super::render::policy;
+use crate::condition::{AnyFinding, ConditionType};
 use crate::reason::AnyReason;
 use crate::remembered::Remembered;
 use crate::verdict::Verdict;
@@ -38,17 +39,26 @@ pub(super) fn anonymous(mut spec: BrokerSpec) -> BrokerSpec {
     spec
 }
 
-/// What the status says of them. The answer can take effect only once no `other` consent is pending, so that goes first.
-pub(super) fn question(broker: &Broker, other: Option<&Verdict>) -> Verdict {
+/// What the status says of them. It takes the place of the `findings` about progress, so it repeats those. While something else needs a
+/// person, it gives no advice: an order to close would stop pods that can get no keys.
+pub(super) fn question(broker: &Broker, findings: &[AnyFinding]) -> Verdict {
     let fact = Remembered::StaysOpen;
     let block =
         owning_queue(broker).map_or_else(|| "spec".into(), |queue| format!("spec.broker of Queue {queue}"));
-    let detail = match other {
-        Some(other) => format!("{fact}, and {}", other.detail),
-        None => format!(
-            "{fact} until {block} has access. To keep them open, add `access: {{anonymous: true}}`. To close them, restart all \
-             programs with their binding Secrets, and then add `access: {{anonymous: false}}`"
-        ),
-    };
+    let is_progress =
+        |found: &&AnyFinding| matches!(found.condition, ConditionType::Stalled | ConditionType::Reconciling);
+    let other = findings.iter().find(is_progress);
+    if let Some(other) =
+        other.filter(|other| other.condition == ConditionType::Stalled || other.reason.needs_a_person())
+    {
+        let problem = other.message.trim_end_matches(other.reason.advice()).trim_end();
+        return Verdict::user_error(other.reason, format!("{fact}, and {problem}"));
+    }
+    let meanwhile =
+        other.map(|other| format!(". Meanwhile, {}: {}", other.reason, other.message)).unwrap_or_default();
+    let detail = format!(
+        "{fact} until {block} has access. To keep them open, add `access: {{anonymous: true}}`. To close them, restart all \
+         programs with their binding Secrets, and then add `access: {{anonymous: false}}`{meanwhile}"
+    );
     Verdict::user_error(AnyReason::ConsentRequired, detail)
 }

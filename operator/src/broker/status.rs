@@ -297,9 +297,11 @@ fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFindi
             .insert(0, AnyFinding::new(ConditionType::CertificatesReady, state, lost.reason, lost.message()));
         lost.stall(&mut findings);
     }
-    let question = outcome.stays_open.then(|| open::question(broker, outcome.pending_consent.as_ref()));
-    if let Some(pending) = question.as_ref().or(outcome.pending_consent.as_ref()) {
+    if let Some(pending) = &outcome.pending_consent {
         pending.stall(&mut findings);
+    }
+    if outcome.stays_open {
+        open::question(broker, &findings).stall(&mut findings);
     }
     findings
 }

@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use super::{declare, inheritance};
 use crate::binding::{Standing, address};
 use crate::broker_state;
-use crate::broker_state::{backup_trouble, is_closing, is_open, ready_reason, volume_trouble};
+use crate::broker_state::{backup_trouble, enforces_grants, is_closing, ready_reason, volume_trouble};
 use crate::coarse::Coarse;
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::queue_state::{broker_of, was_declared};
@@ -255,7 +255,7 @@ fn unenforced(queue: &Queue, broker: &Broker) -> Option<(AnyReason, String)> {
         {
             passed_on(reason)
         }
-        _ if is_open(broker) && !queue.spec.grants.is_empty() => {
+        _ if !enforces_grants(broker) && !queue.spec.grants.is_empty() => {
             Some((AnyReason::GrantsNotEnforced, told(AnyReason::GrantsNotEnforced, "")))
         }
         _ => None,

@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{PubSubKind, cleanup, is_deleting, references};
 use crate::binding::Standing;
-use crate::broker_state::is_open;
+use crate::broker_state::enforces_grants;
 use crate::coarse::two_digits;
 use crate::condition::{self, AnyFinding, ConditionType, State};
 use crate::reason::AnyReason;
@@ -61,7 +61,7 @@ pub(super) fn of_topic(
 
 /// `Ready` of a topic that the broker has accepted.
 fn declared(topic: &Topic, broker: Option<&Broker>) -> AnyFinding {
-    if !topic.spec.grants.is_empty() && broker.is_some_and(is_open) {
+    if !topic.spec.grants.is_empty() && broker.is_some_and(|broker| !enforces_grants(broker)) {
         let reason = AnyReason::GrantsNotEnforced;
         return finding(ConditionType::Ready, State::False, reason, reason.meaning());
     }

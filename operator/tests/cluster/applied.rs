@@ -54,9 +54,9 @@ fn iops() {
 }
 
 #[test]
-fn anonymous_on_encrypted_volumes() {
-    let spec = json!({ "access": { "anonymous": true }, "storage": { "encrypted": true } });
-    check("anonymous", spec, Options::default());
+fn generated_keys_on_encrypted_volumes() {
+    let spec = json!({ "access": { "anonymous": false }, "storage": { "encrypted": true } });
+    check("generated-keys", spec, Options::default());
 }
 
 #[test]
@@ -102,7 +102,9 @@ fn encrypted_backup() -> Value {
     })
 }
 
-fn check(name: &str, spec: Value, options: Options) {
+fn check(name: &str, mut spec: Value, options: Options) {
+    // Earlier releases applied these files for open Brokers, whose pods must keep their template and hashes.
+    spec.as_object_mut().unwrap().entry("access").or_insert(json!({ "anonymous": true }));
     let applied = simulated(async {
         let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
         create_references(&world);

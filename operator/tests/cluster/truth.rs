@@ -88,8 +88,6 @@ fn broker(world: &World, object: &Value) -> Vec<String> {
         let has_keys = spec.access_keys().is_some() || !(spec.is_anonymous() || spec.names_credentials());
         let signed = !setting("CMQ_ACCESS_KEYS").is_null();
         compare(format!("signed calls of {pod_name}"), has_keys.into(), signed.into());
-        let open = spec.is_anonymous().then_some("client");
-        compare(format!("open ports of {pod_name}"), open.into(), setting("CMQ_ALLOW_ANONYMOUS"));
         for (name, is_wanted) in
             [("CMQ_IDENTITY", spec.service_accounts().is_some()), ("CMQ_QUOTAS", !spec.quotas.is_empty())]
         {

@@ -146,8 +146,8 @@ networkPolicy:
 statefulSet:
   annotations:
     cmq.dev/broker-generation: "1"
-    cmq.dev/pod-inputs-hash: 6f205b1c1809a4c8
-    cmq.dev/template-hash: 6cb4dec19bc15fd8
+    cmq.dev/pod-inputs-hash: dc7a3a0dc980ab42
+    cmq.dev/template-hash: 9b29378cbc56a0c3
   template:
     metadata:
       annotations:
@@ -195,8 +195,6 @@ statefulSet:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
-        - name: CMQ_ACCESS_KEYS
-          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -272,9 +270,6 @@ statefulSet:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
-        - mountPath: /etc/cmq/access
-          name: access
-          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -307,13 +302,6 @@ statefulSet:
         secret:
           defaultMode: 288
           secretName: bus-cmq-tls
-      - name: access
-        secret:
-          defaultMode: 288
-          items:
-          - key: keys.yaml
-            path: keys.yaml
-          secretName: bus-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

@@ -6,8 +6,8 @@ networkPolicy: null
 statefulSet:
   annotations:
     cmq.dev/broker-generation: "1"
-    cmq.dev/pod-inputs-hash: 00d0a192e4e5bf7e
-    cmq.dev/template-hash: 8bd86550fbe0141a
+    cmq.dev/pod-inputs-hash: 375cf59a2e2f765a
+    cmq.dev/template-hash: d0b54cb1fe1acd16
   template:
     metadata:
       annotations:
@@ -55,8 +55,6 @@ statefulSet:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
-        - name: CMQ_ACCESS_KEYS
-          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -134,9 +132,6 @@ statefulSet:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
-        - mountPath: /etc/cmq/access
-          name: access
-          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -169,13 +164,6 @@ statefulSet:
         secret:
           defaultMode: 288
           secretName: bus-cmq-tls
-      - name: access
-        secret:
-          defaultMode: 288
-          items:
-          - key: keys.yaml
-            path: keys.yaml
-          secretName: bus-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

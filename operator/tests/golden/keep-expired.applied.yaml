@@ -6,8 +6,8 @@ networkPolicy: null
 statefulSet:
   annotations:
     cmq.dev/broker-generation: "1"
-    cmq.dev/pod-inputs-hash: 6f205b1c1809a4c8
-    cmq.dev/template-hash: 2026422634e00f78
+    cmq.dev/pod-inputs-hash: dc7a3a0dc980ab42
+    cmq.dev/template-hash: 88bc591629606354
   template:
     metadata:
       annotations:
@@ -55,8 +55,6 @@ statefulSet:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
-        - name: CMQ_ACCESS_KEYS
-          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -132,9 +130,6 @@ statefulSet:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
-        - mountPath: /etc/cmq/access
-          name: access
-          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -203,13 +198,6 @@ statefulSet:
         secret:
           defaultMode: 288
           secretName: bus-cmq-tls
-      - name: access
-        secret:
-          defaultMode: 288
-          items:
-          - key: keys.yaml
-            path: keys.yaml
-          secretName: bus-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

@@ -7,8 +7,8 @@ networkPolicy: null
 statefulSet:
   annotations:
     cmq.dev/broker-generation: "1"
-    cmq.dev/pod-inputs-hash: b58dba06c2209b8e
-    cmq.dev/template-hash: 66291b5391051c2b
+    cmq.dev/pod-inputs-hash: dae37e0e20eac15f
+    cmq.dev/template-hash: 537adb7368b41680
   template:
     metadata:
       annotations:
@@ -58,8 +58,6 @@ statefulSet:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
-        - name: CMQ_ACCESS_KEYS
-          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -137,9 +135,6 @@ statefulSet:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
-        - mountPath: /etc/cmq/access
-          name: access
-          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -172,13 +167,6 @@ statefulSet:
         secret:
           defaultMode: 288
           secretName: bus-cmq-tls
-      - name: access
-        secret:
-          defaultMode: 288
-          items:
-          - key: keys.yaml
-            path: keys.yaml
-          secretName: bus-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288

@@ -44,8 +44,8 @@ networkPolicy:
 statefulSet:
   annotations:
     cmq.dev/broker-generation: "1"
-    cmq.dev/pod-inputs-hash: 36f111ad318c4b36
-    cmq.dev/template-hash: 51eb04ae639ada74
+    cmq.dev/pod-inputs-hash: 4d9d70e3eff4ef4f
+    cmq.dev/template-hash: 6ff845c153920217
   template:
     metadata:
       annotations:
@@ -96,8 +96,6 @@ statefulSet:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
-        - name: CMQ_ACCESS_KEYS
-          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -176,9 +174,6 @@ statefulSet:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
-        - mountPath: /etc/cmq/access
-          name: access
-          readOnly: true
         - mountPath: /etc/cmq/cmq-policy
           name: cmq-policy
           readOnly: true
@@ -214,13 +209,6 @@ statefulSet:
         secret:
           defaultMode: 288
           secretName: bus-cmq-tls
-      - name: access
-        secret:
-          defaultMode: 288
-          items:
-          - key: keys.yaml
-            path: keys.yaml
-          secretName: bus-cmq-keys
       - name: cmq-policy
         secret:
           defaultMode: 288

@@ -71,6 +71,7 @@ impl Model<'_> {
             restart_at: self.restart_at,
             is_at_risk: self.is_at_risk,
             lacks_copies: self.lacks_copies,
+            has_open_revision: false,
             volume_cap: None,
             cluster_domain: None,
         })

@@ -14,6 +14,9 @@ use crate::labels::REPLACE_VOLUME;
 pub const CLUSTER_ID: &str = "CMQ_CLUSTER_ID";
 /// The setting that makes the pod with a certain volume found a new cluster when it starts.
 pub const FORCED_VOLUME: &str = "CMQ_FORCE_NEW_CLUSTER";
+/// The setting without which a pod that has no keys does not start. One that has keys checks them all the same. It is in a ConfigMap,
+/// so that open pods have the template and the hashes that 0.5.0 gave them.
+const ALLOW_ANONYMOUS: &str = "CMQ_ALLOW_ANONYMOUS";
 
 /// The ConfigMap with what volumes keep: pods that go back to an older revision must not ask for less.
 pub(crate) fn config_map(model: &Model<'_>) -> ConfigMap {
@@ -23,6 +26,9 @@ pub(crate) fn config_map(model: &Model<'_>) -> ConfigMap {
     data.insert(push::NAMESPACES.to_owned(), model.namespace.to_owned());
     data.extend(model.cluster_domain.map(|domain| (push::CLUSTER_DOMAIN.to_owned(), domain.to_owned())));
     data.extend(console::defaults(model));
+    if model.spec.is_anonymous() || model.has_open_revision {
+        data.insert(ALLOW_ANONYMOUS.to_owned(), "client".to_owned());
+    }
     data.extend(model.cluster_id.clone().map(|id| (CLUSTER_ID.to_owned(), id)));
     data.extend(model.force_new_cluster.map(|request| (FORCED_VOLUME.to_owned(), request.to_owned())));
     ConfigMap { metadata, data: Some(data), ..ConfigMap::default() }
@@ -54,7 +60,6 @@ pub(crate) fn optional_settings(
         ("CMQ_UNDO_SECONDS", spec.undo_seconds.map(|seconds| seconds.to_string())),
         ("CMQ_DISK_IOPS", spec.storage_iops().map(|iops| iops.to_string())),
         ("CMQ_VOLUMES_ENCRYPTED", spec.storage.encrypted.then(|| "true".to_owned())),
-        ("CMQ_ALLOW_ANONYMOUS", spec.is_anonymous().then(|| "client".to_owned())),
     ]
     .into_iter()
     .filter(|(_, value)| value.is_some())

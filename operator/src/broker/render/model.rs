@@ -46,6 +46,8 @@ pub(crate) struct Model<'a> {
     pub is_at_risk: bool,
     /// Whether messages are on too few pods until they are copied. Drains wait then.
     pub lacks_copies: bool,
+    /// Whether pods may still start without keys, or go back to that, while a rollout closes them.
+    pub has_open_revision: bool,
     /// Bytes of its volume that a pod may use, if the operator has `--cap-volumes`.
     pub volume_cap: Option<u64>,
     /// The DNS domain of the cluster, if the operator has detected another one than `cluster.local`.
@@ -71,6 +73,7 @@ impl<'a> Model<'a> {
             restart_at: broker.annotations().get(RESTART_AT).map(String::as_str),
             is_at_risk: false,
             lacks_copies: false,
+            has_open_revision: false,
             volume_cap: None,
             cluster_domain: None,
         }

@@ -7,6 +7,7 @@ use super::{
     SHOP, allow_removal, annotate, broker, condition, delete, get, queue, ready, remember_pods, same_pod,
     says, set,
 };
+use crate::cluster::operator::IMAGE;
 use crate::cluster::scenario::Scenario;
 use crate::cluster::world::World;
 
@@ -35,7 +36,7 @@ fn answer(world: &World, anonymous: bool) {
     set(world, "Broker", "bus", "/spec/access", json!({ "anonymous": anonymous }));
 }
 
-/// A new operator meets what 0.5.0 leaves: open pods, no `access`, and no keys.
+/// A new operator meets what 0.5.0 leaves: open pods, no `access`, and no keys. The golden files show that the template is the same.
 fn upgrade(world: &World) {
     drop_access(world);
     delete(world, "Secret", "bus-cmq-keys");
@@ -43,7 +44,7 @@ fn upgrade(world: &World) {
 }
 
 fn is_open(world: &World) -> bool {
-    let allowed = world.brokers().setting("shop/bus-cmq-0", "CMQ_ALLOW_ANONYMOUS");
+    let allowed = get(world, "ConfigMap", "bus-cmq")["data"]["CMQ_ALLOW_ANONYMOUS"].take();
     assert_eq!(allowed == "client", mounted(world).is_null(), "{allowed}");
     allowed == "client"
 }
@@ -184,8 +185,58 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                 assert_eq!(condition(world, "Queue", "work", "Ready"), "False GrantsNotEnforced");
                 answer(world, false);
             },
+            |world| {
+                assert_eq!(condition(world, "Queue", "work", "Ready"), "False GrantsNotEnforced");
+                super::access::accept_tokens(world);
+            },
         ],
         |world| ready(world, "Queue", &["work"]),
     )
-    .after(&[open, drop_access]),
+    .after(&[super::access::publish_issuer, open, drop_access]),
+    Scenario::new("open pods with a pinned image do not restart in an upgrade", &[upgrade], |world| {
+        serves_and_asks(world);
+        assert!(same_pod(world, "bus-cmq-0"));
+    })
+    .after(&[open, |world| set(world, "Broker", "bus", "/spec/image", json!(IMAGE)), remember_pods]),
+    Scenario::new(
+        "open pods show a failed upgrade, and others wait for their turn also with the answer",
+        &[
+            |world| world.upgrade("registry.test/cmq-broker:bad"),
+            |world| annotate(world, "Broker", "next", "cmq.dev/paused", Value::Null),
+            |world| {
+                assert_eq!(condition(world, "Broker", "bus", "Stalled"), "True RolloutStuck");
+                says(world, "Broker", "bus", "the pods stay open to everybody");
+                says(world, "Broker", "next", "Meanwhile, UpgradeWaits");
+                set(world, "Broker", "next", "/spec/access", json!({ "anonymous": true }));
+            },
+        ],
+        |world| {
+            assert_eq!(condition(world, "Broker", "next", "Reconciling"), "True UpgradeWaits");
+            assert!(is_open(world) && same_pod(world, "next-cmq-0"));
+        },
+    )
+    .after(&[
+        open,
+        |world| broker(world, "next", json!({ "access": { "anonymous": true } })),
+        |world| {
+            drop_access(world);
+            set(world, "Broker", "next", "/spec/access", Value::Null);
+        },
+        |world| annotate(world, "Broker", "next", "cmq.dev/paused", json!("true")),
+        remember_pods,
+    ]),
+    Scenario::new(
+        "open pods get no advice to close while they can get no keys",
+        &[|world| {
+            upgrade(world);
+            super::secret(world, "bus-cmq-keys", &[("other", "x")]);
+        }],
+        |world| {
+            assert_eq!(condition(world, "Broker", "bus", "Stalled"), "True NameConflict");
+            assert!(
+                is_open(world) && !get(world, "Broker", "bus")["status"].to_string().contains("anonymous")
+            );
+        },
+    )
+    .after(&[open]),
 ];

@@ -122,6 +122,14 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
         }
         environment.insert(flag.replace("--", "CMQ_").replace('-', "_").to_uppercase(), value.into());
     }
+    if !["CMQ_ACCESS_KEYS", "CMQ_IDENTITY", "CMQ_ALLOW_ANONYMOUS"]
+        .iter()
+        .any(|it| environment.contains_key(*it))
+    {
+        return Err(State::Crashed(
+            "anybody who reaches the client port could read and delete messages".into(),
+        ));
+    }
     restore(store, brokers, pod, &uid(claim))?;
     if !timers.over(format!("start {}", uid(pod)), 2) {
         return Err(State::Waiting("ContainerCreating", String::new()));

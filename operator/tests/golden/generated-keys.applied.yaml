@@ -6,8 +6,8 @@ networkPolicy: null
 statefulSet:
   annotations:
     cmq.dev/broker-generation: "1"
-    cmq.dev/pod-inputs-hash: 8379f929cd081204
-    cmq.dev/template-hash: 63c6ec0b800b9a64
+    cmq.dev/pod-inputs-hash: 438c5f768dec35a8
+    cmq.dev/template-hash: d550a2aaa8624824
   template:
     metadata:
       annotations:
@@ -55,6 +55,8 @@ statefulSet:
           value: /etc/cmq/tls
         - name: CMQ_JOIN
           value: "true"
+        - name: CMQ_ACCESS_KEYS
+          value: /etc/cmq/access/keys.yaml
         - name: CMQ_LOG_FORMAT
           value: json
         - name: CMQ_CONSOLE_ADDR
@@ -65,8 +67,6 @@ statefulSet:
           value: allow
         - name: CMQ_VOLUMES_ENCRYPTED
           value: "true"
-        - name: CMQ_ALLOW_ANONYMOUS
-          value: client
         envFrom:
         - configMapRef:
             name: bus-cmq
@@ -134,6 +134,9 @@ statefulSet:
         - mountPath: /etc/cmq/tls
           name: tls
           readOnly: true
+        - mountPath: /etc/cmq/access
+          name: access
+          readOnly: true
         - mountPath: /etc/cmq/cmq-console
           name: cmq-console
           readOnly: true
@@ -166,6 +169,13 @@ statefulSet:
         secret:
           defaultMode: 288
           secretName: bus-cmq-tls
+      - name: access
+        secret:
+          defaultMode: 288
+          items:
+          - key: keys.yaml
+            path: keys.yaml
+          secretName: bus-cmq-keys
       - name: cmq-console
         secret:
           defaultMode: 288
