@@ -244,9 +244,6 @@ function warnings({ queue, problems: { problems } }, broker) {
         `The retention in force is up to ${duration(queue.retentionInForceSeconds * 1000)}, because dead letters or an undo have brought messages with a longer one than this queue's ${duration(queue.attributes.retentionSeconds * 1000)}.`,
       ),
     ),
-    when(queue.asksForEncryption, () =>
-      notice("warning", "This queue asks for encryption, which the broker does not do. Encrypt volumes and backups."),
-    ),
   ];
 }
 
