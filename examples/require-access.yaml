@@ -1,5 +1,6 @@
 # Forbids `access: {anonymous: true}`, in all namespaces but those with the label cmq.dev/allow-open=true. Apply it as the cluster's
-# administrator. An open Broker that exists already keeps running and can be deleted, but a change of its spec must close it.
+# administrator. It closes no Broker that exists. One with `anonymous: true` must drop that to change its spec, and one that is open
+# without `access` passes, and reports ConsentRequired.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: cmq-require-access}
