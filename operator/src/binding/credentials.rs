@@ -54,10 +54,11 @@ pub(super) fn choose(
         let refusal = Verdict::user_error(Reason::ServiceAccountsOff, detail);
         return if offer.takes_tokens { Ok((Token, None)) } else { Err(refusal) };
     }
-    if may_use_token && (!offer.takes_keys || matches!(held, Some(Token))) {
+    if may_use_token && matches!(held, Some(Token)) {
         return Ok((Token, None));
     }
-    Ok(match (offer.key_for(namespace), held) {
+    let key = if may_use_token && !offer.takes_keys { Ok(None) } else { offer.key_for(namespace) };
+    Ok(match (key, held) {
         (Ok(Some(AccessKey { id, secret, .. })), _) => {
             (Key(AccessKey { id: id.clone(), secret: secret.clone(), namespaces: None }), None)
         }
@@ -133,6 +134,16 @@ mod tests {
             (HOOK, false, "team", "Nothing, BindingWithoutKey"),
         ] {
             assert_eq!(chosen(&offer(keys, takes_tokens), "shop", None, held), expected, "{keys} {held}");
+        }
+    }
+
+    #[test]
+    fn a_binding_awaits_its_key_while_the_broker_takes_only_tokens() {
+        let offer = Offer { takes_keys: false, ..offer("", true) };
+        for (held, expected) in
+            [("team", "StandIn"), ("StandIn", "StandIn"), ("Token", "Token"), ("", "Token")]
+        {
+            assert_eq!(chosen(&offer, "shop", None, held), expected, "{held}");
         }
     }
 
