@@ -44,3 +44,9 @@ def verify(ledgers):
         ledger.reader.join()
         assert ledger.process.wait() == 0, ledger.report
         print(f"{ledger.queue}: {ledger.report['sent']} sent, {ledger.report['lost']} lost")
+
+
+def expect_no_failed_call(ledgers):
+    """After `verify`."""
+    errors = {ledger.queue: ledger.report["errors"] for ledger in ledgers if ledger.report["errors"]}
+    assert not errors, errors
