@@ -44,7 +44,7 @@ def test_the_overlays_pass(schema, overlay):
         ("Broker", "spec: {storage: {size: 10GB}}", "/spec/storage/size"),
         ("Broker", "spec: {resources: {limits: {cpu: 0.5}}}", "/spec/resources/limits/cpu"),
         ("Broker", "spec: {imagePullSecrets: [{name: a, key: b}]}", "key"),
-        ("Topic", "spec: {}", "brokerRef"),
+        ("Topic", "spec: {brokerRef: {}}", "name"),
         ("Topic", "spec: {brokerRef: {name: a}, subscribers: [b, b]}", "/spec/subscribers"),
         ("Subscription", "", "spec"),
         ("Subscription", "spec: {topicRef: {name: a}, http: {url: no-scheme}}", "/spec/http/url"),
