@@ -1,6 +1,5 @@
 """Installs KEDA, examples/keda.yaml and examples/lambda.yaml on a cluster that has the images of .ci/keda.sh and can pull no others."""
 
-import re
 import subprocess
 from pathlib import Path
 
@@ -8,6 +7,9 @@ import yaml
 
 EXAMPLE = (Path(__file__).parents[2] / "examples/keda.yaml").read_text()
 FUNCTION = (Path(__file__).parents[2] / "examples/lambda.yaml").read_text()
+TOKENS = Path(__file__).with_name("tokens.yaml").read_text()
+SCALER = (Path(__file__).parents[2] / "examples/keda-tokens.yaml").read_text()
+TOKENS_HOST = "tokens-cmq.default.svc"
 NO_METADATA = {"name": "AWS_EC2_METADATA_DISABLED", "value": "true"}
 
 
@@ -27,8 +29,8 @@ def install_keda(kustomization: str) -> None:
         del container["command"], container["livenessProbe"]
         container["env"].append(NO_METADATA)
         if container["name"] == "keda-operator":
-            [(name, value)] = re.findall(r"(KEDA_\w+)='(.*)'", EXAMPLE)
-            container["env"].append({"name": name, "value": value})
+            audiences = f"[{{namespace: default, serviceAccountName: scaler, audience: {TOKENS_HOST}}}]"
+            container["env"].append({"name": "KEDA_SERVICE_ACCOUNT_TOKEN_AUDIENCES", "value": audiences})
             container["args"].append("--enable-webhook-patching=false")
     apply(objects)
     available = ("wait", "--for=condition=Available", "--timeout=400s")
@@ -37,15 +39,13 @@ def install_keda(kustomization: str) -> None:
 
 
 def install_example() -> None:
-    """With shorter waits, leases that outlast the test, a FIFO queue, and all rights for the account `default`."""
+    """With shorter waits, leases that outlast the test, a FIFO queue, and a second Broker with tokens."""
     objects = list(yaml.safe_load_all(EXAMPLE))
     by_kind = {each["kind"]: each for each in objects}
 
     queue = by_kind["Queue"]["spec"]
     queue["visibilityTimeoutSeconds"] = 3600
-    queue["grants"].append({"serviceAccount": "default", "rights": ["send", "receive", "manage"]})
     fifo = queue | {"fifo": {}, "retryBackoff": {"minSeconds": 3600, "maxSeconds": 3600}}
-    del fifo["bindingSecretName"]
     objects.append(by_kind["Queue"] | {"metadata": {"name": "jobs.fifo"}, "spec": fifo})
 
     pod = by_kind["Deployment"]["spec"]["template"]["spec"]
@@ -54,13 +54,20 @@ def install_example() -> None:
     pod["containers"][0]["image"] = "cmq-cli:e2e"
     pod["containers"][0]["args"][-1] = "--timeout=1h"
 
-    apply_with_short_waits(objects)
+    apply_with_short_waits([*objects, *yaml.safe_load_all(TOKENS)])
+
+
+def install_scaler_account() -> None:
+    """Beside the TriggerAuthentication of the example, for the queue of tokens.yaml."""
+    *objects, authentication = yaml.safe_load_all(SCALER)
+    authentication["metadata"]["name"] = "tokens"
+    authentication["spec"]["secretTargetRef"][0]["name"] = "reports-cmq-queue"
+    apply([*objects, authentication])
 
 
 def install_function() -> None:
-    """With the handler of the tests, whose queue the account `default` may send to."""
+    """With the handler of the tests."""
     objects = list(yaml.safe_load_all(FUNCTION))
-    objects[0]["spec"]["grants"].append({"serviceAccount": "default", "rights": ["send", "receive"]})
     [deployment] = (each for each in objects if each["kind"] == "Deployment")
     [container] = deployment["spec"]["template"]["spec"]["containers"]
     container.update(image="resize:e2e", args=["python", "-m", "awslambdaric", "jobs.handler"], workingDir="/tmp")

@@ -17,9 +17,8 @@ from typing import Any
 
 import boto3
 from botocore.config import Config
-from install import install_example, install_function, install_keda, kubectl
+from install import TOKENS_HOST, install_example, install_function, install_keda, install_scaler_account, kubectl
 
-HOST = "jobs-cmq.default.svc"
 # Two periods of the HorizontalPodAutoscaler, and some slack.
 STEADY_SECONDS = 35
 ENDLESS = "3600"
@@ -51,19 +50,30 @@ class Queue:
         until(generation, lambda: field(resource, ".status.observedGeneration"))
 
 
-def connect(ca: Path) -> Any:
-    ca.write_bytes(base64.b64decode(field("secret/jobs", r".data.ca\.crt")))
+def bound(queue: str, entry: str) -> str:
+    """An entry of the Queue's binding."""
+    secret = json.loads(kubectl("get", f"secret/{queue}-cmq-queue", "--output=json"))
+    return base64.b64decode(secret["data"][entry]).decode()
 
-    def client(service: str, *key: str) -> Any:
-        session = boto3.Session(*key, region_name="us-east-1")
-        return session.client(service, endpoint_url=f"https://{HOST}:9324", verify=str(ca), config=Config(proxies={}))
 
-    key = client("sts", "unused", "unused").assume_role_with_web_identity(
+def client(service: str, queue: str, *key: str, ca: Path | None = None) -> Any:
+    session = boto3.Session(*key, region_name="us-east-1")
+    endpoint = bound(queue, "AWS_ENDPOINT_URL_SQS")
+    return session.client(service, endpoint_url=endpoint, verify=ca and str(ca), config=Config(proxies={}))
+
+
+def with_key(queue: str) -> Queue:
+    return Queue(client("sqs", queue, bound(queue, "username"), bound(queue, "password")), queue)
+
+
+def with_token(queue: str, ca: Path) -> Queue:
+    ca.write_text(bound(queue, "ca.crt"))
+    key = client("sts", queue, "unused", "unused", ca=ca).assume_role_with_web_identity(
         RoleArn="arn:aws:iam::000000000000:role/cmq",
         RoleSessionName="test",
-        WebIdentityToken=kubectl("create", "token", "default", f"--audience={HOST}"),
+        WebIdentityToken=kubectl("create", "token", "default", f"--audience={TOKENS_HOST}"),
     )["Credentials"]
-    return client("sqs", key["AccessKeyId"], key["SecretAccessKey"], key["SessionToken"])
+    return Queue(client("sqs", queue, key["AccessKeyId"], key["SecretAccessKey"], key["SessionToken"], ca=ca), queue)
 
 
 def field(resource: str, path: str) -> str:
@@ -145,8 +155,27 @@ def counts_groups(queue: Queue) -> None:
         queue.send(10, ENDLESS, group)
     until([67, 3], queue.ready_and_in_flight)
     stays_at(2, "two FIFO groups get two workers")
-    queue.patch(grants=[{"serviceAccount": "worker", "rights": ["receive"]}])
-    stays_at(2, "without its grant, KEDA reports an error and stops no worker", ready="False")
+
+
+def needs_the_scaler_token() -> None:
+    """The key's own secret is no bearer token."""
+    patch = [{"op": "replace", "path": "/spec/secretTargetRef/0/key", "value": "password"}]
+    kubectl("patch", "triggerauthentication/jobs", "--type=json", "--patch", json.dumps(patch))
+    # KEDA reads the token again only for a changed trigger.
+    set_trigger("queryParameters", "messagesPerWorker=2")
+    stays_at(2, "with another token, KEDA reports an error and stops no worker", ready="False")
+
+
+def scales_with_a_service_account(queue: Queue) -> None:
+    install_scaler_account()
+    queue.send(50, ENDLESS)
+    query = {"serverAddress": f"https://{TOKENS_HOST}:9324/scaler", "query": "reports"}
+    metadata = query | {"threshold": "1", "authModes": "bearer"}
+    trigger = {"type": "prometheus", "authenticationRef": {"name": "tokens"}, "metadata": metadata}
+    kubectl("patch", "scaledobject/worker", "--type=merge", "--patch", json.dumps({"spec": {"triggers": [trigger]}}))
+    reaches(3)
+    queue.patch(grants=[{"serviceAccount": "default", "rights": ["send"]}])
+    stays_at(3, "a ServiceAccount's token scales too, until its grant is removed", ready="False")
 
 
 def runs_a_function(queue: Queue) -> None:
@@ -182,14 +211,15 @@ def main(kustomization: str) -> None:
     install_keda(kustomization)
     install_example()
     install_function()
+    runs_a_function(with_key("photos"))
+    keeps_the_function_that_works(with_key("photos"))
+    reaches(0)
+    for scenario in (returns_to_zero, scales_by_age, scales_by_backlog_unless_paused):
+        scenario(with_key("jobs"))
+    counts_groups(with_key("jobs.fifo"))
+    needs_the_scaler_token()
     with tempfile.TemporaryDirectory() as folder:
-        sqs = connect(Path(folder, "ca.crt"))
-        runs_a_function(Queue(sqs, "photos"))
-        keeps_the_function_that_works(Queue(sqs, "photos"))
-        reaches(0)
-        for scenario in (returns_to_zero, scales_by_age, scales_by_backlog_unless_paused):
-            scenario(Queue(sqs, "jobs"))
-        counts_groups(Queue(sqs, "jobs.fifo"))
+        scales_with_a_service_account(with_token("reports", Path(folder, "ca.crt")))
 
 
 if __name__ == "__main__":
