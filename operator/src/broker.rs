@@ -479,6 +479,7 @@ async fn forbidden(
     let ready =
         status.conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True");
     let ready = if ready { State::True } else { State::Unknown };
+    let message = &open::keep_question(broker, message);
     let found = [
         Finding::new(ConditionType::Ready, ready, reason, message),
         Finding::new(ConditionType::Stalled, State::True, reason, message),

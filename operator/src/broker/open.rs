@@ -33,6 +33,15 @@ pub(super) fn stays_open(broker: &Broker, observed: &Observed, served: Option<&P
     broker.spec.access.is_none() && pod.map_or_else(|| broker_state::stays_open(broker), is_open)
 }
 
+/// A `problem` that replaces all conditions. It repeats that the pods stay open, because without a StatefulSet only the status knows that.
+pub(super) fn keep_question(broker: &Broker, problem: &str) -> String {
+    if broker.spec.access.is_none() && broker_state::stays_open(broker) {
+        format!("{}, and {problem}", Remembered::StaysOpen)
+    } else {
+        problem.to_owned()
+    }
+}
+
 /// The spec that the pods of such a Broker follow.
 pub(super) fn anonymous(mut spec: BrokerSpec) -> BrokerSpec {
     spec.access = Some(Access { anonymous: Some(true), ..Access::default() });
