@@ -215,6 +215,14 @@ def test_no_work_in_an_editor_is_lost(broker):
     assert broker.bodies("work") == ["fixed"]
 
 
+def test_an_editor_changes_only_what_was_edited(broker):
+    broker.declare("work")
+    body = "\ufeffbroken\r\n\ufeffa\rb\n\x00c"
+    edit = broker.command("edit", "work", broker.cmq("send", "work", stdin=body.encode()).stdout.strip())
+    assert at_terminal(edit, b"y\n", VISUAL="sed -i s/broken/fixed/")[0] == 0
+    assert broker.bodies("work") == [body.replace("broken", "fixed")]
+
+
 def test_hidden_bodies_stay_hidden(start):
     broker = start("--admin-bodies=off").ready()
     broker.declare_with_dead_letters("work")

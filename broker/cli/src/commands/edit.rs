@@ -146,7 +146,10 @@ impl Edit {
 
 /// The text of `file` after the user has edited it; nothing if it is the same.
 fn run_editor(file: &std::path::Path) -> Result<Option<String>> {
-    let before = input::text(file)?;
+    // `input::text` would take out the byte order marks of the message, and refuse its NULs.
+    let read =
+        || std::fs::read_to_string(file).with_context(|| format!("cannot read {} as UTF-8", file.display()));
+    let before = read()?;
     let editor =
         input::variable("VISUAL").or_else(|| input::variable("EDITOR")).unwrap_or_else(|| "vi".into());
     // As in git, the variable is a shell command, which may have arguments.
@@ -155,7 +158,7 @@ fn run_editor(file: &std::path::Path) -> Result<Option<String>> {
         status.is_ok_and(|status| status.success()),
         "the editor `{editor}` failed; name another in VISUAL"
     );
-    let saved = input::text(file)?;
+    let saved = read()?;
     // Most editors end the last line by themselves.
     let after = if before.ends_with(['\r', '\n']) { &saved } else { saved.trim_end_matches(['\r', '\n']) };
     Ok((after != before).then(|| after.to_owned()))

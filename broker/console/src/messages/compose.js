@@ -1,6 +1,6 @@
 // The dialogs that send to a queue and publish to a topic.
 
-/** @import { Attribute, Message, PublishResponse, Queue, Replaced, SendResults, Topic } from "../types.js" */
+/** @import { Message, PublishResponse, Queue, Replaced, SendResults, Topic } from "../types.js" */
 /** @import { Values } from "../ui/form.js" */
 /** @import { Scope } from "./actions.js" */
 import { ApiError, change, path } from "../core/api.js";
@@ -10,6 +10,7 @@ import { openAction } from "../ui/dialog.js";
 import { commaList, field } from "../ui/form.js";
 import { icon } from "../ui/icons.js";
 import { button, iconButton, notice, when } from "../ui/widgets.js";
+import { Lines } from "./lines.js";
 
 export const EXAMPLE_BODY = '{"order": 1, "item": "espresso"}';
 
@@ -85,9 +86,11 @@ export function openReplace({ broker, queue, onChange }, original) {
           ID, and goes to the end of the queue.
         </p>`,
     async run(values) {
+      const { body, attributes } = draft.content;
       /** @type {Replaced} */
       const { to, alias, warning } = await change("POST", path`queues/${queue.name}/messages/${ref}/replace`, {
-        ...draft.content,
+        body,
+        attributes: draft.hasOtherAttributes ? attributes : undefined,
         to: values.to.trim() || undefined,
       });
       onChange();
@@ -145,25 +148,34 @@ export function openPublish(topic, onChange) {
   });
 }
 
+/** @typedef {{ name: string, type: string, value: Lines }} DraftAttribute */
+
 /** A body and its attributes. Form fields normalize line breaks, so a field is read only when it is edited. */
 export class Draft {
   #body;
-  /** @type {Set<Attribute>} */
+  /** @type {Set<DraftAttribute>} */
   #attributes;
+  #firstAttributes;
 
   /** @param {Pick<Message, "body" | "attributes">} [original] */
-  constructor(original) {
-    this.#body = { text: EXAMPLE_BODY, ...original?.body };
-    this.#attributes = new Set(structuredClone(original?.attributes));
+  constructor({ body, attributes = [] } = {}) {
+    this.#body = new Lines(body && "text" in body ? body.text : EXAMPLE_BODY);
+    this.#attributes = new Set(attributes.map(({ name, type, value }) => ({ name, type, value: new Lines(value) })));
+    this.#firstAttributes = JSON.stringify(this.content.attributes);
   }
 
   get content() {
-    return { body: this.#body, attributes: [...this.#attributes] };
+    const attributes = [...this.#attributes].map(({ name, type, value }) => ({ name, type, value: value.text }));
+    return { body: { text: this.#body.text }, attributes };
+  }
+
+  get hasOtherAttributes() {
+    return JSON.stringify(this.content.attributes) !== this.#firstAttributes;
   }
 
   view(rows = 8, { mayBeEmpty = false } = {}) {
     const add = () => {
-      this.#attributes.add({ name: "", type: "String", value: "" });
+      this.#attributes.add({ name: "", type: "String", value: new Lines("") });
       redraw();
     };
     return html`<label class="field"
@@ -171,8 +183,8 @@ export class Draft {
           rows=${rows}
           ?required=${!mayBeEmpty}
           spellcheck="false"
-          .value=${this.#body.text}
-          @input=${writeTo(this.#body, "text")}
+          .value=${this.#body.shown}
+          @input=${writeLines(this.#body)}
         ></textarea>
       </label>
       ${repeat(
@@ -183,13 +195,13 @@ export class Draft {
       <div>${button([icon("plus"), "Add attribute"], add, "link")}</div>`;
   }
 
-  /** @param {Attribute} attribute */
+  /** @param {DraftAttribute} attribute */
   #attributeRow(attribute) {
     const remove = () => {
       this.#attributes.delete(attribute);
       redraw();
     };
-    const inputs = /** @type {const} */ (["name", "type", "value"]).map(
+    const inputs = /** @type {const} */ (["name", "type"]).map(
       (key) =>
         html`<input
           required
@@ -199,8 +211,26 @@ export class Draft {
           @input=${writeTo(attribute, key)}
         />`,
     );
-    return html`<div class="attribute">${inputs}${iconButton("close", "Remove attribute", remove)}</div>`;
+    const value = html`<textarea
+      required
+      rows=${Math.min(attribute.value.shown.split("\n").length, 4)}
+      aria-label="Attribute value"
+      placeholder="value"
+      spellcheck="false"
+      .value=${attribute.value.shown}
+      @input=${writeLines(attribute.value)}
+    ></textarea>`;
+    return html`<div class="attribute">${inputs}${value}${iconButton("close", "Remove attribute", remove)}</div>`;
   }
+}
+
+/**
+ * An input listener for a textarea.
+ * @param {Lines} lines
+ * @returns {(event: { target: HTMLTextAreaElement }) => void}
+ */
+function writeLines(lines) {
+  return ({ target }) => lines.edit(target);
 }
 
 /**
