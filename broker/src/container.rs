@@ -4,11 +4,12 @@
 //! configured already, and `CMD` would override the variables of the operator's pods.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{self, Path, PathBuf};
 use std::{env, fs};
 
 use clap::{Arg, Command};
 use cmq_recovery::backup::LOCAL_ADMIN_URL;
+use cmq_storage::disk::DiskStore;
 
 use crate::config::Config;
 use crate::server::KEY_FILE;
@@ -59,6 +60,20 @@ pub(crate) fn use_usual_ports(config: &mut Config) {
     (config.client_addr, config.admin_addr, config.console.console_addr) = (client, admin, Some(console));
 }
 
+/// A new data directory would be deleted with the container.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "{} is not on a volume, so its messages would be deleted with the container: mount a volume at {VOLUME} (-v cmq-data:{VOLUME}), or at \
+     the directory that --data-dir names. For tests, pass --ephemeral", .0.display()
+)]
+pub(crate) struct NoVolume(PathBuf);
+
+/// Refuses to begin data that is deleted with the container. Data that exists opens, so that its messages can be saved.
+pub(crate) fn require_volume(dir: &Path) -> Result<(), NoVolume> {
+    let is_new = !DiskStore::is_in(dir) && !cmq_peers::is_of_cluster(dir);
+    if is_in_image() && is_new && !lasts(dir) { Err(NoVolume(dir.to_owned())) } else { Ok(()) }
+}
+
 /// Warns of settings that are harmless on a machine, and usually a mistake in a container.
 pub(crate) fn warn_of_mistakes(config: &Config) {
     if !is_in_image() {
@@ -69,9 +84,9 @@ pub(crate) fn warn_of_mistakes(config: &Config) {
             "the client port is on loopback, which a published port does not reach: add --client-addr {CLIENT_ADDR}"
         );
     }
-    if config.data_dir.canonicalize().is_ok_and(|dir| !is_on_volume(&dir, &mounts())) {
+    if !lasts(&config.data_dir) {
         tracing::warn!(
-            "the data is not on a volume, and is deleted with the container: mount one at {VOLUME}"
+            "the data is not on a volume, and is deleted with the container: back it up, and restore it into a volume at {VOLUME}"
         );
     }
 }
@@ -86,13 +101,27 @@ fn data_dir(exists: impl Fn(&str) -> bool, mounts: &str) -> &'static str {
     [IN_WORKING_DIR, IN_MOVED_WORKING_DIR].into_iter().find(|dir| exists(dir)).unwrap_or(new)
 }
 
+/// Whether a directory is on a volume, or will be once it is made.
+fn lasts(dir: &Path) -> bool {
+    let dir = path::absolute(dir).unwrap_or_default();
+    dir.ancestors()
+        .find_map(|above| above.canonicalize().ok())
+        .is_some_and(|dir| is_on_volume(&dir, &mounts()))
+}
+
 fn mounts() -> String {
     String::from_utf8_lossy(&fs::read("/proc/self/mounts").unwrap_or_default()).into_owned()
 }
 
 fn is_on_volume(dir: &Path, mounts: &str) -> bool {
     let mut mount_points = mounts.lines().filter_map(|mount| mount.split(' ').nth(1));
-    mount_points.any(|point| point != "/" && dir.starts_with(point))
+    mount_points.any(|point| point != "/" && dir.starts_with(unescape(point)))
+}
+
+/// The list of mounts has these characters in octal.
+fn unescape(point: &str) -> String {
+    let escapes = [(r"\040", " "), (r"\011", "\t"), (r"\012", "\n"), (r"\134", r"\")];
+    escapes.into_iter().fold(point.to_owned(), |point, (code, character)| point.replace(code, character))
 }
 
 #[cfg(test)]
@@ -104,6 +133,11 @@ mod tests {
         let keeps = |line: &str| keeps_default_ports(line.split(' ').map(OsString::from));
         assert!(keeps("b") && keeps("b --allow-anonymous=client") && keeps("b --allow-anonymous client"));
         assert!(!keeps("b --allow-anonymous=client --join") && !keeps("b --access-keys keys.yaml"));
+    }
+
+    #[test]
+    fn a_volume_may_have_a_space_in_its_path() {
+        assert!(is_on_volume(Path::new("/my queues/data"), r"/dev/vda /my\040queues ext4 rw 0 0"));
     }
 
     #[test]

@@ -170,6 +170,9 @@ async fn serve(
     anonymous::check(&config, options)?;
     // A member of a cluster writes to its volume before it opens the store.
     format1::refuse(&config.data_dir)?;
+    if !options.ephemeral {
+        crate::container::require_volume(&config.data_dir)?;
+    }
     let connections = descriptors::connections(descriptors)?;
     let ports = Ports::open(&config)?;
     let problem_source = problems::source(&inputs, &metrics);

@@ -8,6 +8,7 @@ mod build_info;
 mod clock;
 mod cluster;
 mod command_line;
+mod container;
 mod documentation;
 mod ephemeral;
 mod metrics;

@@ -81,6 +81,12 @@ def test_without_arguments_it_refuses_to_start():
     assert all(remedy in refused.stdout for remedy in ["CMQ_ACCESS_KEYS", "CMQ_ALLOW_ANONYMOUS=client", "--ephemeral"])
 
 
+def test_without_a_volume_it_refuses_to_start():
+    refused = run(f"podman run --rm {OPEN} {IMAGE}", check=False)
+    assert refused.returncode == 1
+    assert all(remedy in refused.stdout for remedy in ["mount a volume at /data", "--ephemeral"])
+
+
 def test_with_ephemeral_alone_it_is_a_broker_for_tests():
     with broker(flags="--ephemeral"):
         call("CreateQueue")
@@ -128,10 +134,9 @@ def test_flags_open_no_port_and_the_probe_follows_them(tmp_path):
     run(f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=cmq {files}")
     run(f"cp {tmp_path}/tls.crt {tmp_path}/ca.crt")
     run(f"chown -R 65532 {tmp_path}")
-    with broker(f"-v {tmp_path}:/tls", "--admin-addr 0.0.0.0:8000 --admin-tls /tls"):
+    with broker(f"-v tls-data:/data -v {tmp_path}:/tls", "--admin-addr 0.0.0.0:8000 --admin-tls /tls"):
         assert [status(9324), status(9327)] == [None, None]
         assert "add --client-addr 0.0.0.0:9324" in log()
-        assert "not on a volume" in log()
 
 
 def test_a_pod_gets_no_console_and_is_unhealthy_without_its_cluster():
@@ -139,7 +144,7 @@ def test_a_pod_gets_no_console_and_is_unhealthy_without_its_cluster():
         return status(9326, "/readyz") == 503
 
     addresses = "-e CMQ_CLIENT_ADDR=0.0.0.0:9324 -e CMQ_ADMIN_ADDR=0.0.0.0:9326"
-    with broker(f"{addresses} -e CMQ_JOIN=true -e CMQ_ALLOW_ANONYMOUS=client,admin", until=is_waiting):
+    with broker(f"-v pod:/data {addresses} -e CMQ_JOIN=true -e CMQ_ALLOW_ANONYMOUS=client,admin", until=is_waiting):
         probe = run("podman exec cmq cmq-broker health", check=False)
         assert probe.returncode == 1 and "no response" not in probe.stdout
         assert status(9327) is None

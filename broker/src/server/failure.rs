@@ -12,6 +12,7 @@ use cmq_service::types::ServiceError;
 use cmq_storage::StoreError;
 
 use super::anonymous::OpenPorts;
+use crate::container::NoVolume;
 
 /// Why the broker cannot start, or cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -20,6 +21,8 @@ pub(crate) enum Failure {
     Listen { flag: &'static str, addr: SocketAddr, source: std::io::Error },
     #[error(transparent)]
     OpenPorts(#[from] OpenPorts),
+    #[error(transparent)]
+    NoVolume(#[from] NoVolume),
     #[error(transparent)]
     Access(#[from] cmq_access::Error),
     #[error(transparent)]
