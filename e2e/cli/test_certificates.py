@@ -171,3 +171,13 @@ def test_a_cluster_gets_its_name_under_load_and_then_refuses_others(three):
     stray_is_told("is for another cluster")
     shutil.copytree("old-n3", "stray", dirs_exist_ok=True)
     stray_is_told("names no cluster")
+
+
+def test_a_certificate_for_backups_is_enough_for_cmq_backup(three):
+    first = three.members[0]
+    issue("job", "backup.cmq.dev")
+    assert "Saved " in first.cmq("backup --to=fixed", tls="job")
+    assert "Saved " in first.cmq("backup", tls="job")
+    [dated] = Path().glob("*.backup")
+    restored = output(BROKER, "restore", "--from=./", "--data-dir=restored")
+    assert f"of cluster {dated.stem.partition('-')[2]}," in restored and dated.name in restored

@@ -1,7 +1,9 @@
 //! `cmq backup`. The file gets its name only when it is complete and on disk.
 
+mod name;
+
 use std::fs::File;
-use std::io::{IsTerminal, Write, stdout};
+use std::io::{IsTerminal, Read, Write, stdout};
 use std::path::{self, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -10,7 +12,6 @@ use clap::Args;
 use http::Method;
 use hyper::body::Incoming;
 use indicatif::HumanBytes;
-use jiff::Timestamp;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -30,30 +31,22 @@ pub(crate) struct Backup {
 
 impl Backup {
     pub(super) async fn run(self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
-        let mut file = self.to;
+        let to = self.to;
         ensure!(
-            !file.starts_with("s3:"),
+            !to.starts_with("s3:"),
             "to write to S3, use `cmq-broker backup`, or pipe `--to -` to an S3 client"
         );
         let client = target.connect().await?;
-        let broker = client.broker().await?;
-        if file.as_os_str() == "-" {
+        if to.as_os_str() == "-" {
             ensure!(!stdout().is_terminal(), "a backup is binary: redirect standard output, or name a file");
             download(target, &client, terminal::write).await?;
             return Ok(Outcome::Success);
         }
-        if file.is_dir() || file.to_string_lossy().ends_with('/') {
-            // `cmq-broker restore` finds the newest backup of a directory by this form of name.
-            let time =
-                Timestamp::from_millisecond(broker.now_ms.cast_signed())?.strftime("%Y%m%dT%H%M%S%.3fZ");
-            file.push(format!("{time}-{}.backup", broker.info.cluster_id));
-        }
+        let (file, Downloaded { bytes, omits_credentials }) =
+            save(target, &client, &to).await.with_context(|| format!("no backup in {}", to.display()))?;
         let name = file.display().to_string();
-        let Downloaded { bytes, omits_credentials } = save(target, &client, path::absolute(file)?)
-            .await
-            .with_context(|| format!("no backup in {name}"))?;
         let caveat = if omits_credentials { ", without the credentials of webhooks" } else { "" };
-        let summary = format!("Saved {} of {} to {name}{caveat}", HumanBytes(bytes), broker.name);
+        let summary = format!("Saved {} to {name}{caveat}", HumanBytes(bytes));
         terminal.show(
             &json!({ "file": name, "bytes": bytes, "omitsCredentials": omits_credentials }),
             [summary],
@@ -67,9 +60,14 @@ struct Downloaded {
     omits_credentials: bool,
 }
 
-async fn save(target: &Target, client: &Client, file: PathBuf) -> Result<Downloaded> {
-    ensure!(file.symlink_metadata().is_err(), "the file exists; choose another name");
-    let directory = file.parent().filter(|parent| parent.is_dir()).context("the directory does not exist")?;
+/// Returns the path of the new file too.
+async fn save(target: &Target, client: &Client, to: &path::Path) -> Result<(PathBuf, Downloaded)> {
+    let is_folder = to.is_dir() || to.to_string_lossy().ends_with('/');
+    ensure!(is_folder || to.symlink_metadata().is_err(), "the file exists; choose another name");
+    let absolute = path::absolute(to)?;
+    let directory = if is_folder { Some(&*absolute) } else { absolute.parent() };
+    let directory =
+        directory.filter(|directory| directory.is_dir()).context("the directory does not exist")?;
     let mut partial = NamedTempFile::with_suffix_in(".partial", directory)?;
     let downloaded = tokio::select! {
         result = download(target, client, |chunk| Ok(partial.write_all(chunk)?)) => result?,
@@ -77,9 +75,15 @@ async fn save(target: &Target, client: &Client, file: PathBuf) -> Result<Downloa
         _ = tokio::signal::ctrl_c() => bail!("interrupted"),
     };
     partial.as_file().sync_all()?;
+    let mut file = to.to_owned();
+    if is_folder {
+        let mut head = Vec::new();
+        partial.reopen()?.take(name::HEAD_BYTES).read_to_end(&mut head)?;
+        file.push(name::dated(&head)?);
+    }
     partial.persist_noclobber(&file)?;
     File::open(directory)?.sync_all()?;
-    Ok(downloaded)
+    Ok((file, downloaded))
 }
 
 async fn download(
