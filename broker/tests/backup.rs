@@ -26,6 +26,7 @@ mod mock_store;
 mod paused_pushes;
 mod s3;
 mod topics;
+mod unrelated;
 
 const BROKER: &str = env!("CARGO_BIN_EXE_cmq-broker");
 /// For so long a received message is hidden, in seconds.

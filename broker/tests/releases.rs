@@ -1,6 +1,7 @@
 //! What a release stored opens whole. The releases themselves wrote the archives here, by `e2e/upgrade/make_fixture.py`.
 
-mod fixture;
+mod aged;
+pub(crate) mod fixture;
 mod floors;
 mod format1;
 mod names;
@@ -105,8 +106,11 @@ fn start_at(dir: &Path, flags: &[&str], stored: u32, wanted: u32) -> Broker {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
     KilledVolume,
+    /// With `--drop-expired`, which leaves the engine version and every deadline as the release stored them.
     Backup,
     EncryptedBackup,
+    /// As a restore does by default: retentions and the time of the trash begin anew.
+    RenewedBackup,
 }
 
 /// Returns the data directory that a source gives.
@@ -114,15 +118,17 @@ fn prepare(fixture: &Fixture, source: Source) -> PathBuf {
     let dir = fixture.path(if source == Source::KilledVolume { "killed" } else { "restored" });
     match source {
         Source::KilledVolume => assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong")),
-        Source::Backup => {
-            run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
+        Source::Backup | Source::RenewedBackup => {
+            let flags: &[&str] = if source == Source::Backup { &["--drop-expired"] } else { &[] };
+            run(&dir, &[&["restore", "--from", fixture.path("backup").to_str().unwrap()], flags].concat())
+                .unwrap();
         }
         Source::EncryptedBackup => {
             let [backup, key] = ["backup.age", "backup.key"].map(|name| fixture.path(name));
             let restore =
                 ["restore", "--from", backup.to_str().unwrap(), "--decrypt-with", key.to_str().unwrap()];
             assert!(run(&dir, &restore[..3]).unwrap_err().contains("--decrypt-with"));
-            run(&dir, &restore).unwrap();
+            run(&dir, &[&restore[..], &["--drop-expired"]].concat()).unwrap();
         }
     }
     dir
@@ -136,7 +142,8 @@ fn assert_whole(release: u32, source: Source, engine: u32) {
     let dir = prepare(&fixture, source);
     let flags: &[&str] = if release >= 3 { &["--clock=manual", names::FLAG] } else { &["--clock=manual"] };
 
-    let broker = start_at(&dir, flags, release, engine);
+    let is_renewed = source == Source::RenewedBackup;
+    let broker = start_at(&dir, flags, if is_renewed { release.max(LEDGER_SINCE) } else { release }, engine);
     if release >= 5 {
         undos::assert_long_undo_ends(&broker);
     }
@@ -169,9 +176,11 @@ fn assert_whole(release: u32, source: Source, engine: u32) {
     // These come last, because they advance the clock by weeks.
     if release >= 4 {
         let broker = start(&dir, flags);
-        fixture.assert_trash_of(&broker);
+        fixture.assert_trash_of(&broker, is_renewed);
         trash::assert_all_comes_back(&fixture, &broker);
-        floors::assert_messages_stay(&fixture, &broker);
+        if !is_renewed {
+            floors::assert_messages_stay(&fixture, &broker);
+        }
         assert_eq!(engine_version(&broker), engine);
     }
 }
@@ -193,48 +202,27 @@ archives! {
     a_killed_volume_of_0_2_0_is_whole_after_the_upgrade: 2, KilledVolume, NEWEST;
     a_backup_of_0_2_0_restores_whole: 2, Backup, 2;
     a_backup_of_0_2_0_is_whole_after_the_upgrade: 2, Backup, NEWEST;
+    a_backup_of_0_2_0_is_whole_with_new_retentions: 2, RenewedBackup, 4;
 
     a_killed_volume_of_0_3_0_opens_whole: 3, KilledVolume, 3;
     a_killed_volume_of_0_3_0_is_whole_after_the_upgrade: 3, KilledVolume, NEWEST;
     a_backup_of_0_3_0_restores_whole: 3, Backup, 3;
     a_backup_of_0_3_0_is_whole_after_the_upgrade: 3, Backup, NEWEST;
+    a_backup_of_0_3_0_is_whole_with_new_retentions: 3, RenewedBackup, 4;
     an_encrypted_backup_of_0_3_0_restores_whole: 3, EncryptedBackup, 3;
 
     a_killed_volume_of_0_4_0_opens_whole: 4, KilledVolume, 4;
     a_killed_volume_of_0_4_0_is_whole_after_the_upgrade: 4, KilledVolume, NEWEST;
     a_backup_of_0_4_0_restores_whole: 4, Backup, 4;
     a_backup_of_0_4_0_is_whole_after_the_upgrade: 4, Backup, NEWEST;
+    a_backup_of_0_4_0_is_whole_with_new_retentions: 4, RenewedBackup, NEWEST;
     an_encrypted_backup_of_0_4_0_restores_whole: 4, EncryptedBackup, 4;
 
     a_killed_volume_of_0_5_0_opens_whole: 5, KilledVolume, 5;
     a_killed_volume_of_0_5_0_is_whole_after_the_upgrade: 5, KilledVolume, NEWEST;
     a_backup_of_0_5_0_restores_whole: 5, Backup, 5;
     a_backup_of_0_5_0_is_whole_after_the_upgrade: 5, Backup, NEWEST;
+    a_backup_of_0_5_0_is_whole_with_new_retentions: 5, RenewedBackup, 5;
     an_encrypted_backup_of_0_5_0_restores_whole: 5, EncryptedBackup, 5;
     an_encrypted_backup_of_0_5_0_is_whole_after_the_upgrade: 5, EncryptedBackup, NEWEST;
-}
-
-#[test]
-fn an_old_backup_of_0_3_0_keeps_its_messages_or_counts_them() {
-    let fixture = Fixture::unpack("0.3.0");
-    let backup = fixture.path("backup");
-    crate::backup::aged::age(&backup, 60);
-    let restore = |name: &str, flags: &[&str]| {
-        let dir = fixture.path(name);
-        run(&dir, &[&["restore", "--from", backup.to_str().unwrap()], flags].concat()).unwrap();
-        let broker = start(&dir, &["--clock=manual", names::FLAG]);
-        assert_eq!(engine_version(&broker), LEDGER_SINCE);
-        assert_eq!(broker.order("/api/v1/clock?advance=1ms").0, 200);
-        broker
-    };
-    let has_losses = |broker: &Broker| {
-        let problems = get(broker, "/problems")["problems"].take();
-        problems.as_array().unwrap().iter().any(|problem| problem["kind"] == "lost")
-    };
-    let plain = restore("plain", &[]);
-    assert!(drain(&plain, "tagged").is_empty() && has_losses(&plain));
-
-    let kept = restore("kept", &["--keep-expired"]);
-    assert!(drain(&kept, "tagged").contains(&"urgent".to_owned()) && !has_losses(&kept));
-    parked::assert_redrives_arrive(&kept);
 }

@@ -1,7 +1,6 @@
 //! `cmq-broker backup`: asks a broker that serves for a backup, and puts it where it belongs once it is complete.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::num::NonZeroUsize;
@@ -22,13 +21,15 @@ use rustix::io::Errno;
 
 use encryption::Recipients;
 use http::{Body, Server};
-use place::{Folder, Place};
+use place::{Folder, Listing, Place};
 
 pub(crate) mod cloud;
+pub(crate) mod descent;
 mod directory;
 pub(crate) mod encryption;
 mod http;
 mod name;
+mod newest;
 pub(crate) mod place;
 mod replace;
 pub mod s3;
@@ -148,9 +149,7 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
     let seen = RefCell::default();
     let progress = Progress::start("backing up");
     let mut blocks = BlockReader::new(Tap { from: ask(args)?, seen: &seen });
-    let Block::Beginning(beginning) = blocks.next_block()? else {
-        return Err(Error::Ask(args.from.clone(), io::Error::other("its answer has no beginning")));
-    };
+    let beginning = blocks.beginning()?;
     let mut copy = |to: &mut dyn Write| -> Result<u64, Error> {
         let mut to = recipients.writer(to, beginning.cluster_id).map_err(unwritten)?;
         loop {
@@ -177,7 +176,7 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
     // A dated name has the id of the cluster, so no foreign file has it.
     let is_fixed = name.is_some();
     // Without --keep the right to list is not needed.
-    let name = name.unwrap_or_else(|| name::of(&beginning, older.iter().flatten().flatten()));
+    let name = name.unwrap_or_else(|| name::of(&beginning, older.iter().flatten().flat_map(Listing::keys)));
     let stored = folder.create(&name, beginning.cluster_id).map_err(unwritten).and_then(|draft| {
         let previous = if is_fixed {
             Previous::read(&*folder, &name, beginning.cluster_id)
@@ -206,8 +205,8 @@ fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
 
 /// Deletes older backups of the cluster that `made` is of. That one stays, whatever clocks said. Those of other clusters stay too: a
 /// broker that lost its data and began anew must not delete what could bring it back.
-fn prune(folder: &dyn Folder, older: &BTreeSet<String>, made: &str, keep: NonZeroUsize) -> io::Result<()> {
-    let others = older.iter().filter(|other| *other != made && name::cluster(other) == name::cluster(made));
+fn prune(folder: &dyn Folder, older: &Listing, made: &str, keep: NonZeroUsize) -> io::Result<()> {
+    let others = older.keys().filter(|other| *other != made && name::cluster(other) == name::cluster(made));
     let mut others = Vec::from_iter(others);
     // Those that this clock and the broker's both find in the future would stay until then.
     others.sort_by_cached_key(|other| !(other.as_str() > made && name::is_ahead(other)));
@@ -286,6 +285,6 @@ mod tests {
         [2001, 2997, 2998].iter().for_each(|year| std::fs::write(dir.path().join(name(*year)), "").unwrap());
         let folder = directory::Directory(dir.path().to_owned());
         prune(&folder, &folder.backups().unwrap(), &name(2999), 3.try_into().unwrap()).unwrap();
-        assert_eq!(folder.backups().unwrap(), [name(2997), name(2998)].into());
+        assert!(folder.backups().unwrap().into_keys().eq([name(2997), name(2998)]));
     }
 }

@@ -24,14 +24,14 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::backup::encryption::Identities;
-use crate::backup::{cloud, place};
+use crate::backup::{cloud, descent, place};
 
 /// Which backup goes where.
 #[derive(Clone, Debug, Args)]
 #[command(after_help = cloud::HELP)]
 pub struct RestoreArgs {
     /// Restore FILE or s3://BUCKET/KEY, or the newest backup in DIR/ or s3://BUCKET/FOLDER/. gs:// and az:// work like s3://.
-    /// `-` is standard input.
+    /// `-` is standard input. A folder with backups of unrelated clusters is listed instead, so that you can name one.
     #[arg(long, value_name = "PLACE")]
     pub from: String,
     /// Write the data to this directory, which must be new or empty.
@@ -62,8 +62,10 @@ pub struct RestoreOptions {
     /// or a managed identity of Azure.
     #[arg(long)]
     pub instance_metadata: bool,
-    /// Keep the messages of an old backup: each gets one full retention from now on. Without this flag, a broker deletes the messages
-    /// that are past their retention when it starts. It raises older data to engine version 4.
+    /// Let retention count from the send, so that a broker deletes the messages that are past it when it starts.
+    #[arg(long, conflicts_with = "keep_expired")]
+    pub drop_expired: bool,
+    /// Keep every message: each gets one full retention from now on, and the trash its full time. This is the default.
     #[arg(long)]
     pub keep_expired: bool,
 }
@@ -111,7 +113,7 @@ pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let ageing = if options.keep_expired { Ageing::FromRestore } else { Ageing::FromSend };
+    let ageing = if options.drop_expired { Ageing::FromSend } else { Ageing::FromRestore };
     match restore_into(&args.data_dir, backup, args.shards, ageing) {
         Ok(Restored { report, bytes, contents, webhooks }) => {
             if let Some(warning) = expired::warning(&report.expired) {
@@ -214,7 +216,8 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>, ageing: Ageing) -> 
     let mut blocks = BlockReader::new(from);
     let mut volume = FreshVolume::create(fresh)?;
     let now_ms = (OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000) as u64;
-    let successor = Successor { identity: (u128::from_be_bytes(*id), key), shards, now_ms };
+    let id = descent::child_of(&blocks.beginning()?, now_ms, u128::from_be_bytes(*id));
+    let successor = Successor { identity: (id, key), shards, now_ms };
     let progress = Progress::start("restoring");
     let mut webhooks = BTreeMap::new();
     let report = restore_with(&mut blocks, successor, ageing, &mut |write| {

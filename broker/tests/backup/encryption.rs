@@ -18,7 +18,7 @@ const MARKER: &str = "confidential";
 const CHUNK_BYTES: usize = (64 << 10) + 16;
 
 /// A new public key, and the file with its private key.
-fn key_pair(dir: &Path) -> (String, PathBuf) {
+pub(super) fn key_pair(dir: &Path) -> (String, PathBuf) {
     let key = Identity::generate();
     let public = key.to_public().to_string();
     let file = dir.join(&public);

@@ -46,6 +46,10 @@ async fn the_newest_are_kept_and_nothing_else_is_deleted() {
     let kept = [back_up("2"), back_up("2")];
     assert_eq!(names(&dir), with_foreign(&kept));
 
+    let said = refused(&dir, &new);
+    assert!(said.contains(&foreign[0]) && said.contains(&kept[1]) && !said.contains(&kept[0]), "{said}");
+    let stranger = dir.join(&foreign[0]);
+    fs::remove_file(&stranger).unwrap();
     let restored = tool(&["restore", "--from", text(&dir), "--data-dir", text(&new)]);
     assert!(restored.status.success() && String::from_utf8(restored.stdout).unwrap().contains(&kept[1]));
 
@@ -53,6 +57,7 @@ async fn the_newest_are_kept_and_nothing_else_is_deleted() {
     fs::write(dir.join(format!("29990101T000000.000Z-{cluster}.backup")), "").unwrap();
     let said = refused(&dir, &place.path().join("other"));
     assert!(said.contains("29990101") && said.contains("is dated in the future"), "{said}");
+    fs::write(stranger, "").unwrap();
     let later = [kept[1].clone(), back_up("2")];
     assert_eq!(names(&dir), with_foreign(&later));
 
@@ -82,10 +87,10 @@ async fn a_broker_that_starts_empty_prunes_and_hides_no_backup_of_its_predecesso
             store.run(&["backup", &from, "--to", folder, keep], &[]).unwrap();
         }
         let new = tempfile::tempdir().unwrap();
-        let said = store.run(&["restore", "--from", folder, "--data-dir", text(new.path())], &[]).unwrap();
-        let named = said.lines().filter(|line| line.contains("another cluster"));
-        let named = named.map(|line| line.rsplit('/').next().unwrap());
-        assert!(named.eq([name(8, 2), name(7, 3)]), "{said}");
+        let said =
+            store.run(&["restore", "--from", folder, "--data-dir", text(new.path())], &[]).unwrap_err();
+        let named = Vec::from_iter(said.split_whitespace().filter(|word| word.ends_with(".backup")));
+        assert!(named.len() == 3 && named[..2] == [name(8, 2), name(7, 3)], "{said}");
     }
     for left in [names(&dir), store.state().objects.keys().cloned().collect()] {
         assert_eq!(left.len(), earlier.len() + 2);

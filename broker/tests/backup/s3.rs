@@ -2,8 +2,8 @@
 
 use cmq_broker::backup::s3::PART_BYTES;
 
-use super::mock_store::{ATTEMPTS, Failure, MockStore, backup};
-use super::{start, text};
+use super::mock_store::{ATTEMPTS, Failure, MockStore, backup, backup_of};
+use super::{look, start, text};
 
 #[test]
 fn every_call_of_an_upload_is_tried_again() {
@@ -92,7 +92,9 @@ async fn a_download_goes_on_where_it_broke() {
     let (s3, place) = (MockStore::start(), tempfile::tempdir().unwrap());
     let broker = start(&place.path().join("old"), &[]).await;
     // An older one, which cannot be restored, on the first page of the list.
-    s3.back_up(&backup(1, 0), &[]).unwrap();
+    let cluster = look(broker.admin.unwrap(), "broker").await["clusterId"].take();
+    let cluster = u128::from_str_radix(cluster.as_str().unwrap(), 16).unwrap();
+    s3.back_up(&backup_of(cluster, 1, 0), &[]).unwrap();
     let from = format!("--from=http://{}", broker.admin.unwrap());
     s3.run(&["backup", &from, "--to=s3://bucket/orders/"], &[]).unwrap();
     let new = place.path().join("new");

@@ -85,10 +85,15 @@ impl Fixture {
         assert_contains(&get(broker, "/schedules")["queues"], &self.expected["schedules"], "schedules");
     }
 
-    /// Compares those entries, with their sizes and times, with what the release showed.
-    pub(crate) fn assert_trash_of(&self, broker: &Broker) {
+    /// Compares those entries, with their sizes and times, with what the release showed. A restore may have given them more time.
+    pub(crate) fn assert_trash_of(&self, broker: &Broker, is_renewed: bool) {
         let mut entries = get(broker, "/trash")["entries"].take();
         entries.as_array_mut().unwrap().retain(|entry| entry["returning"] == false);
+        for (entry, stored) in entries.as_array_mut().unwrap().iter_mut().zip(self.trash()) {
+            if is_renewed && entry["untilMs"].as_u64() > stored["untilMs"].as_u64() {
+                entry["untilMs"] = stored["untilMs"].clone();
+            }
+        }
         assert_contains(&entries, &self.expected["trash"], "trash");
     }
 

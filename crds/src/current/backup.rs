@@ -45,7 +45,7 @@ extends!(Backup, backup::Backup, [store, encrypt_to, max_age_seconds]);
 
 /// The backup with which a new Broker begins.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[schemars(extend("x-kubernetes-validations" = [one_store(), some_credentials(), role_has_account(), one_proxy()]))]
+#[schemars(extend("x-kubernetes-validations" = [one_store(), some_credentials(), role_has_account(), one_proxy(), one_ageing()]))]
 #[serde(rename_all = "camelCase")]
 pub struct Restore {
     #[serde(flatten)]
@@ -56,13 +56,16 @@ pub struct Restore {
     /// A file of `age-keygen` with one or more private keys. With it, a backup that is not encrypted is refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decryption_key_secret_ref: Option<SecretKeyRef>,
-    /// Gives each message a full retention, counted from the restore. Default: messages that are past their retention are deleted
-    /// when the broker starts. Needs a broker of 0.4.0 or later.
+    /// Lets retention count from the send, so that messages that are past it are deleted when the broker starts. Default: each message
+    /// gets a full retention, counted from the restore. Needs a broker of 0.6.0 or later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drop_expired: bool,
+    /// Makes a broker of 0.4 or 0.5 keep every message, as later ones do without it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_expired: bool,
 }
 
-extends!(Restore, backup::Restore, [store, decryption_key_secret_ref, keep_expired]);
+extends!(Restore, backup::Restore, [store, decryption_key_secret_ref, drop_expired, keep_expired]);
 
 /// The object stores other than S3, and how a pod reaches any of them.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -158,6 +161,13 @@ fn role_has_account() -> Rule {
 
 fn one_proxy() -> Rule {
     rule("!has(self.proxy) || !has(self.proxySecretRef)", "at most one of proxy and proxySecretRef is set")
+}
+
+fn one_ageing() -> Rule {
+    rule(
+        "!(has(self.dropExpired) && self.dropExpired && has(self.keepExpired) && self.keepExpired)",
+        "at most one of dropExpired and keepExpired is true",
+    )
 }
 
 /// An empty list, as a template without values renders it, would end the encryption without consent.

@@ -95,6 +95,12 @@ kind: Broker
 metadata: {name: two-places}
 spec: {restore: {volumeClaimName: a, s3: {bucket: backups, credentialsSecretRef: {name: s3}}}}
 ---
+# spec.restore: one of dropExpired and keepExpired
+apiVersion: cmq.dev/v1alpha1
+kind: Broker
+metadata: {name: drops-and-keeps}
+spec: {restore: {volumeClaimName: a, dropExpired: true, keepExpired: true}}
+---
 # spec.backup: gcs or azure
 apiVersion: cmq.dev/v1alpha1
 kind: Broker

@@ -352,6 +352,20 @@ mod tests {
     }
 
     #[test]
+    fn a_restore_that_asks_for_a_name_shows_the_last_three_and_the_remedy() {
+        let line = |id: u8| format!("  20300131T030000.000Z-{id:032x}.backup (123456789012 bytes)\n");
+        let remedy = "Each is the newest of an unrelated cluster. Add a name to --from, or set restore.name";
+        let said = format!("{}{remedy}. Nothing was restored", (1..=9).map(line).collect::<String>());
+        let status = json!({ "initContainerStatuses": [{
+            "name": "restore", "image": "", "imageID": "", "ready": false, "restartCount": 0,
+            "state": { "terminated": { "exitCode": 1, "message": said } },
+        }]});
+        let Trouble { reason, message, .. } = pod(status).trouble.unwrap();
+        assert_eq!(reason, Reason::RestoreFailed);
+        assert!(message.contains(&format!("{}{remedy}", (7..=9).map(line).collect::<String>())), "{message}");
+    }
+
+    #[test]
     fn a_broker_that_is_starting_is_not_late() {
         for (last, expected) in [
             (json!({}), "its broker is starting"),

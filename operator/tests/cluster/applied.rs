@@ -66,6 +66,12 @@ fn keep_expired() {
 }
 
 #[test]
+fn drop_expired() {
+    let restore = json!({ "volumeClaimName": "backups", "name": "missing", "dropExpired": true });
+    check("drop-expired", json!({ "restore": restore }), Options::default());
+}
+
+#[test]
 fn encrypted_backups() {
     check(
         "encrypted-backups",

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use super::{Catalogue, QueueEntry, Redrive};
+use super::{Catalogue, QueueEntry, Redrive, TrashEntry};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::message::QueueEpoch;
 use crate::row::RowKey;
@@ -141,6 +141,17 @@ impl Catalogue {
     pub fn begin_elsewhere(&mut self, cluster_id: u128, handle_key: [u8; 32]) {
         (self.cluster_id, self.handle_key) = (cluster_id, handle_key);
         self.forget_members(1);
+    }
+
+    /// Gives each entry of a restored trash the full time of a new one, from `restored_ms` on.
+    pub fn restart_trash(&mut self, restored_ms: u64) {
+        for entry in Vec::from_iter(self.trash().cloned()) {
+            let age_seconds = restored_ms.saturating_sub(entry.at_ms).div_ceil(1_000);
+            let seconds = u32::try_from(age_seconds + u64::from(self.trash_seconds())).unwrap_or(u32::MAX);
+            let keeps_seconds = seconds.max(entry.keeps_seconds);
+            self.dirty.mark(entry.row_key());
+            self.trash.insert(TrashEntry { keeps_seconds, ..Arc::unwrap_or_clone(entry) });
+        }
     }
 
     /// Forgets all members, as if `founder` had always run alone.

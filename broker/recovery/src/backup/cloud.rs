@@ -3,14 +3,13 @@
 //! The crate `object_store` speaks their protocols and fetches credentials. `provider` configures it from the `environment`, `transport`
 //! carries its requests, and `bucket` runs and retries its calls.
 
-use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::rc::Rc;
 
 use object_store::ObjectStoreExt;
 
 use super::name;
-use super::place::{Draft, Folder};
+use super::place::{Draft, Folder, Listing};
 use super::s3::PAGES_MAX;
 use bucket::Bucket;
 use download::Download;
@@ -59,13 +58,13 @@ impl Folder for Prefix {
         format!("{}/{}{name}", self.root, self.folder)
     }
 
-    fn backups(&self) -> io::Result<BTreeSet<String>> {
-        let (mut backups, mut next) = (BTreeSet::new(), None::<String>);
+    fn backups(&self) -> io::Result<Listing> {
+        let (mut backups, mut next) = (Listing::new(), None::<String>);
         for _ in 0..PAGES_MAX {
             let page = self.bucket.list(&self.folder, next.as_deref())?;
-            for (key, _) in page.objects {
+            for (key, bytes) in page.objects {
                 let name = key.strip_prefix(&self.folder).filter(|name| name::cluster(name).is_some());
-                backups.extend(name.map(str::to_owned));
+                backups.extend(name.map(|name| (name.to_owned(), bytes)));
             }
             next = page.next_token;
             if next.is_none() {

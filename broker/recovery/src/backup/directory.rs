@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 use super::name;
-use super::place::{Draft, Folder};
+use super::place::{Draft, Folder, Listing};
 
 /// A directory by its absolute path.
 pub(super) struct Directory(pub(super) PathBuf);
@@ -29,12 +29,15 @@ impl Folder for Directory {
         self.0.join(name).display().to_string()
     }
 
-    fn backups(&self) -> io::Result<BTreeSet<String>> {
-        if self.0.try_exists()? {
-            self.files(|name| name::cluster(name).is_some())
-        } else {
-            Ok(BTreeSet::new())
+    fn backups(&self) -> io::Result<Listing> {
+        if !self.0.try_exists()? {
+            return Ok(Listing::new());
         }
+        let with_size = |name: String| {
+            let bytes = fs::metadata(self.0.join(&name)).ok().map(|file| file.len());
+            (name, bytes)
+        };
+        Ok(self.files(|name| name::cluster(name).is_some())?.into_iter().map(with_size).collect())
     }
 
     fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>> {

@@ -1,21 +1,21 @@
 //! Where backups are kept: in a directory, or in an object store.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use cmq_base::text::escape;
-
 use super::cloud::Prefix;
 use super::directory::Directory;
-use super::name;
+use super::newest;
+
+/// The files of a folder that have [names of backups](super::name), the oldest first, and their bytes where these are known.
+pub(super) type Listing = BTreeMap<String, Option<u64>>;
 
 /// What has backups by name.
 pub(super) trait Folder {
     /// How a person names a file of it.
     fn address(&self, name: &str) -> String;
-    /// Its files with [names of backups](super::name), the oldest first.
-    fn backups(&self) -> io::Result<BTreeSet<String>>;
+    fn backups(&self) -> io::Result<Listing>;
     /// Begins a backup of a cluster.
     fn create(&self, name: &str, cluster: u128) -> io::Result<Box<dyn Draft>>;
     fn open(&self, name: &str) -> io::Result<Box<dyn Read>>;
@@ -72,27 +72,7 @@ pub(crate) fn open(text: &str, instance_metadata: bool) -> io::Result<(Box<dyn R
     };
     let name = match name {
         Some(name) => name,
-        None => newest(&*folder)?,
+        None => newest::choose(&folder.backups()?).map_err(io::Error::other)?.to_owned(),
     };
     Ok((folder.open(&name)?, folder.address(&name)))
-}
-
-fn newest(folder: &dyn Folder) -> io::Result<String> {
-    let mut backups = folder.backups()?;
-    let last = backups.pop_last().ok_or_else(|| io::Error::other("this folder has no backup"))?;
-    if name::is_ahead(&last) {
-        let problem =
-            format!("{last} is dated in the future, so others may be newer; name the backup to restore");
-        return Err(io::Error::other(problem));
-    }
-    // The newest may be of a broker that lost its data and started empty. Later names replace earlier ones in the map.
-    let mut others: BTreeMap<_, _> = backups.iter().map(|name| (name::cluster(name), name)).collect();
-    others.remove(&name::cluster(&last));
-    for other in BTreeSet::from_iter(others.into_values()) {
-        eprintln!(
-            "warning: the folder also has backups of another cluster; to restore its newest instead, name {}",
-            escape(folder.address(other))
-        );
-    }
-    Ok(last)
 }

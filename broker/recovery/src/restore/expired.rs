@@ -1,4 +1,4 @@
-//! The warning of a restore whose messages the first start of a broker would delete.
+//! The warning of `--drop-expired`, for messages that the first start of a broker would delete.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(super) fn warning(expired: &[Arc<QueueEntry>]) -> Option<String> {
     (!named.is_empty()).then(|| {
         format!(
             "warning: a broker will delete messages of this backup when it starts, because they are past their retention in: {}. To keep \
-             them, restore into an empty directory with --keep-expired",
+             them, restore into an empty directory without --drop-expired",
             named.join(", ")
         )
     })

@@ -171,12 +171,13 @@ pub struct BlockReader<R> {
     bytes: u64,
     rows: u64,
     contents: Contents,
+    beginning: Option<Beginning>,
 }
 
 impl<R: Read> BlockReader<R> {
     /// Reads from here. A buffer in between is of little use.
     pub fn new(from: R) -> Self {
-        Self { from, blocks: 0, bytes: 0, rows: 0, contents: Contents::default() }
+        Self { from, blocks: 0, bytes: 0, rows: 0, contents: Contents::default(), beginning: None }
     }
 
     /// Bytes that were read.
@@ -187,6 +188,17 @@ impl<R: Read> BlockReader<R> {
     /// How many queues and messages were read, in words.
     pub fn contents(&self) -> String {
         self.contents.to_string()
+    }
+
+    /// What the backup is of. Reads the first block, unless that is done.
+    ///
+    /// # Errors
+    /// Those of [`Self::next_block`], and when the first block is another.
+    pub fn beginning(&mut self) -> Result<Beginning, StoreError> {
+        if self.blocks == 0 {
+            self.next_block()?;
+        }
+        self.beginning.clone().ok_or_else(|| self.error("its beginning is missing"))
     }
 
     /// The next block. Nothing may follow [`Block::End`].
@@ -213,6 +225,7 @@ impl<R: Read> BlockReader<R> {
         let block = Block::decode(&block)?;
         self.contents.add(&block);
         match &block {
+            Block::Beginning(beginning) if self.blocks == 1 => self.beginning = Some(beginning.clone()),
             Block::Rows(rows) => self.rows += rows.len() as u64,
             Block::End { rows } if *rows != self.rows => return Err(self.error("rows are missing")),
             Block::End { .. } if self.from.read(&mut [0]).map_err(|error| unreadable(&error))? > 0 => {

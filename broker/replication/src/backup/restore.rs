@@ -1,7 +1,7 @@
 //! The rows of a fresh volume from a backup. It is of a new cluster with one broker, whatever the backup was of.
 //!
-//! It keeps the engine version of the backup, so that an upgrade can still be rolled back. But data with messages that are about to expire
-//! is raised to [`LEDGER_SINCE`], which keeps dead letters and counts what expires.
+//! Each message gets a full retention, which raises older data to [`LEDGER_SINCE`]. Messages that go on ageing keep the engine version of
+//! the backup, unless some are about to expire: that version also keeps dead letters, and counts what expires.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueCommand, Growth, QueueEntry};
+use cmq_engine::catalogue::{CatalogueCommand, Growth, QueueEntry, TopicCommand};
 use cmq_engine::limits::{LOG_INDEX_MAX, SHARDS_MAX};
 use cmq_engine::row::RowKey;
 use cmq_engine::shard::Shard;
@@ -51,7 +51,7 @@ pub struct Successor {
 pub enum Ageing {
     /// From their send. Those that are past their retention expire as soon as a broker starts.
     FromSend,
-    /// From the restore, so that each gets one full retention.
+    /// From the restore, so that each gets one full retention, and the trash its full time.
     FromRestore,
 }
 
@@ -87,9 +87,7 @@ pub fn restore_with(
     ageing: Ageing,
     put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
 ) -> Result<Report, StoreError> {
-    let Block::Beginning(beginning) = blocks.next_block()? else {
-        return Err(damaged("its beginning is missing"));
-    };
+    let beginning = blocks.beginning()?;
     if !(1..=SHARDS_MAX).contains(&beginning.shards) {
         return Err(damaged("its number of shards is impossible"));
     }
@@ -128,6 +126,11 @@ pub fn restore_with(
                 // The old broker may have got these after the backup, so they must not begin their logs from the start.
                 for id in (beginning.shards + 1..=shards).map(GroupId) {
                     Restored::new(id, catalogue.applied).finish(skipped, put)?;
+                }
+                if let Some(known) = catalogue.machine.catalogue_mut()
+                    && ageing == Ageing::FromRestore
+                {
+                    known.restart_trash(now_ms);
                 }
                 catalogue.put_catalogue(shards, newest, successor.identity, put)?;
                 let entries = catalogue.machine.catalogue().into_iter().flat_map(|known| known.queues());
@@ -258,6 +261,12 @@ impl Restored {
         _ = catalogue.apply(&CatalogueCommand::Grow(Growth::to(shards)), catalogue.stamp_ms());
         if newest.number > catalogue.engine().number {
             _ = catalogue.apply(&CatalogueCommand::Raise(newest), catalogue.stamp_ms());
+        }
+        // Transfers would wait for the backup that has raised this barrier.
+        let barrier = catalogue.queues().find(|entry| entry.is_fence()).cloned();
+        if let Some(barrier) = barrier {
+            let lift = TopicCommand::Delete { id: barrier.id, revision: barrier.revision, cascades: false };
+            _ = catalogue.apply(&CatalogueCommand::Topic(lift), catalogue.stamp_ms());
         }
         catalogue.begin_elsewhere(cluster_id, handle_key);
         let mut rows = catalogue.export().into_iter();

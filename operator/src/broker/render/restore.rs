@@ -27,6 +27,7 @@ pub(super) fn container(model: &Model<'_>, restore: &Restore) -> Container {
         format!("--only-on={}", names::pod(model.name, 0)),
     ];
     args.extend(flag);
+    args.extend(restore.drop_expired.then(|| "--drop-expired".to_owned()));
     args.extend(restore.keep_expired.then(|| "--keep-expired".to_owned()));
     let mut inputs = Vec::from_iter(mount);
     if let Some(secret) = &restore.decryption_key_secret_ref {

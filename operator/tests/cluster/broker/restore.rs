@@ -23,7 +23,8 @@ impl Brokers {
         };
         assert_eq!((*command, *to, *if_empty), ("restore", "--data-dir=/data", "--if-empty"));
         assert!(
-            more.iter().all(|flag| flag.starts_with("--decrypt-with=") || *flag == "--keep-expired"),
+            more.iter().all(|flag| flag.starts_with("--decrypt-with=")
+                || ["--keep-expired", "--drop-expired"].contains(flag)),
             "{more:?}"
         );
         // A broker that started on a volume left files there, also if it joined no cluster.
