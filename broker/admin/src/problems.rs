@@ -201,6 +201,8 @@ pub enum ProblemKind {
     Lost,
     /// A subscription misses new messages, because its backlog is full.
     SubscriptionSuspended,
+    /// A topic refuses the publishes that match a subscription, because its backlog is full.
+    TopicBlocked,
     /// A quota refuses the sends of a namespace.
     QuotaExceeded,
     /// Groups of a FIFO queue wait for a message that fails, or that a consumer does not finish.
@@ -228,33 +230,32 @@ pub enum ProblemKind {
     /// A queue, topic or subscription was deleted with messages in it, within the last week.
     DeletedWithMessages,
     /// The volume of the responding broker is at its limit of IOPS or throughput.
-    // `Other` keeps the number that it was released with, and serde needs it last.
-    VolumeThrottled = 23,
+    VolumeThrottled,
     /// A queue has outlived the object that declared it.
-    Retained = 24,
+    Retained,
     /// A queue or topic that is being deleted refuses new messages, or such a subscription misses them.
-    Closed = 25,
+    Closed,
     /// A change of the manifests will drop messages or a protection when its grace period ends.
-    LossPending = 26,
+    LossPending,
     /// A limit refuses calls, or has made the responding broker refuse one within the last five minutes.
-    LimitReached = 27,
+    LimitReached,
     /// The responding broker has refused a change of files that it watches. Its next start may fail.
-    FilesRefused = 28,
+    FilesRefused,
     /// A certificate of the responding broker has expired, or is not valid yet.
-    CertificateInvalid = 29,
+    CertificateInvalid,
     /// A certificate of the responding broker is in the last sixth of its life, and expires within 30 days.
-    CertificateExpiring = 30,
+    CertificateExpiring,
     /// An object cannot be made what its manifest says.
-    NotAsDeclared = 31,
+    NotAsDeclared,
     /// The responding broker cannot fetch the keys with which it verifies the sign-in of people.
-    IssuerUnreachable = 32,
+    IssuerUnreachable,
     /// A lowered `maxInFlight` holds back the ready messages of a queue.
-    InFlightLimit = 33,
+    InFlightLimit,
     /// A queue or topic has an attribute that promises a protection in vain: a `Policy` that denies, or encryption.
-    NotEnforced = 34,
+    NotEnforced,
     /// A kind that a newer broker knows.
     #[serde(other)]
-    Other = 22,
+    Other,
 }
 
 impl ProblemKind {
@@ -278,6 +279,7 @@ impl ProblemKind {
             | Self::Expiring
             | Self::Lost
             | Self::SubscriptionSuspended
+            | Self::TopicBlocked
             | Self::QuotaExceeded
             | Self::StuckGroups
             | Self::SubscriptionFailing

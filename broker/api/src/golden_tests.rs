@@ -74,7 +74,7 @@ fn service_errors() -> Rows<ServiceError> {
             RedriveOfSource(text()), MembersWrong, NoMemberStays, NoMajorityStays, QueueChanged(text()),
             QueueClosed(text()), MessageTooLarge { size: 2, limit: 1 }, HeapFull, TooManyInFlightOrDelayed,
             QueueRate, ManageRate, HandleInvalid, HandleStale, MessageGone, HiddenTooLong, Unknown, DiskFull,
-            Stopping, Internal(text()),
+            Stopping, Internal(text()), BacklogFull(text()),
         }
         besides Busy, DelayTooLong, Quota
     };

@@ -54,6 +54,11 @@ impl Quotas {
         self.ledger().map_or(Ok(()), |mut ledger| ledger.check_backlog(namespace))
     }
 
+    /// The backlog quota of a namespace.
+    pub(crate) fn backlog_bytes(&self, namespace: &str) -> Option<u64> {
+        self.ledger()?.policy().limits(namespace).backlog_bytes
+    }
+
     /// How near a namespace is to twice its backlog quota, which bounds what the quota itself does not refuse.
     fn hard_limit_percent(&self, namespace: &str) -> u32 {
         self.ledger().map_or(0, |ledger| ledger.hard_limit_percent(namespace))

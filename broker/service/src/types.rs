@@ -294,6 +294,12 @@ pub enum ServiceError {
     /// The message would be hidden for longer than it may be after one receive.
     #[error("a message may be hidden for {} s in all after a receive", VISIBILITY_TIMEOUT_SECONDS.end())]
     HiddenTooLong,
+    /// A subscription that misses nothing is at its bound, so no subscriber got the message. The text names it, or its namespace.
+    #[error(
+        "the message was not published, because the backlog of {0} is full. Repair its target, and redrive its parked messages; \
+         `cmq status` says why it fails. To let it miss messages instead, set whenBacklogFull: Suspend on the topic"
+    )]
+    BacklogFull(String),
     /// A bound of the broker is reached; the same call may succeed in a moment.
     #[error("the broker is busy: {0}; retry")]
     Busy(&'static str),

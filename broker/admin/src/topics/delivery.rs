@@ -9,8 +9,9 @@ use super::SubscriptionRow;
 use crate::triage::Decoded;
 use crate::{Message, MessagePage};
 
-/// What a publish does when the backlog of a subscription is full. If a topic does not say, the publish is refused, unless the
-/// subscription is [abandoned](SubscriptionStatus::abandoned), or is of another namespace on a broker with shares.
+/// What a publish does when the backlog of a subscription is full. If a topic does not say, a declared subscription of its own namespace
+/// always refuses the publish. Any other does too, unless it is [abandoned](SubscriptionStatus::abandoned), or is of another namespace
+/// on a broker with names per namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum WhenBacklogFull {
@@ -45,10 +46,13 @@ pub struct SubscriptionStatus {
     pub oldest_parked_age_ms: Option<u64>,
     /// How much of its bound the backlog takes. At 100 publishes are refused, or the subscription is suspended.
     pub backlog_percent: u32,
-    /// How much of their bound the parked copies take. At 100 the subscription is suspended.
+    /// How much of their bound the parked copies take. At 100 publishes are refused, or the subscription is suspended.
     pub parked_percent: u32,
-    /// Whether its target seems to be gone for good. Its backlog then never fails a publish, and has a bounded share of the volume.
+    /// Whether its target seems to be gone for good. Its backlog then has a bounded share of the volume, however much is free.
     pub abandoned: bool,
+    /// Whether the publishes that match it are refused, because it is at its bound and must not miss them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub blocks_topic: bool,
     /// Unix milliseconds since which it gets no new copies, because its backlog is full.
     pub suspended_since_ms: Option<u64>,
     /// Messages that it did not get while it was suspended or revoked. They count as `dropped` too.

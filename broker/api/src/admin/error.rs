@@ -165,9 +165,10 @@ impl From<ServiceError> for ApiError {
     fn from(error: ServiceError) -> Self {
         let (status, code) = match &error {
             ServiceError::QueueMissing(_) => (StatusCode::NOT_FOUND, "queue_not_found"),
-            ServiceError::Busy(_) | ServiceError::DiskFull | ServiceError::QueueRate => {
-                (StatusCode::SERVICE_UNAVAILABLE, "busy")
-            }
+            ServiceError::Busy(_)
+            | ServiceError::BacklogFull(_)
+            | ServiceError::DiskFull
+            | ServiceError::QueueRate => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
             ServiceError::AccessDenied(_) | ServiceError::OutOfScope(_) => {
                 (StatusCode::FORBIDDEN, "access_denied")
             }

@@ -249,7 +249,7 @@ impl From<ServiceError> for Error {
             R::ManageRate => Self::MANAGE_RATE,
             R::HandleInvalid | R::HandleStale | R::MessageGone | R::HiddenTooLong => Self::HANDLE,
             R::Unknown => Self::INTERNAL.because(&refusal),
-            R::Busy(_) | R::DiskFull | R::Stopping => Self::retry(&refusal),
+            R::Busy(_) | R::BacklogFull(_) | R::DiskFull | R::Stopping => Self::retry(&refusal),
             R::Internal(_) => Self::INTERNAL,
         }
     }

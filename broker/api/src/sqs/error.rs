@@ -308,7 +308,7 @@ impl From<ServiceError> for Error {
             | R::MessageGone
             | R::HiddenTooLong => Kind::InvalidParameterValue,
             R::HandleInvalid => Kind::ReceiptHandleIsInvalid,
-            R::QueueChanged(_) | R::Busy(_) | R::Unknown | R::DiskFull | R::Stopping => {
+            R::QueueChanged(_) | R::Busy(_) | R::BacklogFull(_) | R::Unknown | R::DiskFull | R::Stopping => {
                 Kind::ServiceUnavailable
             }
         };

@@ -123,6 +123,7 @@ fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
             (row.pending, "unconfirmed"),
             (row.paused, if status.paused_by_broker { "paused by the broker" } else { "paused" }),
             (status.draining, "draining"),
+            (status.blocks_topic, "blocks the topic"),
         ]),
         subscription::matches_nothing(status)
             .then(|| format!("filter matched 0 of {}", count(status.filtered, "message"))),
@@ -153,6 +154,8 @@ mod tests {
             state(&status, Freshness::default()),
             "paused, suspended since 1970-01-01T00:00:00Z, missed 3 messages"
         );
+        (status.suspended_since_ms, status.blocks_topic) = (None, true);
+        assert!(state(&status, Freshness::default()).starts_with("paused, blocks the topic, "));
         status.paused_by_broker = true;
         assert!(state(&status, Freshness::default()).starts_with("paused by the broker, "));
     }

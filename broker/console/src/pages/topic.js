@@ -178,6 +178,7 @@ function state(subscription, topic, broker) {
     when(paused, () => badge("Paused", "warning")),
     when(subscription.pausedByBroker, () => html`<small>The broker pauses all pushes (--push-paused)</small>`),
     when(draining, () => badge("Draining", "warning")),
+    when(subscription.blocksTopic, () => badge("Blocks the topic", "bad")),
     when(suspendedSinceMs, (sinceMs) => badge(`Suspended for ${duration(nowMs - sinceMs)}`, "bad")),
     when(failure, ({ failingSinceMs, lastError }) => [
       badge(`Failing for ${duration(nowMs - failingSinceMs)}`, "bad"),

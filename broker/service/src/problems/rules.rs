@@ -153,7 +153,14 @@ impl Findings {
             let remedy = "Apply its manifest again, or let it deliver them: it is deleted when it is empty.";
             self.add(ProblemKind::Closed, name, held, summary, remedy);
         }
-        if let Some(failure) = &row.failure {
+        if let Some(failure) = row.failure.as_ref().filter(|_| status.blocks_topic) {
+            let summary = format!("{name} blocks its topic: {}.", failure.last_error);
+            let remedy = format!(
+                "Fix or resume its target, and run `cmq redrive {name}` if it has parked messages. If it may miss \
+                 messages, set `whenBacklogFull: Suspend` on the topic, or delete the subscription."
+            );
+            self.add(ProblemKind::TopicBlocked, name, row.backlog + status.parked, summary, remedy);
+        } else if let Some(failure) = &row.failure {
             let summary = format!("{name} is failing: {}.", failure.last_error);
             let remedy = format!("Fix its target; see `cmq topics {}`.", row.topic);
             self.add(ProblemKind::SubscriptionFailing, name, row.backlog, summary, remedy);

@@ -30,6 +30,13 @@ const CAUSES: [FailureCause; 4] = [
     FailureCause::EndpointNotAllowed,
 ];
 
+/// The first engine version under which a suspension is stored with its cause. Older brokers would keep reporting another one.
+pub(super) const SUSPENSION_CAUSES_SINCE: u32 = 6;
+/// The cause of a suspension that may have begun under a release which suspended every kind of subscription by default.
+const INHERITED: u8 = 0;
+/// The cause of one that ends as soon as the subscription is to miss nothing.
+const ALLOWED: u8 = 1;
+
 /// Why a message is not delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GiveUpReason {
@@ -214,14 +221,16 @@ impl Activity {
         }
     }
 
-    pub(super) fn measured(&self, mut usage: Usage, allowance: Allowance, now_ms: u64) {
+    /// `has_causes`: whether [`SUSPENSION_CAUSES_SINCE`] is reached.
+    pub(super) fn measured(&self, mut usage: Usage, allowance: Allowance, now_ms: u64, has_causes: bool) {
         let mut state = self.lock();
         if allowance.is_pool_full && usage.is_abandoned() {
             usage.offered_bytes = state.usage.offered_bytes;
         }
         (state.usage, state.allowance) = (usage, allowance);
         let since_ms = state.suspension.local.failure.as_ref().map_or(now_ms, |earlier| earlier.since_ms);
-        let suspension = DeliveryFailure { since_ms, cause: 0, error: Box::default() };
+        let cause = if has_causes && !usage.misses_nothing() { ALLOWED } else { INHERITED };
+        let suspension = DeliveryFailure { since_ms, cause, error: Box::default() };
         state
             .suspension
             .observe((usage.intake(&allowance) == Intake::Suspended).then_some(suspension), now_ms);
@@ -253,6 +262,10 @@ impl Activity {
         let HealthRecord { replicated, local, .. } = &self.lock().suspension;
         let current = local.failure.as_ref().map(|own| replicated.failure.as_ref().unwrap_or(own));
         (current.map(|suspension| suspension.since_ms), replicated.dropped + local.dropped)
+    }
+
+    pub(super) fn has_inherited_suspension(&self) -> bool {
+        self.lock().suspension.replicated.failure.as_ref().is_some_and(|it| it.cause == INHERITED)
     }
 
     pub(super) fn suspension_reported_ms(&self) -> u64 {

@@ -11,7 +11,9 @@ use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_engine::shard::Counts;
 use tokio::task::coop::consume_budget;
 
+use super::activity::SUSPENSION_CAUSES_SINCE;
 use super::bounds::{Bounds, Intake, Space, Usage};
+use super::faults::Fault;
 use super::{Subscription, Target, Topic};
 use crate::Core;
 use crate::types::ServiceError;
@@ -127,10 +129,13 @@ impl Core {
         }
         let leads = self.replica.leads_catalogue().await?;
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
-        let mut all = Vec::with_capacity(subscriptions.len());
+        let has_causes = self.replica.catalogue_supports(SUSPENSION_CAUSES_SINCE).await?;
+        let (mut all, mut teams) = (Vec::with_capacity(subscriptions.len()), HashMap::new());
         for subscription in &subscriptions {
             consume_budget().await;
-            all.push(self.usage(subscription, &backlogs));
+            let next_team = teams.len();
+            let team = *teams.entry(subscription.recipient()).or_insert(next_team);
+            all.push(Usage { team, ..self.usage(subscription, &backlogs) });
             let expired = backlogs.removed_from(subscription, RemovalCause::Expired);
             // The counters of all brokers add up, so only one of them counts what every ledger shows.
             subscription.activity.count_expired(expired, self.clock().0, leads);
@@ -142,7 +147,7 @@ impl Core {
             consume_budget().await;
             let (topic, name, before) =
                 (&subscription.topic_name, &subscription.name, subscription.activity.intake());
-            subscription.activity.measured(*usage, allowance, self.clock().0);
+            subscription.activity.measured(*usage, allowance, self.clock().0, has_causes);
             match subscription.activity.intake() {
                 intake if intake == before => {}
                 Intake::Open => tracing::info!(topic, name, "the backlog has room again"),
@@ -164,7 +169,11 @@ impl Core {
     /// What a publish of so many `bytes` does for a subscription. A share of a full pool is too small to wait for the next measurement.
     pub(super) fn intake(&self, subscription: &Subscription, bytes: impl FnOnce() -> u64) -> Intake {
         let is_pool_full = self.topics.is_pool_full.load(Ordering::Relaxed);
-        if is_pool_full && self.usage(subscription, &Backlogs::default()).is_abandoned() {
+        if is_pool_full
+            && let usage = self.usage(subscription, &Backlogs::default())
+            && usage.is_abandoned()
+            && !usage.misses_nothing()
+        {
             let ((bounds, space), measured) = (self.bounds(), subscription.activity.intake());
             let fits = subscription.activity.offer(bytes()) <= bounds.last_share_bytes(space);
             return if fits { measured } else { Intake::Suspended };
@@ -180,7 +189,17 @@ impl Core {
         let has_default_retry =
             topic.as_ref().is_some_and(|topic| settings.effective_delivery(&topic.settings).retry.is_none());
         let yields = topic.as_ref().is_some_and(|topic| self.yields_to_publisher(topic, subscription));
+        let is_own_declared = subscription.owner.is_some()
+            && topic.as_ref().is_some_and(|topic| !self.is_foreign(topic, subscription))
+            && !Fault::DeclaredSuspended.is_active();
         Usage {
+            is_own_declared,
+            team: 0,
+            quota_bytes: subscription
+                .recipient()
+                .filter(|_| is_own_declared)
+                .and_then(|namespace| self.quotas.backlog_bytes(namespace)),
+            has_inherited_suspension: subscription.activity.has_inherited_suspension(),
             policy: if yields {
                 Some(WhenBacklogFull::Suspend)
             } else {

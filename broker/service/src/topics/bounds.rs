@@ -1,7 +1,14 @@
 //! How much a subscription may hold, and what a publish does beyond that. No I/O and no clock.
 //!
-//! Frameworks delete temporary queues and leave their subscriptions behind. Such an *abandoned* backlog, like parked copies, must never
-//! fail a publish or fill a volume. So both kinds share one pool of bytes. A bound only stops intake: it takes no copy out.
+//! A declared subscription of the topic's own team *misses nothing*, and neither does any of a topic with `Refuse`. At its bound it blocks
+//! the topic, and its room is its team's (`teams`).
+//!
+//! Frameworks delete temporary queues and leave their subscriptions behind. Such an *abandoned* backlog of any other subscription, like
+//! its parked copies, must never fail a publish or fill a volume. So both kinds share one common pool of bytes.
+//!
+//! A bound only stops intake: it takes no copy out.
+
+mod teams;
 
 use crate::types::stored;
 use std::time::Duration;
@@ -11,12 +18,13 @@ use cmq_engine::limits::SUBSCRIPTIONS_MAX;
 use cmq_engine::shard::Counts;
 
 use super::{BACKLOG_MESSAGES_MAX, DELIVER_WITHIN, FailureCause, OUTBOX_IN_FLIGHT_MAX};
+use teams::TeamPools;
 
 /// Copies of all outboxes that wait for a retry, each of which takes memory. An outbox may have as many as it leaves free.
 ///
 /// Beyond it: the other copies of the subscription wait.
 pub const RETRYING_MAX: u64 = 200_000;
-/// The pool has this part of a volume.
+/// The common pool, and each pool of a team, has this part of a volume.
 const POOLS_IN_VOLUME: u64 = 4;
 /// A subscription gets this part of the pool even if older ones have taken the rest.
 const LEAST_PART: u64 = 256;
@@ -50,7 +58,7 @@ impl Bounds {
 
     /// A backlog can be large before it is abandoned, and must not take the pool from the others then.
     fn counted_bytes(self, space: Space, one: &Usage) -> u64 {
-        one.pooled_bytes().min(self.pool_bytes(space) / 2)
+        one.common_bytes().min(self.pool_bytes(space) / 2)
     }
 
     fn abandoned_bytes(self, space: Space, all: &[Usage]) -> u64 {
@@ -71,12 +79,12 @@ impl Bounds {
     pub(super) fn allowances(self, space: Space, all: &[Usage]) -> impl Iterator<Item = Allowance> {
         let (pool_bytes, counted) =
             (self.pool_bytes(space), move |one: &Usage| self.counted_bytes(space, one));
-        let users = all.iter().filter(|one| one.pooled_bytes() > 0).count() as u64;
+        let users = all.iter().filter(|one| one.common_bytes() > 0).count() as u64;
         let (least, all_counted) = (pool_bytes / LEAST_PART.max(users), all.iter().map(counted).sum::<u64>());
         // A full disk refuses every publish, which its publisher can repeat. A suspension would acknowledge the message and miss it.
         let pressure_percent = space
             .free_bytes
-            .map_or(0, |free_bytes| percent(all.iter().map(Usage::pooled_bytes).sum(), free_bytes));
+            .map_or(0, |free_bytes| percent(all.iter().map(Usage::common_bytes).sum(), free_bytes));
         let retrying: u64 = all.iter().map(|one| one.backlog.in_flight).sum();
         let (abandoned, is_pool_full) = (self.abandoned_bytes(space, all), self.is_pool_full(space, all));
         let share = move |one: &Usage| {
@@ -87,13 +95,16 @@ impl Bounds {
             let taken = if one.is_abandoned() && pressure_percent < 100 { abandoned } else { all_counted };
             (pool_bytes.saturating_sub(taken - counted(one)) / 2).max(least)
         };
-        all.iter().map(move |one| Allowance {
-            messages: self.messages,
-            share_bytes: (!one.is_strict()).then(|| share(one)),
-            is_pool_full,
-            pressure_percent,
-            may_lease: one.backlog.in_flight
-                < RETRYING_MAX.saturating_sub(retrying).max(OUTBOX_IN_FLIGHT_MAX.into()),
+        let teams = TeamPools::new(pool_bytes, space.free_bytes, all);
+        all.iter().map(move |one| {
+            let may_lease = one.backlog.in_flight
+                < RETRYING_MAX.saturating_sub(retrying).max(OUTBOX_IN_FLIGHT_MAX.into());
+            let common = Allowance { messages: self.messages, may_lease, ..Allowance::default() };
+            if one.misses_nothing() {
+                teams.allowance(one, common)
+            } else {
+                Allowance { share_bytes: Some(share(one)), is_pool_full, pressure_percent, ..common }
+            }
         })
     }
 }
@@ -102,10 +113,12 @@ impl Bounds {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Allowance {
     pub(super) messages: u64,
-    /// Its share of the pool. None: it is not in the pool, and its quota bounds it.
+    /// Its share of its pool. None: it was not measured yet.
     pub(super) share_bytes: Option<u64>,
+    /// Its share of [`Usage::quota_bytes`].
+    quota_share_bytes: Option<u64>,
     pub(super) is_pool_full: bool,
-    /// What the whole pool holds, in percent of the free space.
+    /// What the pools hold, in percent of the free space.
     pressure_percent: u32,
     /// Whether more of its copies may begin their attempts.
     pub(super) may_lease: bool,
@@ -117,6 +130,7 @@ impl Default for Allowance {
         Self {
             messages: BACKLOG_MESSAGES_MAX,
             share_bytes: None,
+            quota_share_bytes: None,
             is_pool_full: false,
             pressure_percent: 0,
             may_lease: true,
@@ -139,6 +153,14 @@ pub(super) enum Intake {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Usage {
     pub(super) policy: Option<WhenBacklogFull>,
+    /// Whether it is declared, and by the team of its topic.
+    pub(super) is_own_declared: bool,
+    /// Tells the namespaces of one measurement apart.
+    pub(super) team: usize,
+    /// The backlog quota of its namespace, in which the queues must keep room. Set only if it `is_own_declared`.
+    pub(super) quota_bytes: Option<u64>,
+    /// Whether it has been suspended since a release that did so by default. An upgrade must not make the publishes fail.
+    pub(super) has_inherited_suspension: bool,
     /// The undeleted messages of its namespace, in percent of twice its quota. Set only on another team's topic, whose publishes that
     /// quota cannot refuse.
     pub(super) quota_percent: u32,
@@ -163,8 +185,13 @@ pub(super) struct Usage {
 
 impl Usage {
     /// Whether the topic's owner prefers a refused publish to any loss.
-    fn is_strict(&self) -> bool {
+    pub(super) fn is_strict(&self) -> bool {
         self.policy == Some(WhenBacklogFull::Refuse)
+    }
+
+    /// Whether each of its bounds refuses publishes.
+    pub(super) fn misses_nothing(&self) -> bool {
+        self.is_strict() || self.is_own_declared && self.policy.is_none()
     }
 
     /// Whether its target seems to be gone for good.
@@ -190,21 +217,30 @@ impl Usage {
     }
 
     /// Whether it holds copies that release 0.2.0 drops. Programs rely on those costing them nothing.
-    pub(super) fn has_pooled_backlog(&self) -> bool {
+    pub(super) fn has_leftover_backlog(&self) -> bool {
         self.is_abandoned() || self.outlasts_sns_retries()
     }
 
-    /// What it holds of the pool.
-    pub(super) fn pooled_bytes(&self) -> u64 {
-        let backlog = if self.has_pooled_backlog() { self.backlog.bytes } else { 0 };
-        if self.is_strict() { 0 } else { backlog + self.parked.bytes }
+    /// What it holds of its pool.
+    fn pooled_bytes(&self) -> u64 {
+        self.parked.bytes + if self.is_backlog_in_pool() { self.backlog.bytes } else { 0 }
     }
 
-    /// How near the pool is to suspending it. A live subscription keeps its intake beyond its share while the disks have room.
+    fn is_backlog_in_pool(&self) -> bool {
+        self.misses_nothing() || self.has_leftover_backlog()
+    }
+
+    /// What it holds of the common pool.
+    fn common_bytes(&self) -> u64 {
+        if self.misses_nothing() { 0 } else { self.pooled_bytes() }
+    }
+
+    /// How near its pool is to stopping it. A live subscription keeps its intake beyond its share while the disks have room.
     fn pool_percent(&self, allowance: &Allowance) -> u32 {
         let bytes = self.pooled_bytes().max(self.offered_bytes);
-        let of_share = allowance.share_bytes.map_or(0, |share| percent(bytes, share));
-        if self.is_abandoned() { of_share } else { of_share.min(allowance.pressure_percent) }
+        let [of_share, of_quota] = [allowance.share_bytes, allowance.quota_share_bytes]
+            .map(|share| share.map_or(0, |share| percent(bytes, share)));
+        of_quota.max(if self.is_abandoned() { of_share } else { of_share.min(allowance.pressure_percent) })
     }
 
     /// For how long a push is retried. Where refused copies pile up they are parked early, so that the others still get through.
@@ -216,7 +252,7 @@ impl Usage {
 
     pub(super) fn backlog_percent(&self, allowance: &Allowance) -> u32 {
         let messages = stored(&self.backlog) + if self.is_strict() { stored(&self.parked) } else { 0 };
-        let of_pool = if self.has_pooled_backlog() { self.pool_percent(allowance) } else { 0 };
+        let of_pool = if self.is_backlog_in_pool() { self.pool_percent(allowance) } else { 0 };
         percent(messages, allowance.messages).max(of_pool).max(self.quota_percent)
     }
 
@@ -226,7 +262,12 @@ impl Usage {
 
     pub(super) fn intake(&self, allowance: &Allowance) -> Intake {
         let is_backlog_full = self.backlog_percent(allowance) >= 100;
-        if is_backlog_full && self.policy != Some(WhenBacklogFull::Suspend) && !self.has_pooled_backlog() {
+        let refuses = match self.policy {
+            Some(policy) => policy == WhenBacklogFull::Refuse,
+            None if self.is_own_declared => !self.has_inherited_suspension,
+            None => !self.has_leftover_backlog(),
+        };
+        if is_backlog_full && refuses {
             Intake::Refused
         } else if is_backlog_full || self.parked_percent(allowance) >= 100 {
             Intake::Suspended
@@ -251,24 +292,28 @@ mod tests {
 
     const BOUNDS: Bounds = Bounds { messages: 100, pool_bytes: 25_600 };
 
-    fn counts(active: u64, bytes: u64) -> Counts {
+    pub(super) fn counts(active: u64, bytes: u64) -> Counts {
         Counts { active, bytes, ..Counts::default() }
     }
 
-    fn left_behind(bytes: u64) -> Usage {
+    pub(super) fn left_behind(bytes: u64) -> Usage {
         let failure = Some((FailureCause::QueueMissing, Duration::ZERO));
         Usage { backlog: counts(1, bytes), failure, is_of_sns_client: true, ..Usage::default() }
     }
 
-    fn parked(bytes: u64) -> Usage {
+    pub(super) fn parked(bytes: u64) -> Usage {
         Usage { parked: counts(bytes.min(1), bytes), ..Usage::default() }
     }
 
-    fn each<T>(all: &[Usage], ask: fn(&Usage, &Allowance) -> T) -> Vec<T> {
+    pub(super) fn each<T>(all: &[Usage], ask: fn(&Usage, &Allowance) -> T) -> Vec<T> {
         each_with_free(u64::MAX, all, ask)
     }
 
-    fn each_with_free<T>(free_bytes: u64, all: &[Usage], ask: fn(&Usage, &Allowance) -> T) -> Vec<T> {
+    pub(super) fn each_with_free<T>(
+        free_bytes: u64,
+        all: &[Usage],
+        ask: fn(&Usage, &Allowance) -> T,
+    ) -> Vec<T> {
         let free_bytes = Some(free_bytes).filter(|bytes| *bytes > 0);
         let allowances = BOUNDS.allowances(Space { volume_bytes: u64::MAX, free_bytes }, all);
         all.iter().zip(allowances).map(|(one, allowance)| ask(one, &allowance)).collect()

@@ -17,7 +17,7 @@ use crate::types::{BusyCause, Outgoing, ServiceError};
 use crate::{Core, failure, send};
 
 /// What a publisher gets where a copy has no place. SDKs retry it.
-pub(super) const NO_ROOM: ServiceError = ServiceError::Busy(
+const NO_ROOM: ServiceError = ServiceError::Busy(
     "the backlog of the topic or of a subscription is full (repair that subscriber, or set whenBacklogFull: Suspend on the topic)",
 );
 /// Bytes of several copies that go in one send.

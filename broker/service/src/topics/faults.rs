@@ -27,6 +27,8 @@ pub enum Fault {
     ParkedEvicted,
     /// Rewind history stays, and suspends the subscriptions of its namespace.
     HistorySuspends,
+    /// A declared subscription of the topic's own team is suspended like any other.
+    DeclaredSuspended,
 }
 
 #[cfg(any(test, feature = "test-support"))]

@@ -144,8 +144,8 @@ impl Index {
                     subscription.tenant()
                 };
                 let payer = payer.or(topic.namespace());
-                let has_share = allowance.share_bytes.is_some();
-                let outbox = (!(has_share && usage.has_pooled_backlog())).then_some(subscription.id);
+                let has_share = allowance.share_bytes.is_some() && !usage.is_strict();
+                let outbox = (!(has_share && usage.has_leftover_backlog())).then_some(subscription.id);
                 let parked = subscription.parked_queue().filter(|_| !has_share);
                 outbox.into_iter().chain(parked.map(|parked| parked.id)).for_each(|id| charge(id, payer));
             }

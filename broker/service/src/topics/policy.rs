@@ -8,6 +8,7 @@ use cmq_engine::catalogue::Labels;
 use super::labels::{DELETION, DRAINING, WHEN_BACKLOG_FULL};
 use super::{Dialect, Subscription, Topic, TopicError, validate};
 use crate::Core;
+use crate::types::ServiceError;
 
 /// The labels of a topic, with another policy for full backlogs.
 pub fn with_backlog_policy(labels: &Labels, policy: Option<WhenBacklogFull>) -> Labels {
@@ -78,6 +79,16 @@ impl Core {
             && self.naming() == Naming::PerNamespace
             && topic.when_backlog_full() != Some(WhenBacklogFull::Refuse)
             && self.is_foreign(topic, subscription)
+    }
+
+    /// What a publisher is told of a subscription that blocks its topic. Even the topic's team does not see those of other teams.
+    pub(super) fn blocked_by(&self, topic: &Topic, subscription: &Subscription) -> ServiceError {
+        ServiceError::BacklogFull(match subscription.recipient() {
+            Some(namespace) if self.is_foreign(topic, subscription) => {
+                format!("a subscription of namespace {namespace}")
+            }
+            _ => format!("subscription {}/{}", topic.name, subscription.name),
+        })
     }
 
     /// Whether a namespace has a subscription that misses messages at twice its backlog quota.

@@ -8,7 +8,6 @@ use futures_util::{StreamExt, stream};
 
 use super::bounds::Intake;
 use super::copy::Source;
-use super::deliver::NO_ROOM;
 use super::faults::Fault;
 use super::publication::Original;
 use super::validate::require;
@@ -122,11 +121,11 @@ impl Publisher {
             routed.push(Routed { original, subscriptions });
         }
         let notes = core.notes(caller, self.topic.id);
-        let is_admitted = self.admit(&mut routed).map(|suspended| missed.extend(suspended)).is_some();
-        let outcomes = match self.topic.settings.fifo {
-            _ if !is_admitted => vec![Err(NO_ROOM); routed.len()],
-            Some(_) => core.append_to_fifo(caller, &self.topic, &routed).await?,
-            None => self.fan_out(&routed).await,
+        let admission = self.admit(&mut routed).map(|suspended| missed.extend(suspended));
+        let outcomes = match (admission, self.topic.settings.fifo) {
+            (Err(refusal), _) => vec![Err(refusal); routed.len()],
+            (Ok(()), Some(_)) => core.append_to_fifo(caller, &self.topic, &routed).await?,
+            (Ok(()), None) => self.fan_out(&routed).await,
         };
         notes.inspect(|notes| traced::published(notes, &self.subscriptions, &routed, &outcomes, &missed));
         self.topic.activity.published(outcomes.iter().flatten().count());
@@ -138,8 +137,8 @@ impl Publisher {
         Ok(outcomes)
     }
 
-    /// Leaves out suspended subscriptions, and returns which message each one misses. None: a full backlog refuses the batch.
-    fn admit(&self, routed: &mut [Routed]) -> Option<Vec<(usize, &Subscription)>> {
+    /// Leaves out suspended subscriptions, and returns which message each one misses. A full backlog refuses the whole batch.
+    fn admit(&self, routed: &mut [Routed]) -> Result<Vec<(usize, &Subscription)>, ServiceError> {
         let mut missed = Vec::new();
         for subscription in &self.subscriptions {
             let own = routed.iter().filter(|routed| routed.is_for(subscription));
@@ -152,13 +151,13 @@ impl Publisher {
                 routed.iter_mut().enumerate().filter(|(_, routed)| routed.is_for(subscription))
             {
                 if intake == Intake::Refused {
-                    return None;
+                    return Err(self.sender.core.blocked_by(&self.topic, subscription));
                 }
                 routed.subscriptions.retain(|id| *id != subscription.id);
                 missed.push((at, &**subscription));
             }
         }
-        Some(missed)
+        Ok(missed)
     }
 
     fn original(&self, mut message: Publication) -> Result<Original, TopicError> {

@@ -186,6 +186,10 @@ impl Core {
         status.backlog_percent = usage.backlog_percent(&allowance).max(of_topic);
         status.parked_percent = usage.parked_percent(&allowance);
         (status.abandoned, status.draining) = (usage.is_abandoned(), subscription.is_draining());
+        let is_revoked =
+            || self.index().topic_of(subscription).is_none_or(|it| self.is_revoked(&it, subscription));
+        status.blocks_topic = usage.intake(&allowance) == Intake::Refused
+            && !(subscription.settings.is_pending || status.draining || is_revoked());
         (status.suspended_since_ms, status.missed) = subscription.activity.suspension();
         let tally = self.tally_of(subscription);
         (status.matched, status.filtered, status.last_matched_ms) =
@@ -247,15 +251,20 @@ impl Core {
         let usage = self.usage(subscription, backlogs);
         let is_topic_full = backlogs.messages(topic.id) >= topic.entry.attributes.max_messages;
         let (_, allowance) = subscription.activity.measurement();
+        let is_mostly_parked = usage.backlog_percent(&allowance) < 100
+            || usage.misses_nothing() && usage.parked.bytes > usage.backlog.bytes;
         let trouble = match usage.intake(&allowance) {
             Intake::Open if !is_topic_full => return failure,
             Intake::Suspended if usage.quota_percent >= 100 => {
                 "its backlog is full, so it is suspended until its namespace stores less than twice its quota"
             }
-            Intake::Suspended if usage.backlog_percent(&allowance) < 100 => {
+            Intake::Suspended if is_mostly_parked => {
                 "its parked copies fill their share of the volume, so it is suspended until they are redriven or purged"
             }
             Intake::Suspended => "its backlog is full, so it is suspended",
+            Intake::Refused if is_mostly_parked => {
+                "its parked copies fill its room, so publishes are refused until they are redriven or purged"
+            }
             Intake::Open | Intake::Refused => "its backlog is full, so publishes are refused",
         };
         let why = failure.as_ref().map(|failure| format!(": {}", failure.last_error)).unwrap_or_default();

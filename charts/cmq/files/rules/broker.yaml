@@ -319,7 +319,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Parked messages may soon expire, or suspend their subscription.
+          summary: Parked messages may soon expire, or leave their subscription no room.
           description: >-
             Those of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) have used half of their room or of their 14 days.
@@ -341,6 +341,18 @@ groups:
             The backlog of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
             ({{ $labels.job }}) is full.
           runbook_url: docs/runbooks.md#cmqsubscriptionsuspended
+
+      - alert: CmqTopicBlocked
+        expr: max by (namespace, job, tenant, topic, subscription) (cmq_problems{kind="topic_blocked"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A topic refuses publishes.
+          description: >-
+            The backlog of {{ with $labels.subscription }}{{ $labels.topic }}/{{ . }}{{ else }}a subscription without series{{ end }}
+            ({{ $labels.job }}) is full. Repair its target; `cmq status` says why it fails.
+          runbook_url: docs/runbooks.md#cmqtopicblocked
 
       - alert: CmqMessagesGivenUp
         expr: |-

@@ -605,12 +605,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
             exp_annotations:
-              summary: Parked messages may soon expire, or suspend their subscription.
+              summary: Parked messages may soon expire, or leave their subscription no room.
               description: Those of t/s (cmq) have used half of their room or of their 14 days.
               runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
-              summary: Parked messages may soon expire, or suspend their subscription.
+              summary: Parked messages may soon expire, or leave their subscription no room.
               description: Those of a subscription without series (large) have used half of their room or of their 14 days.
               runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
       - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
@@ -633,12 +633,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: cmq, topic: t, subscription: s}
             exp_annotations:
-              summary: Parked messages may soon expire, or suspend their subscription.
+              summary: Parked messages may soon expire, or leave their subscription no room.
               description: Those of t/s (cmq) have used half of their room or of their 14 days.
               runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
           - exp_labels: {severity: critical, job: large}
             exp_annotations:
-              summary: Parked messages may soon expire, or suspend their subscription.
+              summary: Parked messages may soon expire, or leave their subscription no room.
               description: Those of a subscription without series (large) have used half of their room or of their 14 days.
               runbook_url: docs/runbooks.md#cmqsubscriptionparkedatrisk
       - {eval_time: 22m, alertname: CmqSubscriptionParkedAtRisk, exp_alerts: []}
@@ -998,6 +998,24 @@ tests:
               summary: Changed files of a were refused.
               description: The old ones stay in use on a (cmq). `cmq status` names the file and the fault.
               runbook_url: docs/runbooks.md#cmqfilesrefused
+
+  - name: a subscription that blocks its topic for a while
+    interval: 1m
+    input_series:
+      - series: cmq_problems{job="cmq", instance="a", kind="topic_blocked", tenant="shop", topic="t", subscription="s"}
+        values: 1x9 stale
+      - series: cmq_problems{job="cmq", instance="b", kind="topic_blocked", tenant="shop", topic="t", subscription="s"}
+        values: 1x9 stale
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: CmqTopicBlocked
+        exp_alerts:
+          - exp_labels: {severity: critical, job: cmq, tenant: shop, topic: t, subscription: s}
+            exp_annotations:
+              summary: A topic refuses publishes.
+              description: The backlog of t/s (cmq) is full. Repair its target; `cmq status` says why it fails.
+              runbook_url: docs/runbooks.md#cmqtopicblocked
+      - {eval_time: 12m, alertname: CmqTopicBlocked, exp_alerts: []}
 
   - name: a closed queue that stays, and one that drains
     interval: 1m

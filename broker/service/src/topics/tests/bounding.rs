@@ -32,7 +32,8 @@ async fn a_full_backlog_refuses_before_any_copy_or_suspends_its_subscription() {
     let waiting = publish_numbers(&service, "t", 2).await;
     queue(&service, "healthy", ROOMY).await;
     subscribe(&service, "t", "healthy", |_| ()).await;
-    assert_eq!(publish(&service, "t", message("refused")).await, Err(deliver::NO_ROOM));
+    let refusal = ServiceError::BacklogFull("subscription t/slow".into());
+    assert_eq!(publish(&service, "t", message("refused")).await, Err(refusal));
     assert_eq!(cause(&service, "t", "slow").await, Some(FailureCause::BacklogFull));
 
     set_policy(&service, WhenBacklogFull::Suspend).await;

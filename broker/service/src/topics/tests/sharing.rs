@@ -1,5 +1,6 @@
 //! Subscriptions between teams: revocations, queues that are declared anew, and what 0.2.0 has stored.
 
+mod blocking;
 mod history;
 mod isolation;
 mod signing;

@@ -19,10 +19,11 @@ use cmq_service::Service;
 use cmq_service::declare::{Leaving, Takeover, WantedQueue};
 use cmq_service::topics::faults::{self, Fault};
 use cmq_service::topics::{
-    BACKLOG_RETENTION, Dialect, LEASE, Subscription, SubscriptionKey, SubscriptionSettings, Target,
-    TopicError, TopicSettings, testing, with_backlog_policy,
+    BACKLOG_RETENTION, DeduplicationScope, Dialect, LEASE, Subscription, SubscriptionKey,
+    SubscriptionSettings, Target, TopicError, TopicSettings, testing, with_backlog_policy,
 };
 use cmq_service::triage::MessageQuery;
+use cmq_service::types::ServiceError;
 use cmq_sim::finding::{Finding, Verdict};
 use futures_util::future::join_all;
 use serde_json::json;
@@ -37,6 +38,7 @@ use crate::run::simulate;
 use crate::{QUICK_SEEDS, number_in, storm};
 
 const NOTHING_IS_MISSED: &str = "a subscriber that keeps up misses nothing while there is room";
+const DECLARED_MISSES_NOTHING: &str = "a declared subscription of the topic's own team misses nothing";
 const BOUNDS_STOP_INTAKE: &str = "a bound stops intake";
 const REDRIVEN_ONCE: &str = "two redrives at once deliver each copy once";
 const COUNTS_ARE_REPLICATED: &str = "all replicas have the same ledgers, also after a restart";
@@ -63,6 +65,8 @@ enum Role {
     Deleted,
     /// Its queue is missing until its backlog has expired.
     Expiring,
+    /// It is declared by the team of its FIFO topic, and abandoned until its queue is declared too.
+    Declared,
 }
 
 struct Subscriber {
@@ -72,6 +76,8 @@ struct Subscriber {
     /// The numbers of acknowledged messages that the subscription took in.
     taken: RefCell<BTreeSet<u64>>,
     missed: Cell<u64>,
+    /// Publishes that its full backlog has refused.
+    refused: Cell<u64>,
     consumed: RefCell<BTreeSet<u64>>,
 }
 
@@ -79,7 +85,7 @@ struct Run {
     cluster: Arc<Cluster>,
     audit: Audit,
     /// In the order of [`Role`].
-    subscribers: [Subscriber; 5],
+    subscribers: [Subscriber; 6],
     is_publishing: Cell<bool>,
 }
 
@@ -102,6 +108,7 @@ impl Run {
             (Role::Overflowing, "overflowing", "late"),
             (Role::Deleted, "deleted", "temporary"),
             (Role::Expiring, "expiring", "never"),
+            (Role::Declared, "shop__orders.fifo", "shop__invoices"),
         ];
         let subscribers = subscribers.map(|(role, topic, queue)| Subscriber {
             role,
@@ -109,6 +116,7 @@ impl Run {
             queue,
             taken: RefCell::default(),
             missed: Cell::new(0),
+            refused: Cell::new(0),
             consumed: RefCell::default(),
         });
         Self { audit: Audit::new(&cluster), cluster, subscribers, is_publishing: Cell::new(true) }
@@ -126,7 +134,8 @@ impl Run {
         self.cluster.start();
         self.subscribe_all().await;
         self.audit.allow(RemovalCause::HistoryDropped);
-        let consumers = [Role::Rewinding, Role::Parking, Role::Overflowing].map(|role| self.consume(role));
+        let consumers = [Role::Rewinding, Role::Parking, Role::Overflowing, Role::Declared]
+            .map(|role| self.consume(role));
         let phases = async {
             let troubles = async {
                 let verdict = match self.overlook_troubles().await {
@@ -137,6 +146,7 @@ impl Run {
                 verdict
             };
             tokio::join!(troubles, join_all(self.subscribers.iter().map(|one| self.publish(one)))).0?;
+            self.unblock().await?;
             self.redrive_parked_twice().await?;
             self.redrive_dead_letters_with_crashes().await;
             self.check_arrivals().await?;
@@ -155,7 +165,8 @@ impl Run {
         Queue::new(&self.cluster, DEAD_LETTERS.into()).create(AMPLE).await;
         self.queue(Role::Parking).create(AMPLE).await;
         self.queue(Role::Parking).limit(AMPLE, SMALL_BYTES).await;
-        for one in self.subscribers.iter().filter(|one| one.role != Role::Rewinding) {
+        for one in self.subscribers.iter().filter(|one| !matches!(one.role, Role::Rewinding | Role::Declared))
+        {
             let subscribe = self.cluster.retry(async |service| {
                 let labels = with_backlog_policy(&Labels::default(), Some(WhenBacklogFull::Suspend));
                 match service.create_topic(one.topic, TopicSettings::default(), labels).await {
@@ -181,6 +192,7 @@ impl Run {
             match publish.await.as_deref() {
                 Ok([Ok(published)]) if published.matched == 0 => to.missed.set(to.missed.get() + 1),
                 Ok([Ok(_)]) => _ = to.taken.borrow_mut().insert(number),
+                Ok([Err(ServiceError::BacklogFull(_))]) => to.refused.set(to.refused.get() + 1),
                 _ => {}
             }
             sleep(Duration::from_millis(self.cluster.rng().u64(..2_000))).await;
@@ -256,6 +268,17 @@ impl Run {
     fn misses_nothing(&self, role: Role) -> Verdict {
         let missed = self.subscriber(role).missed.get();
         require(missed == 0, NOTHING_IS_MISSED, || format!("{role:?} missed {missed}"))
+    }
+
+    /// The declared subscription has refused publishes where the others have missed them, and now gets its queue.
+    async fn unblock(&self) -> Verdict {
+        let Subscriber { missed, refused, .. } = self.subscriber(Role::Declared);
+        require(missed.get() == 0, DECLARED_MISSES_NOTHING, || format!("it missed {}", missed.get()))?;
+        require(refused.get() > 0, BOUNDS_STOP_INTAKE, || {
+            "the declared subscription refused nothing".into()
+        })?;
+        self.cluster.retry(async |service| declare_queue(&service, "shop", "invoices", 0).await).await;
+        Ok(())
     }
 
     async fn redrive_parked_twice(&self) -> Verdict {
@@ -370,14 +393,18 @@ impl Run {
     }
 }
 
-/// The topic `events` of `shop`, and the queue `ledger` of `bank`, which subscribes to it.
-async fn declare_teams(service: &Service) -> Result<(), String> {
+async fn declare_queue(
+    service: &Service,
+    namespace: &str,
+    name: &str,
+    rewind_seconds: u32,
+) -> Result<(), String> {
     let queue = WantedQueue {
-        name: "bank__ledger".into(),
-        owner: Owner { object: Realm::Cluster.object("bank", "ledger"), deletion: DeletionPolicy::Delete },
+        name: format!("{namespace}__{name}").into(),
+        owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
         attributes: QueueAttributes {
             retention_seconds: *RETENTION_SECONDS.end(),
-            rewind_seconds: *RETENTION_SECONDS.end(),
+            rewind_seconds,
             ..QueueAttributes::default()
         },
         dead_letter: None,
@@ -385,16 +412,29 @@ async fn declare_teams(service: &Service) -> Result<(), String> {
         grants: Vec::new(),
     };
     let problems = service.declare(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems;
-    let (topic, own) =
-        (json!({"namespace": "shop", "name": "events"}), json!({"namespace": "bank", "name": "ledger"}));
+    if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }
+}
+
+/// The topics of `shop`: `events`, to which the queue `ledger` of `bank` subscribes, and `orders` with a subscription of its own.
+async fn declare_teams(service: &Service) -> Result<(), String> {
+    declare_queue(service, "bank", "ledger", *RETENTION_SECONDS.end()).await?;
+    let [events, orders, ledger, invoices] =
+        [("shop", "events"), ("shop", "orders"), ("bank", "ledger"), ("shop", "invoices")]
+            .map(|(namespace, name)| json!({"namespace": namespace, "name": name}));
     let request = json!({
-        "topics": [{"object": topic, "topicName": "events", "subscribers": ["bank"]}],
-        "subscriptions": [{"object": own, "topic": topic, "target": {"queue": "ledger"}}],
+        "topics": [
+            {"object": events, "topicName": "events", "subscribers": ["bank"]},
+            {"object": orders, "topicName": "orders.fifo", "fifo": DeduplicationScope::Queue, "contentBasedDeduplication": true},
+        ],
+        "subscriptions": [
+            {"object": ledger, "topic": events, "target": {"queue": "ledger"}},
+            {"object": invoices, "topic": orders, "target": {"queue": "invoices"}},
+        ],
     });
     let request = serde_json::from_value(request).unwrap();
     match service.declare_topic_objects(Realm::Cluster, &request).await {
-        Ok(outcomes) if problems.is_empty() && outcomes.problems(&request).count() == 0 => Ok(()),
-        other => Err(format!("{problems:?} {other:?}")),
+        Ok(outcomes) if outcomes.problems(&request).count() == 0 => Ok(()),
+        other => Err(format!("{other:?}")),
     }
 }
 
@@ -428,9 +468,11 @@ fn many_seeds_lose_nothing_at_the_bounds() {
 
 #[test]
 fn each_planted_bug_breaks_its_rule() {
-    for (fault, rule) in
-        [(Fault::ParkedEvicted, NO_COPY_LEAVES_EARLY), (Fault::HistorySuspends, NOTHING_IS_MISSED)]
-    {
+    for (fault, rule) in [
+        (Fault::ParkedEvicted, NO_COPY_LEAVES_EARLY),
+        (Fault::HistorySuspends, NOTHING_IS_MISSED),
+        (Fault::DeclaredSuspended, DECLARED_MISSES_NOTHING),
+    ] {
         assert_eq!(run(0, Some(fault)).map(|finding| finding.rule), Some(rule), "{fault:?}");
     }
 }
