@@ -1,8 +1,10 @@
 //! Several processes that answer as one.
 
+mod backup;
 mod console;
 mod quorum;
 mod trace;
+mod undo;
 
 use std::collections::BTreeSet;
 use std::io::{Read, Write};

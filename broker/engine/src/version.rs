@@ -55,6 +55,11 @@ pub const DECLARERS_SINCE: u32 = 5;
 
 const WHOLE_RETURNS_SINCE: u32 = 5;
 
+/// The first version under which all leaders hold deletes back for a backup, so that it can insist on shards that fit together.
+pub const CONSISTENT_BACKUPS_SINCE: u32 = 6;
+
+const LINEAGES_SINCE: u32 = 6;
+
 const DECLARED_TRACE_SINCE: u32 = 3;
 const DECLARED_ANNOTATIONS_SINCE: u32 = 3;
 const SCHEDULES_SINCE: u32 = 3;
@@ -150,6 +155,11 @@ impl EngineVersion {
 
     pub(crate) fn has_bounded_floors(&self) -> bool {
         self.number >= BOUNDED_FLOORS_SINCE
+    }
+
+    /// Whether a shard tells the deduplication ids that a job has left from those of other messages, when an atomic send puts it back.
+    pub(crate) fn has_lineages(&self) -> bool {
+        self.number >= LINEAGES_SINCE
     }
 
     /// Moves on to a newer version; an older one changes nothing.

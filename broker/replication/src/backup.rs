@@ -2,9 +2,11 @@
 //!
 //! The driver captures the rows of the state machines between two turns. What else belongs to that state, closed chunks and bodies,
 //! never changes, and no group deletes any of it before it is read (`pin.rs`). So the copy is the state at one moment.
-//! Shards whose bodies this node does not store are captured by their leaders a moment before (`relay.rs`).
+//! Shards whose bodies this node does not store are captured by their leaders a moment before (`relay.rs`). In a cluster, not every
+//! moment will do, because shards are applied independently (`cut.rs`).
 
 mod contents;
+pub(crate) mod cut;
 pub mod format;
 pub(crate) mod pin;
 pub mod relay;
@@ -12,15 +14,16 @@ pub mod restore;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use cmq_engine::attributes::QueueId;
 use cmq_engine::capture::Capture;
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::row::RowKey;
-use cmq_storage::disk::DiskStore;
-use cmq_storage::{Part, ScanLimit, Store, StoreError, Tree};
+use cmq_storage::{Part, ScanLimit, StoreError, Tree};
 use futures_util::future::try_join_all;
+use tokio::time::Instant;
 
 use crate::bodies::body;
 use crate::driver::Driver;
@@ -32,6 +35,7 @@ use crate::{GroupId, NodeId, Reply, Request};
 use pin::{Captured, Progress};
 use relay::Borrowed;
 
+pub use cut::HOLD_MS_MAX;
 pub use pin::{COPY_MS_MAX, COPY_MS_MAX_SHORT, KEPT_MAX};
 
 /// What is read at once. The next page is read when the one before was taken.
@@ -61,6 +65,9 @@ pub enum NotNow {
     /// The state is not whole: bodies of messages are missing that others have finished, or those of a copy before are still there.
     #[error("this broker is behind the others, or has not finished the previous backup")]
     Behind,
+    /// The shards may not fit together. Try again behind a barrier, which holds removals back for [`HOLD_MS_MAX`].
+    #[error("messages were deleted while the shards were captured")]
+    Removals,
     /// The log of this node says why.
     #[error("a broker that stores one of the shards is making another backup, or does not answer")]
     Holder,
@@ -185,11 +192,20 @@ impl NodeHandle {
     /// whole.
     ///
     /// # Errors
-    /// When they are being copied, this node stays behind or is over, or the leader of a shard that it does not store fails.
+    /// When they are being copied, messages are deleted meanwhile in a cluster with several shards, this node stays behind or is over, or
+    /// the leader of a shard that it does not store fails.
     pub async fn copy(&self) -> Result<Vec<GroupCopy>, NotNow> {
+        let mark = self.query(Driver::removal_mark).await?;
+        // A count waits for all shards, whether there is such a queue or not.
+        if mark.is_some() && !matches!(self.request(Request::Count(QueueId(0))).await, Reply::Counted(_)) {
+            return Err(NotNow::Behind);
+        }
+        // No holder is to keep a copy that is known to be of no use.
+        let elsewhere =
+            self.query(move |driver| driver.check_cut(mark).and(driver.shards_elsewhere())).await??;
         let mut copies = Vec::new();
         // Side by side, so that all shards are of nearly the same moment.
-        for shards in self.query(Driver::shards_elsewhere).await??.chunks(BEGUN_AT_ONCE) {
+        for shards in elsewhere.chunks(BEGUN_AT_ONCE) {
             let begin = |(group, leader, index)| async move {
                 let (copy, applied) = Borrowed::begin(self, leader, group, index).await?;
                 Ok::<_, CopyError>(GroupCopy { group, applied, source: Source::Borrowed(copy) })
@@ -199,12 +215,13 @@ impl NodeHandle {
                 NotNow::Holder
             })?);
         }
-        // The catalogue must know all that those shards do.
-        if !copies.is_empty() && self.request(Request::Refresh).await != Reply::Refreshed {
-            return Err(NotNow::Behind);
-        }
-        let borrowed = Vec::from_iter(copies.iter().map(GroupCopy::group));
-        for copy in self.capture(move |driver| driver.begin_copy(&borrowed)).await? {
+        let borrowed =
+            Vec::from_iter(copies.iter().map(|copy| (copy.group, LogId::from(copy.applied).index)));
+        let begin = move |driver: &mut Driver<Token>| {
+            driver.check_cut(mark)?;
+            driver.begin_copy(&borrowed)
+        };
+        for copy in self.capture(begin).await? {
             copies.push(GroupCopy {
                 group: copy.prefix.group,
                 applied: copy.applied,
@@ -232,7 +249,7 @@ impl NodeHandle {
                 captured => break captured?,
             }
         };
-        let after_batch = captured.iter().map(|captured| captured.after_batch).max();
+        let after_batch = captured.iter().map(|captured| captured.after_batch).max().unwrap_or_default();
         let copy = |Captured { prefix, applied, rows, chunks, bodies, progress, .. }| OwnCopy {
             node: self.clone(),
             prefix,
@@ -243,7 +260,7 @@ impl NodeHandle {
             phase: Phase::State(rows),
         };
         let copies: Vec<OwnCopy> = captured.into_iter().map(copy).collect();
-        while Some(self.store().durable_batch()) < after_batch {
+        while !self.query(move |driver| driver.is_durable(after_batch)).await? {
             if copies.iter().any(|copy| copy.progress.is_over()) {
                 return Err(QueryError::Stopping.into());
             }
@@ -339,16 +356,14 @@ impl OwnCopy {
                 return Err(CopyError::NotWhole);
             }
             body::check(&row, &|| self.prefix.body_name(at))
-                .inspect_err(|error| self.node.store().note_failure(error))?;
+                .inspect_err(|error| self.node.volume().note_failure(error))?;
             bodies.push((Tree::Log, stripped(&key), row));
         }
         Ok(bodies)
     }
 
     async fn scan(&self, tree: Tree, from: Bytes, to: Bytes) -> Result<Part, CopyError> {
-        let store: DiskStore = self.node.store().clone();
-        let read = tokio::task::spawn_blocking(move || store.scan_part(tree, &from, &to, PAGE));
-        let rows = read.await.map_err(|_| QueryError::Stopping)??;
+        let rows = self.node.volume().read(move |store| store.scan_part(tree, &from, &to, PAGE)).await??;
         // What was deleted while it was read is missing in it.
         self.check()?;
         Ok(rows)

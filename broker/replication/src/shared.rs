@@ -6,6 +6,7 @@ use cmq_engine::catalogue::{Catalogue, CatalogueEvent};
 use cmq_engine::faults::{self, Fault};
 use cmq_storage::{Store, StoreError, Tree};
 
+use crate::backup::cut::Removals;
 use crate::bodies::BodyCache;
 use crate::driver::Config;
 use crate::figures::Counters;
@@ -49,6 +50,7 @@ pub(crate) struct Shared<T> {
     pub(crate) forwarder: Forwarder<T>,
     pub(crate) operations: Operations<T>,
     pub(crate) barrier: ReadBarrier<T>,
+    pub(crate) removals: Removals,
 
     pub(crate) topology: Topology,
     pub(crate) health: Health,
@@ -82,6 +84,7 @@ impl<T: Token> Shared<T> {
             operations: Operations::new(config.node, forwarder.first()),
             forwarder,
             barrier: ReadBarrier::new(random.draw()),
+            removals: Removals::default(),
             topology: Topology::new(&config),
             health: Health::new(config.node),
             upgrade: Upgrade::open(
@@ -193,7 +196,10 @@ impl<T: Token> Shared<T> {
             Some(CatalogueEvent::Reloaded(_)) => self.receives.wake_all(),
             _ => {}
         }
-        event.iter().for_each(|event| self.tracing.on_catalogue_event(event));
+        if let Some(event) = &event {
+            self.removals.on_catalogue_event(catalogue, event, self.now_ms());
+            self.tracing.on_catalogue_event(event);
+        }
         self.out.events.extend(event);
     }
 

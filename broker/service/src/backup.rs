@@ -4,14 +4,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_base::wall_clock;
+use cmq_engine::version::CONSISTENT_BACKUPS_SINCE;
 use cmq_replication::GroupId;
 use cmq_replication::copy::format::{Beginning, Block, BlockWriter};
-use cmq_replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, NotNow, Row};
+use cmq_replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, HOLD_MS_MAX, NotNow, Row};
 use tokio::sync::mpsc::Sender;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
-use super::Service;
 use super::types::ServiceError;
+use super::{Core, Service};
+
+/// How often a backup of a cluster under load has deletes held back.
+///
+/// Beyond it: the backup fails; retry, or ask another broker.
+const HOLDS_MAX: usize = 3;
+/// Time between two holds, in which the deletes go on that have waited.
+const HOLD_PAUSE: Duration = Duration::from_secs(1);
 
 /// Why a backup was not made to its end.
 #[derive(Debug, thiserror::Error)]
@@ -39,6 +47,9 @@ impl From<NotNow> for ServiceError {
         match error {
             NotNow::Busy => Self::Busy("another backup is being made"),
             NotNow::Behind => Self::Busy("it is behind the others, or has not finished the previous backup"),
+            NotNow::Removals => Self::Busy(
+                "it follows the others too slowly to capture all shards between two deletes; ask another broker",
+            ),
             NotNow::Holder => Self::Busy(
                 "a broker that stores one of the shards is making another backup, or does not answer",
             ),
@@ -53,11 +64,7 @@ impl Service {
     /// # Errors
     /// When no majority answers, or the broker stays behind, or is busy.
     pub async fn begin_backup(&self) -> Result<Backup, ServiceError> {
-        let capture = async {
-            self.catch_up().await?;
-            Ok(self.core.node.copy().await?)
-        };
-        let copies = self.core.behind_barrier(capture).await?;
+        let copies = self.core.capture().await?;
         let cluster_id = self.cluster_id().await?;
         let (shown_ms, is_turned) = self.clock();
         let beginning = Beginning {
@@ -68,6 +75,46 @@ impl Service {
             clock_ms: is_turned.then_some(shown_ms),
         };
         Ok(Backup { beginning, copies })
+    }
+}
+
+impl Core {
+    /// Captures all groups at a moment at which they fit together.
+    async fn capture(&self) -> Result<Vec<GroupCopy>, ServiceError> {
+        self.catch_up().await?;
+        if self.has_transfers() && !self.replica.catalogue_supports(CONSISTENT_BACKUPS_SINCE).await? {
+            let capture = async {
+                self.catch_up().await?;
+                Ok(self.node.copy().await?)
+            };
+            return self.behind_barrier(capture).await;
+        }
+        // Where nobody deletes just now, nobody need wait, and nothing is written.
+        let mut copied = self.node.copy().await;
+        for hold in 0..HOLDS_MAX {
+            if !matches!(copied, Err(NotNow::Removals)) {
+                break;
+            }
+            if hold > 0 {
+                tracing::warn!(
+                    "deletes waited for a backup in vain, because this broker or a leader is slow"
+                );
+                sleep(HOLD_PAUSE).await;
+            }
+            copied = self.behind_barrier(async { Ok(self.copy_once_removals_end().await) }).await?;
+        }
+        Ok(copied?)
+    }
+
+    /// Removals that a leader took before it saw the barrier are still on their way at first.
+    async fn copy_once_removals_end(&self) -> Result<Vec<GroupCopy>, NotNow> {
+        let until = Instant::now() + Duration::from_millis(HOLD_MS_MAX);
+        loop {
+            match self.node.copy().await {
+                Err(NotNow::Removals) if Instant::now() < until => {}
+                copied => return copied,
+            }
+        }
     }
 }
 
@@ -121,7 +168,7 @@ mod tests {
     use cmq_storage::disk::DiskStore;
     use cmq_storage::options::Options;
     use cmq_storage::{Batch, ScanLimit, Store, Tree, Write};
-    use tokio::time::{sleep, timeout};
+    use tokio::time::timeout;
 
     use super::*;
     use crate::Rules;

@@ -182,6 +182,7 @@ impl<T: Token> Group<T> {
         let mut bodies = bodies.into_iter();
         for command in commands {
             let (outcome, effects) = self.apply_command(command, stamp_ms, first, &mut pages, shared)?;
+            shared.removals.applied(command);
             let rows = bodies.by_ref().take(command.bodies());
             if let Command::Send { queue, .. } | Command::Follow { queue, .. } = command
                 && matches!(outcome, Outcome::Sent(_))

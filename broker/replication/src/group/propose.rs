@@ -114,6 +114,8 @@ impl<T: Token> Group<T> {
             return Ok(());
         }
         let now_ms = shared.now_ms();
+        // Before the shard is told of the barrier, so that a backup which sees it there need expect no further removals.
+        self.follow_barrier(shared);
         for early in self.proposer.take_early_calls(shared.topology.catalogue_revision(), now_ms) {
             self.admit_call(early.from, early.call, early.came_ms, shared);
         }
@@ -147,6 +149,12 @@ impl<T: Token> Group<T> {
         Ok(())
     }
 
+    /// Holds removals back for a backup, or lets them go on. A node that is alone needs no barrier, and has no tick that would end one.
+    fn follow_barrier(&mut self, shared: &Shared<T>) {
+        let may_hold = !shared.is_stopping && !shared.topology.is_alone();
+        self.proposer.hold_removals(shared.removals.held_by(shared.now_ms()).filter(|_| may_hold));
+    }
+
     /// Until when requests wait behind the uncommitted entries, if they do. Where commits are slow, entries are pipelined.
     pub(super) fn gathers_until_us(&self, shared: &Shared<T>) -> Option<u64> {
         let spacing_us = match shared.batch.speed() {
@@ -178,6 +186,8 @@ impl<T: Token> Group<T> {
 
     /// Fails the requests that have waited too long for their commit or for an entry.
     pub(crate) fn time_out_requests(&mut self, shared: &mut Shared<T>) {
+        // A leader whose disk hangs proposes nothing, and what it holds must time out too.
+        self.follow_barrier(shared);
         // Entries up to this one are applied later in this turn, which tells their outcome.
         let decided = if shared.is_batch_full() { 0 } else { self.raft.applicable() };
         for caller in self.proposer.time_out_proposals(decided, shared.now_ms()) {

@@ -212,6 +212,7 @@ impl<T: Token> Group<T> {
         self.pages = PageCache::default();
         self.stale_rows.discard(replaced, &shared.batch);
         self.backup.invalidate();
+        shared.removals.skipped();
         self.backfill.restart(&mut shared.batch);
         self.hashes.clear();
         self.checkpointer.written();

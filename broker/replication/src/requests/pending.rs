@@ -14,6 +14,7 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::command::Command;
 use cmq_engine::limits::ENTRY_BODIES_MAX;
 
+use crate::backup::cut::is_removal;
 use crate::requests::forwarder::{CallId, Work};
 use crate::requests::share::Share;
 use crate::requests::waiters::Waiter;
@@ -141,6 +142,9 @@ pub(crate) struct Pending<T> {
     own: VecDeque<Operation<T>>,
     others: Line<T>,
     sends: Line<T>,
+    /// The barrier of a backup, and the removals that wait behind it. They count toward the limits.
+    barrier: Option<QueueId>,
+    held: Vec<Operation<T>>,
     catalogue: VecDeque<(ReplyTo<T>, CatalogueCommand)>,
     /// Bytes of the labels in them.
     label_bytes: usize,
@@ -154,6 +158,8 @@ impl<T> Default for Pending<T> {
             own: VecDeque::new(),
             others: Line::default(),
             sends: Line::default(),
+            barrier: None,
+            held: Vec::new(),
             catalogue: VecDeque::new(),
             label_bytes: 0,
             total: Share::default(),
@@ -163,6 +169,7 @@ impl<T> Default for Pending<T> {
 }
 
 impl<T> Pending<T> {
+    /// Whether nothing waits that an entry could take.
     pub(crate) fn is_empty(&self) -> bool {
         self.own.is_empty() && self.others.is_empty() && self.sends.is_empty() && self.catalogue.is_empty()
     }
@@ -200,6 +207,28 @@ impl<T> Pending<T> {
         let (queue, bytes) = (operation.queue(), operation.bytes());
         self.total.add(bytes);
         self.shares.entry(queue).or_default().add(bytes);
+        if self.barrier.is_some() && is_removal(&operation.command) {
+            self.held.push(operation);
+        } else {
+            self.line_up(queue, operation);
+        }
+    }
+
+    /// Keeps the removals that come from now on out of the log, while this is the barrier. None of them waits for a second one.
+    pub(crate) fn hold_removals(&mut self, barrier: Option<QueueId>) {
+        if barrier != self.barrier {
+            self.barrier = barrier;
+            for operation in std::mem::take(&mut self.held) {
+                self.line_up(operation.queue(), operation);
+            }
+        }
+    }
+
+    pub(crate) fn has_held(&self) -> bool {
+        !self.held.is_empty()
+    }
+
+    fn line_up(&mut self, queue: QueueId, operation: Operation<T>) {
         let is_send = matches!(operation.command, Command::Send { .. } | Command::Follow { .. });
         let follows_send = operation.caller.speculates_until_ms().is_some();
         let line = if is_send || follows_send { &mut self.sends } else { &mut self.others };
@@ -282,7 +311,7 @@ impl<T> Pending<T> {
         (self.total, self.label_bytes) = (Share::default(), 0);
         self.shares.clear();
         let operations = self.own.drain(..).chain(self.others.drain()).chain(self.sends.drain());
-        let of_shard = operations.map(|operation| {
+        let of_shard = operations.chain(self.held.drain(..)).map(|operation| {
             let Operation { caller, command, bodies, .. } = operation;
             (caller, Work::Shard(command, bodies))
         });

@@ -9,6 +9,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::mem;
 
 use bytes::Bytes;
+use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, Growth};
 use cmq_engine::faults::{self, Fault};
 use cmq_storage::options::SYNCS_MAX;
@@ -129,7 +130,12 @@ impl<T: Token> Proposer<T> {
 
     /// Whether no request waits for an entry or for its commit.
     pub(crate) fn is_idle(&self) -> bool {
-        self.proposals.is_empty() && self.pending.is_empty()
+        self.proposals.is_empty() && self.pending.is_empty() && !self.pending.has_held()
+    }
+
+    /// See [`Pending::hold_removals`].
+    pub(crate) fn hold_removals(&mut self, barrier: Option<QueueId>) {
+        self.pending.hold_removals(barrier);
     }
 
     /// Returns whether a new leader takes requests since the last call.

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use cmq_base::answers::AnswerShare;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::CatalogueOperation;
-use cmq_storage::disk::DiskStore;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -309,8 +308,8 @@ impl NodeHandle {
     }
 
     /// The rows on disk, for reading some that never change beside the driver.
-    pub(in super::super) fn store(&self) -> &DiskStore {
-        self.volume.disk()
+    pub(in super::super) fn volume(&self) -> &Volume {
+        &self.volume
     }
 
     /// The copies that this node borrows and lends.
@@ -392,6 +391,7 @@ impl Request {
 #[allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 mod testing {
     use cmq_storage::budget::MemoryBudget;
+    use cmq_storage::disk::DiskStore;
     use cmq_storage::options::Options;
 
     use super::*;

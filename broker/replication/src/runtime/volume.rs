@@ -1,13 +1,13 @@
 //! The rows of a node, for those who read beside the driver.
 
-use cmq_storage::Store;
 use cmq_storage::disk::DiskStore;
+use cmq_storage::{Store, StoreError};
 
 use super::QueryError;
 
 /// Where the rows are; cheap to clone.
 #[derive(Clone)]
-pub(super) enum Volume {
+pub(crate) enum Volume {
     Disk(DiskStore),
     #[cfg(feature = "test-support")]
     Simulated(std::sync::Arc<dyn Store + Send + Sync>),
@@ -15,7 +15,7 @@ pub(super) enum Volume {
 
 impl Volume {
     /// Runs `read` where it may block.
-    pub(super) async fn read<R: Send + 'static>(
+    pub(crate) async fn read<R: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Store) -> R + Send + 'static,
     ) -> Result<R, QueryError> {
@@ -29,12 +29,12 @@ impl Volume {
         }
     }
 
-    /// The store that a backup copies.
-    pub(super) fn disk(&self) -> &DiskStore {
+    /// See [`DiskStore::note_failure`].
+    pub(crate) fn note_failure(&self, error: &StoreError) {
         match self {
-            Self::Disk(store) => store,
+            Self::Disk(store) => store.note_failure(error),
             #[cfg(feature = "test-support")]
-            Self::Simulated(_) => panic!("a simulated node makes no backups: test them with `Node::start`"),
+            Self::Simulated(_) => {}
         }
     }
 }

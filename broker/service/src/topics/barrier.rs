@@ -4,6 +4,8 @@
 //! barrier in the catalogue, catches up, captures, and lifts the barrier. A transfer passes the barrier between its send and its delete: either
 //! before it is raised, so that the send is captured, or after it is lifted, so that the delete is not.
 //!
+//! From engine version 6 on, the leaders of shards also hold the deletes of clients back while the barrier is there.
+//!
 //! The engine stores the barrier as the entry [`FENCE_NAME`].
 
 use std::sync::Arc;
@@ -44,15 +46,16 @@ impl BarrierTimer {
 }
 
 impl Core {
+    /// Whether a message may be on its way from one shard to another.
+    pub(crate) fn has_transfers(&self) -> bool {
+        self.directory.shards() > 1 && self.index().subscriptions().iter().any(|it| it.has_relays())
+    }
+
     /// Runs `capture` while no transfer between shards completes.
     pub(crate) async fn behind_barrier<T>(
         &self,
         capture: impl Future<Output = Result<T, ServiceError>>,
     ) -> Result<T, ServiceError> {
-        self.refresh().await?;
-        if self.directory.shards() == 1 || !self.index().subscriptions().iter().any(|it| it.has_relays()) {
-            return capture.await;
-        }
         let _capturing = self.index().barrier_timer().captures.clone();
         let barrier = self.raise_barrier().await?;
         let captured = capture.await;

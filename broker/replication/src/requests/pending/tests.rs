@@ -221,3 +221,21 @@ fn large_labels_of_queues_make_small_entries() {
     assert_eq!(pending.take_catalogue().len(), 1);
     assert_eq!((pending.take_catalogue().len(), pending.label_bytes), (0, 0));
 }
+
+#[test]
+fn removals_wait_for_one_barrier_while_the_rest_goes_on() {
+    let (mut pending, barriers) = (Pending::default(), [QueueId(8), QueueId(9)]);
+    pending.hold_removals(Some(barriers[0]));
+    for operation in [delete(QUIET), send(NOISY, 1), receive(NOISY, 1, 1)] {
+        pending.push(operation);
+    }
+    pending.hold_removals(Some(barriers[0]));
+    assert_eq!(turn(&mut pending), [[NOISY, NOISY]]);
+    assert!(pending.has_held() && pending.bytes() > 0);
+
+    pending.hold_removals(Some(barriers[1]));
+    pending.push(delete(NOISY));
+    assert_eq!(turn(&mut pending), [[QUIET]]);
+    assert_eq!(pending.drain().len(), 1, "the next leader gets what was held");
+    assert!(!pending.has_held() && pending.bytes() == 0);
+}

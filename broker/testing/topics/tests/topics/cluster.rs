@@ -24,13 +24,15 @@ use crate::process::{Machine, Process};
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 /// Attempts of a call that outlast any storm.
 const ATTEMPTS_MAX: usize = 200;
-const NAMES: [&str; 3] = ["node 1", "node 2", "node 3"];
+const NAMES: [&str; 4] = ["node 1", "node 2", "node 3", "node 4"];
 
 pub(crate) struct Cluster {
     pub(crate) plan: Plan,
     pub(crate) history: History,
     pub(crate) endpoints: Endpoints,
     pub(crate) network: Mutex<Network>,
+    /// Milliseconds by which messages from one node to another come later than the network brings them.
+    delays_ms: Mutex<BTreeMap<(NodeId, NodeId), u64>>,
     pub(crate) machines: BTreeMap<NodeId, Arc<Machine>>,
     processes: Mutex<BTreeMap<NodeId, Process>>,
     /// The newest engine version of processes that start from now on.
@@ -47,6 +49,7 @@ impl Cluster {
             endpoints: Endpoints::new(history.clone()),
             network: Network::new(plan.link, rng.fork()).into(),
             machines: (1..=plan.nodes).map(machine).collect(),
+            delays_ms: Mutex::default(),
             processes: Mutex::default(),
             engine: engine.into(),
             rng: rng.into(),
@@ -60,7 +63,16 @@ impl Cluster {
     }
 
     pub(crate) fn install_new_engine(&self) {
-        *self.engine.lock().unwrap() = *ENGINE_VERSIONS.end();
+        self.install_engine(*ENGINE_VERSIONS.end());
+    }
+
+    pub(crate) fn install_engine(&self, version: u32) {
+        *self.engine.lock().unwrap() = version;
+    }
+
+    /// Lets one node hear another late.
+    pub(crate) fn delay(&self, from: NodeId, to: NodeId, by_ms: u64) {
+        self.delays_ms.lock().unwrap().insert((from, to), by_ms);
     }
 
     /// Starts a process on each node that has none.
@@ -125,14 +137,19 @@ impl Cluster {
                 Vec::from_iter(messages.extract_if(.., |(id, _)| *id == to).map(|(_, message)| message));
             let Some(receiver) = self.handle(to) else { continue };
             let now_us = self.history.now_ms() * 1_000;
+            let delay_us = 1_000 * self.delays_ms.lock().unwrap().get(&(from, to)).unwrap_or(&0);
             for at_us in self.network.lock().unwrap().arrivals(from, to, now_us) {
                 let (receiver, packet) = (receiver.clone(), packet.clone());
                 tokio::spawn(async move {
-                    sleep(Duration::from_micros(at_us - now_us)).await;
+                    sleep(Duration::from_micros(at_us - now_us + delay_us)).await;
                     receiver.deliver(from, packet).await;
                 });
             }
         }
+    }
+
+    pub(crate) fn service_of(&self, id: NodeId) -> Option<Service> {
+        self.processes.lock().unwrap().get(&id).map(|process| process.service.clone())
     }
 
     /// The service of any node that runs, as a load balancer would choose.

@@ -1,11 +1,12 @@
 //! Topics in the simulator: the production service, dispatchers and push loop on tokio's paused clock, over real drivers with the disk
-//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `bounds`, `schedules` and `trash` have runs of
-//! their own.
+//! and the network of `cmq-sim`. Start at `run`; `checker` and `audit` have the rules. `backups`, `bounds`, `schedules` and `trash`
+//! have runs of their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 #![allow(deprecated, reason = "it also goes through the released adapters")]
 
 mod audit;
+mod backups;
 mod bounds;
 mod checker;
 mod cluster;
@@ -15,6 +16,7 @@ mod history;
 mod plan;
 mod process;
 mod publisher;
+mod put_back;
 mod queue;
 mod run;
 mod schedules;
