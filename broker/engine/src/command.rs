@@ -91,6 +91,8 @@ pub enum Command {
     },
     /// Finishes a message that was handed out and stores the one that follows it: both or neither. Repeated with the same
     /// content, it answers as the first time, for as long as a deduplication id is remembered.
+    ///
+    /// From engine version 6 on, the new message is no duplicate of the finished one, nor of those that this has followed.
     Follow {
         /// Which delivery is finished.
         finished: DeliveryId,

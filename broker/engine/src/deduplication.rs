@@ -3,6 +3,7 @@
 //! Engine version 1 keeps a row for each id, and later versions a ring of blocks. Nothing is converted when the version is raised: the
 //! table empties as its ids expire.
 
+mod lineage;
 mod ring;
 mod table;
 
@@ -11,6 +12,8 @@ use crate::limits::DEDUPLICATION_WINDOW_MS;
 use crate::memory::{ID_BYTES, ID_ROW_BYTES};
 use crate::message::{BodyRef, QueueEpoch};
 use crate::queue::Context;
+
+pub(crate) use lineage::Input;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Deduplication {

@@ -94,6 +94,47 @@ async fn the_order_of_a_fifo_queue_is_kept_by_one_shard() {
 }
 
 #[tokio::test]
+async fn a_job_that_is_put_back_is_no_duplicate_of_itself() {
+    let broker = Broker::start(Setup { is_sharded: true, ..Setup::default() }).await;
+    call(&broker, "CreateQueue", json!({"QueueName": "later"})).await;
+    for (queue, scope, id) in
+        [("a.fifo", "queue", None), ("b.fifo", "messageGroup", None), ("c.fifo", "messageGroup", Some("7"))]
+    {
+        let attributes =
+            json!({"FifoQueue": "true", "ContentBasedDeduplication": "true", "DeduplicationScope": scope});
+        call(&broker, "CreateQueue", json!({"QueueName": queue, "Attributes": attributes})).await;
+        let of_job = |mut message: Value| {
+            message["MessageGroupId"] = "g".into();
+            id.inspect(|id| message["MessageDeduplicationId"] = (*id).into());
+            message
+        };
+        let first = of_job(json!({"QueueUrl": queue, "MessageBody": "job 7"}));
+        call(&broker, "SendMessage", first.clone()).await;
+        let mut job = receive(&broker, queue).await.unwrap();
+        for waits in [false, false, true, false] {
+            if waits {
+                call(&broker, "SendMessage", next("later", "job 7", &job)).await;
+                job = receive(&broker, "later").await.unwrap();
+            }
+            let back = of_job(next(queue, "job 7", &job));
+            let sent = call(&broker, "SendMessage", back.clone()).await;
+            assert_ne!(sent["MessageId"], job["MessageId"]);
+            assert_eq!(call(&broker, "SendMessage", back).await["MessageId"], sent["MessageId"], "a retry");
+            call(&broker, "SendMessage", first.clone()).await;
+            job = receive(&broker, queue).await.unwrap();
+            assert_eq!(job["MessageId"], sent["MessageId"]);
+        }
+        call(&broker, "DeleteMessage", json!({"QueueUrl": queue, "ReceiptHandle": job["ReceiptHandle"]}))
+            .await;
+        assert_eq!(
+            receive(&broker, queue).await,
+            None,
+            "neither a retry nor the producer has stored it again"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_repetition_is_known_when_the_first_queue_is_gone() {
     let broker = Broker::open().await;
     for queue in ["scan", "bill"] {

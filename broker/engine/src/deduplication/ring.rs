@@ -54,6 +54,10 @@ impl Ring {
         Some(BodyRef::unpacked(entry.body))
     }
 
+    pub(super) fn bodies(&self) -> impl Iterator<Item = BodyRef> {
+        self.blocks.values().flat_map(|block| block.iter()).map(|entry| BodyRef::unpacked(entry.body))
+    }
+
     pub(super) fn insert(
         &mut self,
         hash: u128,

@@ -54,6 +54,10 @@ impl Table {
         self.seen.get(&hash).filter(|seen| seen.expires_ms > stamp_ms).map(|seen| seen.body)
     }
 
+    pub(super) fn bodies(&self) -> impl Iterator<Item = BodyRef> {
+        self.seen.values().map(|seen| seen.body)
+    }
+
     pub(crate) fn insert(
         &mut self,
         hash: u128,

@@ -66,9 +66,15 @@ impl<T: Token> Driver<T> {
                 self.command(token, shard, Command::ChangeVisibility { deliveries, stale }, unknown);
             }
             Request::Follow { shard, finished, stale, queue, mut message, content, body } => {
+                let replica = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard());
+                let may_propose =
+                    |id: &u128| replica.is_some_and(|it| it.may_propose_id(&finished, queue, *id));
+                let deduplication = message.deduplication.filter(may_propose);
+                message.deduplication = replica.and_then(|it| it.id_to_admit(&finished, &message, content));
                 if let Err(refusal) = self.charge_budget(shard, queue, std::slice::from_mut(&mut message)) {
                     return self.shared.reply(token, Reply::Refused(refusal));
                 }
+                message.deduplication = deduplication;
                 let command = Command::Follow { finished, stale, queue, message, content };
                 let work = Work::Shard(command, vec![body]);
                 self.work(token, shard, work, Reply::Deleted(vec![Deleted::Unknown]));
