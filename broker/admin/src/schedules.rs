@@ -16,8 +16,10 @@ pub const NAME_LENGTH_MAX: usize = 63;
 pub const CRON_LENGTH_MAX: usize = 256;
 /// Seconds after its time for which a tick may be sent.
 pub const STARTING_DEADLINE_SECONDS: Bounds<i32> = Bounds::new(60, 86_400);
-/// The deadline of a schedule that names none.
-pub const STARTING_DEADLINE_SECONDS_DEFAULT: u32 = 3_600;
+/// Seconds for which a schedule without a deadline makes up every tick.
+///
+/// Beyond it: only the latest tick is sent, and the others count as missed.
+pub const CATCH_UP_SECONDS: u32 = 3_600;
 /// The time zone of a schedule that names none.
 pub const TIME_ZONE_DEFAULT: &str = "UTC";
 
@@ -36,9 +38,9 @@ pub struct Schedule {
     /// The message, in which `${time}` becomes the time of the tick. A response that shows no bodies leaves it out.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub body: String,
-    /// How long after its time a tick may be sent.
-    #[serde(default = "default_deadline")]
-    pub starting_deadline_seconds: u32,
+    /// How long after its time a tick may be sent. Without it, the latest tick is sent however late.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub starting_deadline_seconds: Option<u32>,
     /// Whether it has no ticks for now.
     #[serde(default)]
     pub suspend: bool,
@@ -52,7 +54,7 @@ impl Schedule {
             cron: cron.into(),
             time_zone: default_time_zone(),
             body: body.into(),
-            starting_deadline_seconds: default_deadline(),
+            starting_deadline_seconds: None,
             suspend: false,
         }
     }
@@ -60,10 +62,6 @@ impl Schedule {
 
 fn default_time_zone() -> String {
     TIME_ZONE_DEFAULT.into()
-}
-
-fn default_deadline() -> u32 {
-    STARTING_DEADLINE_SECONDS_DEFAULT
 }
 
 /// A schedule that is in force, and its progress. Times are Unix milliseconds by the clock of the queues.
@@ -78,7 +76,7 @@ pub struct ScheduleStatus {
     pub last_tick_ms: Option<u64>,
     /// The time of the next tick. It is in the past while the queue refuses that tick, and null while the schedule is suspended.
     pub next_tick_ms: Option<u64>,
-    /// Ticks that were not stored before their deadline. One outage adds at most 1,000.
+    /// Ticks that were too late to be stored. One outage adds at most 1,000.
     pub missed: u64,
     /// When `missed` last grew.
     pub last_miss_ms: Option<u64>,

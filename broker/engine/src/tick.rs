@@ -57,6 +57,7 @@ impl Tick {
     }
 
     /// The same for a shard whose stamps are ahead of the time of day by so much, as they are after a jump of the system clock.
+    /// A tick that has no deadline counts its lateness as drift, which brings the present into its window.
     #[must_use]
     pub fn with_drift(self, drift_ms: i64) -> Self {
         Self { drift_seconds: drift_ms.div_euclid(1_000) as i32, ..self }

@@ -19,8 +19,12 @@ spec:
   schedules: [{name: each, cron: '* * * * *', body: '${time}'}]";
 
 fn start(dir: &Path) -> Broker {
+    start_with(dir, MANIFEST)
+}
+
+fn start_with(dir: &Path, manifest: &str) -> Broker {
     let file = dir.with_extension("yaml");
-    std::fs::write(&file, MANIFEST).unwrap();
+    std::fs::write(&file, manifest).unwrap();
     let flags =
         ["--clock=manual", "--shards=2", "--push-loopback-only", "--manifests", file.to_str().unwrap()];
     Broker::start(&program(&flags), dir)
@@ -95,6 +99,17 @@ fn misses_are_reported_and_a_restored_backup_repeats_nothing() {
     ] {
         assert!(page.lines().any(|line| line == series), "{series}");
     }
+}
+
+#[test]
+fn a_manifest_without_a_deadline_gets_its_latest_tick_after_an_outage() {
+    let place = tempfile::tempdir().unwrap();
+    let broker = start_with(&place.path().join("data"), &MANIFEST.replace("* * * * *", "0 2 * * *"));
+    assert!(!broker.admin("/api/v1/schedules").1.contains("startingDeadlineSeconds"));
+    // An advance over so many ticks counts as an outage.
+    let tick_ms = shown_ms(&broker).next_multiple_of(1_440 * MINUTE_MS) + (200 * 1_440 + 120) * MINUTE_MS;
+    settle(&broker, &format!("{}ms", tick_ms + 90 * MINUTE_MS - shown_ms(&broker)));
+    assert_eq!(bodies(&broker), [rfc3339(tick_ms)]);
 }
 
 #[test]

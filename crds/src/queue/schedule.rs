@@ -1,8 +1,7 @@
 //! Schedules, by which a queue sends itself a message at fixed times.
 
 use cmq_admin::schedules::{
-    BODIES_BYTES_MAX, CRON_LENGTH_MAX, NAME_LENGTH_MAX, STARTING_DEADLINE_SECONDS,
-    STARTING_DEADLINE_SECONDS_DEFAULT, TIME_ZONE_DEFAULT,
+    BODIES_BYTES_MAX, CRON_LENGTH_MAX, NAME_LENGTH_MAX, STARTING_DEADLINE_SECONDS, TIME_ZONE_DEFAULT,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
@@ -30,10 +29,11 @@ pub struct Schedule {
     /// The message. `${time}` becomes the time of the tick, in RFC 3339 and UTC. All bodies together have at most 16 KiB.
     #[schemars(length(min = 1, max = BODIES_BYTES_MAX))]
     pub body: String,
-    /// How late a tick may be sent, after an outage or while the queue is full. After that it counts as missed.
-    #[serde(default = "default_deadline")]
+    /// How late a tick may be sent, after an outage or while the queue is full. After that it counts as missed. Without it, the
+    /// latest tick is sent however late, and so are all ticks of the last hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = STARTING_DEADLINE_SECONDS.min, max = STARTING_DEADLINE_SECONDS.max))]
-    pub starting_deadline_seconds: i32,
+    pub starting_deadline_seconds: Option<i32>,
     /// While this is true, there are no ticks. They are not sent later either.
     #[serde(default)]
     pub suspend: bool,
@@ -42,17 +42,19 @@ pub struct Schedule {
 impl Schedule {
     /// A schedule with all defaults.
     pub fn new(name: String, cron: String, body: String) -> Self {
-        let (time_zone, starting_deadline_seconds) = (default_time_zone(), default_deadline());
-        Self { name, cron, time_zone, body, starting_deadline_seconds, suspend: false }
+        Self {
+            name,
+            cron,
+            time_zone: default_time_zone(),
+            body,
+            starting_deadline_seconds: None,
+            suspend: false,
+        }
     }
 }
 
 fn default_time_zone() -> String {
     TIME_ZONE_DEFAULT.into()
-}
-
-fn default_deadline() -> i32 {
-    STARTING_DEADLINE_SECONDS_DEFAULT.cast_signed()
 }
 
 /// The progress of a schedule.
@@ -68,7 +70,7 @@ pub struct ScheduleStatus {
     /// The next tick. Left out while the schedule is suspended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_tick: Option<Time>,
-    /// Ticks that were not stored before their deadline. Left out if there are none.
+    /// Ticks that were too late to be stored. Left out if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missed: Option<i64>,
     /// Why the queue does not take the tick that is due.

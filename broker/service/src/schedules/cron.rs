@@ -72,6 +72,18 @@ impl Cron {
         from_fn(move || self.next_after(time_ms).inspect(|tick_ms| time_ms = *tick_ms))
     }
 
+    /// The last tick up to `end_ms`, of which `tick_ms` is one. It bisects, because there may be millions.
+    pub(super) fn last_tick_between(&self, mut tick_ms: u64, mut end_ms: u64) -> u64 {
+        while tick_ms < end_ms {
+            let middle_ms = tick_ms.midpoint(end_ms);
+            match self.next_after(middle_ms).filter(|next_ms| *next_ms <= end_ms) {
+                Some(next_ms) => tick_ms = next_ms,
+                None => end_ms = middle_ms,
+            }
+        }
+        tick_ms
+    }
+
     /// A time in RFC 3339, with the offset of the zone.
     pub fn local(&self, time_ms: u64) -> String {
         let time = timestamp(time_ms);

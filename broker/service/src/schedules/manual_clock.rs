@@ -15,12 +15,12 @@ const TICKS_MAX: usize = 100;
 /// Stops of one advance, for all schedules.
 const STOPS_MAX: usize = 1_000;
 
-/// The ticks that one jump to `end_ms` would miss.
+/// The ticks that one jump to `end_ms` could miss.
 pub(crate) fn stops(service: &Service, now_ms: u64, end_ms: u64) -> BTreeSet<u64> {
     let mut stops = BTreeSet::new();
     for state in service.directory.scheduled_queues().iter().flat_map(|queue| State::all_of(queue)) {
         let (Ok(cron), false) = (state.cron(), state.schedule.suspend) else { continue };
-        let deadline_ms = u64::from(state.schedule.starting_deadline_seconds) * 1_000;
+        let deadline_ms = u64::from(state.window_seconds()) * 1_000;
         let ticks = || cron.ticks_after(now_ms).take_while(|tick_ms| *tick_ms <= end_ms);
         if ticks().nth(TICKS_MAX).is_none() {
             stops.extend(ticks().filter(|tick_ms| tick_ms + deadline_ms < end_ms));

@@ -42,9 +42,8 @@ impl Core {
         let (mut due, mut next_ms) = (Vec::new(), u64::MAX);
         for state in self.read_progress(State::all_of(&queue).collect()).await? {
             let Ok(cron) = state.cron() else { continue };
-            let mut pending = state.pending(&cron).peekable();
-            next_ms = next_ms.min(pending.peek().copied().unwrap_or(u64::MAX));
-            due.extend(state.due(pending).map(|tick| (state.clone(), tick)));
+            next_ms = next_ms.min(state.pending(&cron).next().unwrap_or(u64::MAX));
+            due.extend(state.due(&cron).map(|tick| (state.clone(), tick)));
         }
         if due.is_empty() {
             shared.problems().remove(&id);
@@ -116,7 +115,7 @@ fn log_misses(queue: &QueueEntry, old: &State, new: &State, problems: &Problems)
             up_to = rfc3339(new.progress.watermark_ms),
             cause =
                 problems.get(&new.schedule.name).map_or("an outage, or a jump of the clock", String::as_str),
-            "a schedule missed ticks: they were not stored within startingDeadlineSeconds"
+            "a schedule missed ticks: they were too late to be stored"
         );
     }
 }

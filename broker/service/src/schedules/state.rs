@@ -1,6 +1,6 @@
 //! A schedule as this broker's replicas see it, and the tick that follows from that.
 
-use cmq_admin::schedules::Schedule;
+use cmq_admin::schedules::{CATCH_UP_SECONDS, Schedule};
 use cmq_engine::attributes::{QueueId, QueueKind};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::tick::{MINUTE_MS, MISSED_MAX, Progress, Tick};
@@ -67,21 +67,38 @@ impl State {
         cron.ticks_after(self.settled_ms()).take_while(|_| !self.schedule.suspend)
     }
 
+    /// For how long after its time each tick is sent.
+    pub(super) fn window_seconds(&self) -> u32 {
+        self.schedule.starting_deadline_seconds.unwrap_or(CATCH_UP_SECONDS)
+    }
+
     /// What to propose now: the miss of all ticks that are too late, or else the first that is due.
-    pub(super) fn due(&self, pending: impl Iterator<Item = u64>) -> Option<Tick> {
-        let mut pending = pending.peekable();
+    pub(super) fn due(&self, cron: &Cron) -> Option<Tick> {
+        let mut pending = self.pending(cron).peekable();
         let first_ms = *pending.peek()?;
-        let deadline = self.schedule.starting_deadline_seconds;
-        let tick = |time_ms| Tick::new(key(&self.schedule.name), time_ms, deadline);
-        let late_ms = self.now_ms.saturating_sub(u64::from(deadline) * 1_000 + 1);
-        match pending.take_while(|time_ms| *time_ms <= late_ms).take(MISSED_MAX).count() {
+        let (key, window_ms) = (key(&self.schedule.name), u64::from(self.window_seconds()) * 1_000);
+        let has_deadline = self.schedule.starting_deadline_seconds.is_some();
+        let late_ms = self.now_ms.saturating_sub(window_ms + 1) / MINUTE_MS * MINUTE_MS;
+        let missed_ms = if has_deadline || first_ms > late_ms {
+            late_ms
+        } else {
+            late_ms.min(cron.last_tick_between(first_ms, self.now_ms).saturating_sub(MINUTE_MS))
+        };
+        match pending.take_while(|time_ms| *time_ms <= missed_ms).take(MISSED_MAX).count() {
             0 => {
                 let lag_ms = self.drift_ms.map_or(FOLLOWER_LAG_MS, |_| 0);
-                (first_ms + lag_ms <= self.now_ms)
-                    .then(|| tick(first_ms).with_drift(self.drift_ms.unwrap_or(0)))
+                let age_ms = self.now_ms.checked_sub(first_ms + lag_ms)?;
+                // A shard takes a tick only within its window, so without a deadline the middle of that moves along with the present.
+                let overdue_ms = if has_deadline { 0 } else { age_ms.saturating_sub(window_ms / 2) };
+                let drift_ms = self.drift_ms.unwrap_or(0).saturating_add_unsigned(overdue_ms);
+                Some(Tick::new(key, first_ms, self.window_seconds()).with_drift(drift_ms))
             }
             // No stamp checks a miss, so it is left to the leader, which hears the clocks of a quorum.
-            count => self.drift_ms.map(|_| tick(late_ms - late_ms % MINUTE_MS).missed(count, &self.progress)),
+            count => self.drift_ms.map(|_| {
+                // A miss is dated by the end of its deadline, which has to be the present for alerts to show it.
+                let deadline = u32::try_from((late_ms + window_ms - missed_ms) / 1_000).unwrap_or(u32::MAX);
+                Tick::new(key, missed_ms, deadline).missed(count, &self.progress)
+            }),
         }
     }
 }

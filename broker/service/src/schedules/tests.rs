@@ -12,7 +12,7 @@ use super::*;
 use crate::declare::{Extras, Leaving, NEEDS_UPGRADE, Takeover, WantedQueue};
 use crate::quotas::Policy;
 use crate::testing::TestNode;
-use crate::types::{ReceivedMessage, ServiceError};
+use crate::types::{Outgoing, ReceivedMessage, ServiceError};
 use crate::{Rules, Scope};
 
 /// One queue under a manual clock, which is a second past a minute.
@@ -60,6 +60,19 @@ impl Stage {
         self.node.service.receive("q", 100, Some(Duration::ZERO), None, &mut share()).await.unwrap()
     }
 
+    /// Jumps over the minutes, as a broker does that was down, and returns the bodies that are new.
+    async fn after_outage(&self, minutes: u64) -> Vec<String> {
+        self.node.service.core.node.advance(minutes * MINUTE_MS).await.unwrap();
+        self.after(0).await.iter().map(|message| String::from_utf8_lossy(&message.body).into()).collect()
+    }
+
+    /// Goes to a second past the next such time in UTC.
+    async fn go_to_next(&self, cron: &str) {
+        let now_ms = self.node.service.clock().0;
+        let tick_ms = Cron::parse(cron, "UTC").unwrap().ticks_after(now_ms).next().unwrap();
+        self.node.service.core.node.advance(tick_ms + 1_000 - now_ms).await.unwrap();
+    }
+
     async fn status(&self) -> ScheduleStatus {
         self.node.service.schedules("q", true).await.unwrap().schedules.remove(0)
     }
@@ -72,7 +85,7 @@ impl Stage {
 #[tokio::test]
 async fn after_an_outage_recent_ticks_come_in_order_and_older_ones_count_as_missed() {
     let stage = Stage::start().await;
-    stage.declare(|it| it.starting_deadline_seconds = 180).await.unwrap();
+    stage.declare(|it| it.starting_deadline_seconds = Some(180)).await.unwrap();
     for (minutes, missed) in [(101, 98), (365 * 1_440, 98 + MISSED_MAX as u64)] {
         let bodies = Vec::from_iter(stage.after(minutes).await.into_iter().map(|message| message.body));
         assert_eq!(bodies, [2, 1, 0].map(|ago| rfc3339(stage.minutes_ago(ago))));
@@ -81,6 +94,77 @@ async fn after_an_outage_recent_ticks_come_in_order_and_older_ones_count_as_miss
         assert_eq!((status.last_tick_ms, status.next_tick_ms), (Some(last_ms), Some(last_ms + MINUTE_MS)));
     }
     stage.node.end().await;
+}
+
+#[tokio::test]
+async fn without_a_deadline_the_latest_tick_is_sent_however_late() {
+    // The expression and its zone, the minutes from a midnight to the end of the outage, the age of each tick sent, and the misses.
+    let cases: [(_, _, u64, &[u64], u64); 6] = [
+        ("0 2 * * *", "UTC", 210, &[90], 0),
+        ("0 2 * * *", "Asia/Kolkata", 3 * 1_440, &[210], 2),
+        ("0 2 * * *", "UTC", 1_440 + 120, &[0], 1),
+        ("*/20 * * * *", "UTC", 610, &[50, 30, 10], 27),
+        ("* 9 * * *", "UTC", 100 * 1_440, &[841], MISSED_MAX as u64),
+        ("* 9 * * *", "UTC", 10 * 60 + 58, &[59], 59),
+    ];
+    for (cron, zone, minutes, ages, missed) in cases {
+        let stage = Stage::start().await;
+        stage.go_to_next("@daily").await;
+        stage.declare(|it| (it.cron, it.time_zone) = (cron.into(), zone.into())).await.unwrap();
+        let expected = |age: &u64| rfc3339(stage.minutes_ago(*age));
+        assert_eq!(stage.after_outage(minutes).await, Vec::from_iter(ages.iter().map(expected)), "{cron}");
+        let status = stage.status().await;
+        assert_eq!(
+            (status.missed, status.last_miss_ms),
+            (missed, (missed > 0).then(|| stage.minutes_ago(0))),
+            "{cron}"
+        );
+        assert_eq!(status.schedule.starting_deadline_seconds, None);
+        assert!(stage.after(0).await.is_empty());
+        stage.node.end().await;
+    }
+}
+
+#[tokio::test]
+async fn a_tick_waits_for_weeks_while_its_queue_is_full() {
+    let mut stage = Stage::start().await;
+    stage.queue.attributes.max_messages = 1;
+    stage.queue.attributes.retention_seconds = 1_209_600;
+    stage.go_to_next("0 0 20 * *").await;
+    stage.declare(|it| it.cron = "0 0 21 * *".into()).await.unwrap();
+    stage.node.service.send("q", vec![Outgoing::text("fills it")]).await.unwrap();
+    assert_eq!(stage.after_outage(13 * 1_440).await, ["fills it"]);
+    assert!(stage.status().await.problem.is_some());
+    assert_eq!(stage.after_outage(10 * 1_440).await, [rfc3339(stage.minutes_ago(22 * 1_440))]);
+    assert_eq!(stage.status().await.missed, 0);
+    stage.node.end().await;
+}
+
+#[tokio::test]
+async fn a_deadline_of_an_hour_holds_until_a_declaration_omits_it() {
+    let stage = Stage::start().await;
+    stage.go_to_next("@daily").await;
+    stage
+        .declare(|it| (it.cron, it.starting_deadline_seconds) = ("0 2 * * *".into(), Some(3_600)))
+        .await
+        .unwrap();
+    assert!(stage.after_outage(210).await.is_empty());
+    stage.declare(|it| it.cron = "0 2 * * *".into()).await.unwrap();
+    assert!(stage.after(0).await.is_empty(), "what was missed stays so");
+    assert_eq!(stage.after_outage(1_440).await, [rfc3339(stage.minutes_ago(90))]);
+    assert_eq!(stage.status().await.missed, 1);
+    stage.node.end().await;
+}
+
+#[test]
+fn every_release_reads_a_number_for_the_deadline() {
+    for (deadline, stored) in [(None, 86_401), (Some(3_600), 3_600), (Some(86_400), 86_400)] {
+        let mut schedule = Schedule::new("a", "@daily", "b");
+        schedule.starting_deadline_seconds = deadline;
+        let line = format!("[\"a\",\"@daily\",\"UTC\",false]\t[{stored},\"b\"]");
+        assert_eq!(encode(std::slice::from_ref(&schedule)), Some(format!("{line}\n")));
+        assert_eq!(decode(&line), Some(schedule));
+    }
 }
 
 #[tokio::test]

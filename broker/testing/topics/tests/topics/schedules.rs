@@ -132,13 +132,19 @@ fn ticks(from_ms: u64, to_ms: u64) -> impl Iterator<Item = u64> {
     (from_ms.max(EPOCH_MS).next_multiple_of(MINUTE_MS)..=to_ms).step_by(MINUTE_MS as usize)
 }
 
+/// Declares schedules for every minute.
 async fn declare(service: &Service, suspend: bool) -> Result<(), String> {
+    let deadline = Some((DEADLINE_MS / 1_000) as u32);
+    declare_with(service, |it| (it.starting_deadline_seconds, it.suspend) = (deadline, suspend)).await
+}
+
+async fn declare_with(service: &Service, change: impl Fn(&mut Schedule)) -> Result<(), String> {
     let mut extras = Extras::default();
     let wanted = QUEUES.map(|queue| {
         let object = Realm::Cluster.object("shop", queue);
         let schedules = SCHEDULES.map(|name| {
             let mut schedule = Schedule::new(name, "* * * * *", &format!("{queue} {name} ${{time}}"));
-            (schedule.starting_deadline_seconds, schedule.suspend) = ((DEADLINE_MS / 1_000) as u32, suspend);
+            change(&mut schedule);
             schedule
         });
         extras.set(object.clone(), false, &schedules);
@@ -247,6 +253,41 @@ fn ticks_follow_the_time_of_day_after_a_start_with_a_fast_clock() {
         Ok(())
     };
     assert_eq!(simulate(0, plan(0, 1), script).finding, None);
+}
+
+#[test]
+fn without_a_deadline_the_latest_tick_is_stored_once_after_all_brokers_were_down() {
+    const DAY_MS: u64 = 1_440 * MINUTE_MS;
+    let script = |cluster: Arc<Cluster>| async move {
+        cluster.start();
+        cluster.retry(async |service| declare_with(&service, |it| it.cron = "@daily".into()).await).await;
+        let (consumer, mut rng) =
+            (Consumer { cluster: cluster.clone(), seen: BTreeMap::new() }, cluster.rng());
+        let first_ms = now_ms(&cluster).next_multiple_of(DAY_MS);
+        for (stored, days, late_minutes, missed) in [(1, 0, 90, 0), (2, 3, 1_400, 2)] {
+            let tick_ms = first_ms + days * DAY_MS;
+            cluster.machines.keys().for_each(|id| cluster.crash(*id));
+            advance(Duration::from_millis(tick_ms + late_minutes * MINUTE_MS - now_ms(&cluster))).await;
+            cluster.start();
+            sleep(Duration::from_millis(rng.u64(..3_000))).await;
+            cluster.crash(rng.u64(1..=cluster.plan.nodes));
+            cluster.start();
+            sleep(Duration::from_millis(CALM_MS)).await;
+            for queue in &QUEUES[..2] {
+                for status in consumer.statuses(queue).await {
+                    assert_eq!((status.last_tick_ms, status.missed), (Some(tick_ms), missed), "{status:?}");
+                }
+                assert_eq!(
+                    Queue::new(&cluster, (*queue).into()).messages().await,
+                    stored * SCHEDULES.len() as u64
+                );
+            }
+        }
+        Ok(())
+    };
+    for seed in QUICK_SEEDS {
+        assert_eq!(simulate(seed, Plan { shards: 3, ..plan(seed, 3) }, script).finding, None, "seed {seed}");
+    }
 }
 
 #[test]
