@@ -85,7 +85,9 @@ fn withdrawn(response: Outcomes) -> Vec<Outcome<Result<u64, Verdict>>> {
 /// A withdrawal waits for the messages of this subscription.
 fn draining(status: &SubscriptionStatus) -> Verdict {
     let [backlog, parked] = [status.row.backlog, status.parked].map(two_digits);
-    Verdict::waiting(AnyReason::Draining, format!("undelivered messages: {backlog} waiting, {parked} parked"))
+    let (topic, name) = (&status.row.topic, &status.row.name);
+    let detail = format!("undelivered messages: {backlog} waiting, {parked} parked in {topic}/{name}");
+    Verdict::waiting(AnyReason::Draining, detail)
 }
 
 /// What a failed call about topics means. Older brokers lack the call, or some of its fields.

@@ -21,7 +21,7 @@ pub struct Declarations {
     /// Subscriptions that should be as their objects say.
     pub subscriptions: Vec<SubscriptionDeclaration>,
     /// Objects whose topics are deleted, with all their subscriptions. With `DeleteIfEmpty`, a topic stays as it is while a
-    /// declared subscription has copies.
+    /// declared subscription has copies, or another one has copies that no queue takes now.
     pub withdraw_topics: Vec<Withdrawal>,
     /// Objects whose subscriptions are deleted.
     pub withdraw_subscriptions: Vec<Withdrawal>,

@@ -60,14 +60,15 @@ impl Declaration<'_> {
         for (subscription, status) in
             subscriptions.iter().zip(statuses).filter(|(_, status)| !status.row.pending)
         {
-            let is_kept = subscription.owner.is_some() && policy != SubscriptionDeletion::Delete;
-            if is_kept && status.row.backlog + status.parked > 0 {
-                return Ok(Withdrawn::NotEmpty(status.into()));
-            }
             // The removal waits for the queues that can take their copies.
             let arrives =
                 self.service.core.target_queue(subscription).is_some() && status.row.failure.is_none();
-            dropped += status.parked + if arrives { 0 } else { status.row.backlog };
+            let stranded = status.parked + if arrives { 0 } else { status.row.backlog };
+            let is_draining = subscription.owner.is_some() && status.row.backlog > 0;
+            if policy != SubscriptionDeletion::Delete && (stranded > 0 || is_draining) {
+                return Ok(Withdrawn::NotEmpty(status.into()));
+            }
+            dropped += stranded;
         }
         committed(self.service.core.remove_topic(&topic, IfSubscribed::Unsubscribe).await?)?;
         self.service.core.report_grants(Object::Topic(&topic.name), Some(&topic.entry), None);

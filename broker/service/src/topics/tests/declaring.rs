@@ -45,6 +45,18 @@ async fn start_declared(queue_owner: &str) -> (Service, TestNode) {
 }
 
 #[tokio::test]
+async fn an_adoption_never_widens_the_scope_of_deduplication() {
+    let (service, node) = start(1, "other").await;
+    let settings = TopicSettings { fifo: Some(DeduplicationScope::MessageGroup), ..TopicSettings::default() };
+    service.create_topic("a.fifo", settings, Labels::default()).await.unwrap();
+    for (scope, problems) in [("Queue", &["invalid"][..]), ("MessageGroup", &[])] {
+        let topic = json!({"object": object("shop"), "topicName": "a.fifo", "adopt": true, "fifo": scope});
+        assert_eq!(declare(&service, json!({"topics": [topic]})).await, problems, "{scope}");
+    }
+    node.end().await;
+}
+
+#[tokio::test]
 async fn an_unchanged_or_refused_declaration_writes_nothing() {
     let (service, node) = start_declared("billing").await;
     let hash = async || node.handle.query(|driver| driver.catalogue().unwrap().hash()).await.unwrap();
@@ -163,6 +175,22 @@ async fn a_withdrawal_waits_for_copies_unless_it_says_delete() {
     let response = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
     assert_eq!((response.dropped, response.problems(&request).count()), (2, 0));
     assert_eq!(declare(&service, corrected).await, ["invalid"], "a late correction must not subscribe again");
+    node.end().await;
+}
+
+#[tokio::test]
+async fn the_withdrawal_of_a_topic_waits_for_the_copies_of_a_client_too() {
+    let (service, node) = start_declared("billing").await;
+    subscribe(&service, "orders", "hook", |settings| settings.target = endpoint("down")).await;
+    assert_eq!(publish(&service, "orders", message("m")).await.unwrap().matched, 2);
+    let mut request = json!({"withdrawTopics": [object("shop")]});
+    assert_eq!(declare(&service, request.clone()).await, ["busy"]);
+    assert_eq!(status(&service, "orders", "hook").await.backlog, 1);
+
+    request["withdrawTopics"][0]["deletionPolicy"] = "Delete".into();
+    let request = serde_json::from_value(request).unwrap();
+    let response = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+    assert_eq!((response.dropped, response.problems(&request).count()), (1, 0));
     node.end().await;
 }
 
