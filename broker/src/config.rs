@@ -161,7 +161,7 @@ pub struct Config {
     #[arg(long, env = "CMQ_MANIFESTS", value_name = "PATH")]
     pub manifests: Option<PathBuf>,
     /// Wait this long before applying a change of the manifests that drops messages or a protection. Restore the files to cancel the
-    /// change. 0 applies it at once.
+    /// change. 0 applies it at once. What a left-out field would drop waits for consent instead.
     #[arg(long, env = "CMQ_MANIFESTS_GRACE", value_name = "SECONDS", default_value_t = GRACE_DEFAULT.as_secs(),
           value_parser = whole(0..=365 * 86_400_u64))]
     pub manifests_grace: u64,

@@ -78,7 +78,7 @@ impl Loaded {
 
     pub(crate) fn read_with(path: &Path, naming: Naming) -> Result<Self, ManifestError> {
         let texts = manifests::read(path)?;
-        let manifests = manifests::parse_with(&texts, naming)?;
+        let manifests = manifests::parse_at_start(&texts, naming)?;
         Ok(Self { path: path.to_owned(), texts, manifests, grace: GRACE_DEFAULT })
     }
 
@@ -91,9 +91,13 @@ impl Loaded {
     /// Declares the queues for the first time. What cannot be done for the moment is left to [`Declarer::watch`].
     ///
     /// # Errors
-    /// The manifests would change what cannot be changed.
+    /// The manifests would change what cannot be changed, or YAML misreads a filter and the broker has nothing to serve yet.
     pub async fn start(self, service: &Service, metrics: ManifestMetrics) -> Result<Declarer, ManifestError> {
         let Self { path, texts, manifests, grace } = self;
+        // A new broker would acknowledge publishes without the subscription, and nobody depends on its start yet.
+        if service.queues().is_empty() && service.topics().await.is_ok_and(|topics| topics.is_empty()) {
+            manifests.check_filters()?;
+        }
         let manifests = manifests.with_names_of(service);
         let (problems, latest) = watch::channel(Problems::default());
         let reloads = metrics.files.reloads.clone();
@@ -216,7 +220,7 @@ impl Declarer {
         Ok(executed)
     }
 
-    /// The plan without the losses that are in their grace period.
+    /// The plan without the omissions, and without the losses that are in their grace period.
     async fn plan(&mut self, service: &Service) -> Result<Plan, ServiceError> {
         let present = service.survey(&self.wanted).await?;
         let whole = apply::plan(&self.wanted, &present, &|_| true);
@@ -224,7 +228,7 @@ impl Declarer {
             self.grace.review(whole.grave_losses(), Instant::now());
         }
         self.problems.send_modify(|problems| problems.set_losses(&whole, &self.grace));
-        if whole.grave_losses().is_empty() {
+        if whole.grave_losses().is_empty() && whole.omissions().is_empty() {
             return Ok(whole);
         }
         Ok(apply::plan(&self.wanted, &present, &|loss| self.grace.is_over(loss)))

@@ -6,7 +6,7 @@ import select
 import subprocess
 from pathlib import Path
 
-from support import manifest, until
+from support import free_address, manifest, until
 
 
 def next_question(terminal):
@@ -48,6 +48,27 @@ def test_a_script_is_warned_of_a_lost_protection_and_strict_stops_it(broker):
         broker.cmq("apply", "-f", "-", "--strict", stdin=safe)
         assert "Pass --yes" in broker.error("apply", "-f", "-", "--strict", stdin=slipped)
         assert "loses deletionPolicy: Retain" in broker.cmq("apply", "-f", "-", *flags, stdin=slipped).stderr
+
+
+def test_a_script_takes_no_queue_over_without_its_retention(start):
+    peers = [free_address() for _ in range(3)]
+    brokers = [start("--peers", ",".join(peers), "--peer-addr", peer, "--shards=2") for peer in peers]
+    first, second, third = [broker.ready() for broker in brokers]
+    first.admin("PUT", "/queues/work", {"retentionSeconds": 1209600})
+    slipped = manifest("Queue", "work")
+    error = second.error("apply", "-f", "-", stdin=slipped)
+    assert "because retentionSeconds is left out" in error and "Pass --yes" in error
+    assert third.admin("GET", "/queues/work")["attributes"]["retentionSeconds"] == 1209600
+    second.cmq("apply", "-f", "-", "--yes", stdin=slipped)
+    assert second.admin("GET", "/queues/work")["attributes"]["retentionSeconds"] == 345600
+
+
+def test_an_unquoted_no_in_a_filter_is_refused(broker):
+    link = manifest("Subscription", "a", topicRef={"name": "t"}, queueRef={"name": "q"}, filterPolicy={"land": ["NO"]})
+    quoted = "\n---\n".join([manifest("Topic", "t"), manifest("Queue", "q"), link])
+    assert "NO is read as false" in broker.error("apply", "-f", "-", "--yes", stdin=quoted.replace('"NO"', "NO"))
+    assert not broker.json("queues")
+    broker.cmq("apply", "-f", "-", stdin=quoted)
 
 
 def subscribed(name, **queue):

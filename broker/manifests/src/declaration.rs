@@ -8,6 +8,7 @@ use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
 use cmq_service::declare::{Takeover, WantedQueue};
 
+use super::object::Object;
 use super::{DeclaredQueue, Existing, ManifestError, Manifests, resolve};
 
 const REALM: Realm = Realm::Manifests;
@@ -31,7 +32,14 @@ impl Manifests {
             let object = objects.get(&(&*base.owner.object.namespace, &*base.owner.object.name));
             object.expect("each queue comes from an object").content.declaration(base.clone())
         });
-        Wanted::declaring(queues.collect(), self.topic_objects, prune)
+        let mut wanted = Wanted::declaring(queues.collect(), self.topic_objects, prune);
+        note_omissions(&mut wanted, &self.objects);
+        note_omissions(&mut wanted, &self.topics);
+        note_omissions(&mut wanted, &self.subscriptions);
+        for (subscription, problem) in self.misread.into_iter().rev() {
+            wanted.hold_back(subscription, problem.to_string());
+        }
+        wanted
     }
 
     /// The traces and schedules of the Queues.
@@ -64,6 +72,12 @@ impl Manifests {
         self.check_changes(|namespace, object, name| {
             by_owner.get(&REALM.object(namespace, object)).or_else(|| by_name.get(name)).cloned()
         })
+    }
+}
+
+fn note_omissions<T>(wanted: &mut Wanted, objects: &[Object<T>]) {
+    for object in objects {
+        wanted.set_omitted(object.kind.name(), object.object_name(), object.omitted());
     }
 }
 

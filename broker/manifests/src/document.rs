@@ -13,7 +13,7 @@ use serde_saphyr::Spanned;
 use super::Problem;
 use super::field::{FieldPath, Step};
 
-pub(super) use doubts::doubts;
+pub(super) use doubts::Doubts;
 
 /// One document, or one value inside it.
 #[derive(Debug)]
@@ -132,6 +132,12 @@ impl Node {
     pub(super) fn text(&self, name: &str) -> Option<&str> {
         let Content::Text(text) = &self.field(name)?.value.content else { return None };
         Some(text)
+    }
+
+    /// The value at the end of these fields, unless it is null.
+    pub(super) fn find<'k>(&self, keys: impl IntoIterator<Item = &'k str>) -> Option<&Self> {
+        let node = keys.into_iter().try_fold(self, |node, key| Some(&node.field(key)?.value))?;
+        (!matches!(node.content, Content::Null)).then_some(node)
     }
 
     /// How many values it consists of, itself included.

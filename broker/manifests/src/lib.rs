@@ -14,7 +14,7 @@ use std::sync::OnceLock;
 
 use cmq_admin::access::Grant;
 use cmq_admin::names::Naming;
-use cmq_admin::topics::{Declarations, DeclareRequest};
+use cmq_admin::topics::{Declarations, DeclareRequest, ObjectName};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 
@@ -26,6 +26,7 @@ pub use queue::Queue;
 pub use schedules::Forecast;
 
 use definition::Kind;
+use document::Doubts;
 use object::{Broker, Declared, Object};
 
 mod declaration;
@@ -113,6 +114,20 @@ pub fn parse_with(texts: &Texts, naming: Naming) -> Result<Manifests, ManifestEr
     if problems.is_empty() { Ok(manifests) } else { Err(ManifestError::Invalid(problems)) }
 }
 
+/// As [`parse_with`], but a Subscription whose filter YAML misreads is no error: [`Manifests::into_wanted`] holds it back. Such a file
+/// may have been in force for long, and must not keep its broker from starting.
+///
+/// # Errors
+/// Everything that is wrong in the files, if that is more.
+pub fn parse_at_start(texts: &Texts, naming: Naming) -> Result<Manifests, ManifestError> {
+    let (manifests, problems) = examine_with(texts, naming);
+    if problems.len() == manifests.misread.len() {
+        Ok(manifests)
+    } else {
+        Err(ManifestError::Invalid(problems))
+    }
+}
+
 /// As [`parse`], for reports that count the objects of valid files beside the problems of others.
 pub fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
     examine_with(texts, Naming::Shared)
@@ -132,6 +147,7 @@ pub fn examine_with(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) 
         manifests.topic_objects = topics.declarations;
     }
     manifests.warnings.extend(resolve::warnings(&manifests.objects, &manifests.brokers));
+    problems.extend(manifests.misread.iter().map(|(_, problem)| problem.clone()));
     (manifests, problems)
 }
 
@@ -145,6 +161,8 @@ pub struct Manifests {
     brokers: Vec<Object<Broker>>,
     topics: Vec<Object<topics::Topic>>,
     subscriptions: Vec<Object<topics::Subscription>>,
+    /// The values of filters that YAML misreads, by their Subscription.
+    misread: Vec<(ObjectName, Problem)>,
     secrets: topics::Secrets,
     topic_objects: Declarations,
     topic_declarations: OnceLock<DeclareRequest>,
@@ -168,16 +186,19 @@ impl Manifests {
         };
         self.secrets.extract(&mut documents);
         self.warnings.extend(foreign::skip(file, &mut documents));
-        self.warnings.extend(document::doubts(file, text, &documents));
         let kinds = documents.iter().filter_map(|document| Kind::named(document.text("kind")?));
         self.kinds.insert(file.to_owned(), kinds.collect());
-        let mut problems = Vec::new();
+        let (mut problems, mut doubts) = (Vec::new(), Doubts::new(file, text));
         for document in documents {
+            let misread = doubts.search(&document);
             match object::read(file, document) {
                 Ok(Declared::Queue(object)) => self.objects.push(*object),
                 Ok(Declared::Broker(broker)) => self.brokers.push(broker),
                 Ok(Declared::Topic(topic)) => self.topics.push(*topic),
-                Ok(Declared::Subscription(subscription)) => self.subscriptions.push(*subscription),
+                Ok(Declared::Subscription(subscription)) => {
+                    self.misread.extend(misread.into_iter().map(|it| (subscription.object_name(), it)));
+                    self.subscriptions.push(*subscription);
+                }
                 Err(found) => problems.extend(found),
             }
             if problems.len() >= PROBLEMS_MAX {
@@ -185,7 +206,17 @@ impl Manifests {
                 break;
             }
         }
+        self.warnings.extend(doubts.into_warnings());
         problems
+    }
+
+    /// Checks that [`parse_at_start`] has held nothing back.
+    ///
+    /// # Errors
+    /// The values of filters that YAML misreads.
+    pub fn check_filters(&self) -> Result<(), ManifestError> {
+        let problems = Vec::from_iter(self.misread.iter().map(|(_, problem)| problem.clone()));
+        if problems.is_empty() { Ok(()) } else { Err(ManifestError::Invalid(problems)) }
     }
 
     /// What was skipped, what was probably meant otherwise, and what a cluster would report although a broker that runs alone accepts it.

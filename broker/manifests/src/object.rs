@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use cmq_service::omission::Guarded;
 use serde_json::Value;
 
 use super::definition::{API_VERSION, Kind};
@@ -34,7 +35,7 @@ pub(super) struct Broker;
 /// An object and where it stands.
 #[derive(Debug)]
 pub(super) struct Object<T> {
-    kind: Kind,
+    pub(super) kind: Kind,
     /// `metadata.namespace`, or the one that stands for none.
     pub(super) namespace: String,
     /// `metadata.name`.
@@ -70,6 +71,17 @@ impl<T> Object<T> {
     /// The object and its place, for people.
     pub(super) fn source(&self) -> String {
         format!("{} {} in {}:{}", self.kind.name(), self.name, self.file.display(), self.node.line())
+    }
+
+    /// The fields whose defaults nobody has asked for, by writing them or by the annotation.
+    pub(super) fn omitted(&self) -> Vec<Guarded> {
+        let annotations = self.node.find(["metadata", "annotations"]);
+        let consents = annotations.and_then(|all| all.text(Guarded::CONSENT)).unwrap_or_default();
+        let is_omitted = |field: &Guarded| {
+            self.node.find(["spec"].into_iter().chain(field.name().split('.'))).is_none()
+                && consents.split(',').all(|name| name.trim() != field.name())
+        };
+        Guarded::ALL.into_iter().filter(is_omitted).collect()
     }
 
     /// A warning about the whole object.

@@ -1,6 +1,7 @@
 //! Makes a set of manifests come true: [`Service::survey`] reads what exists, [`plan`] decides, and [`Service::execute`] acts.
 //!
 //! `cmq apply` and `--manifests` differ only in how a loss is accepted: by the caller, or by the end of a grace period.
+//! No time accepts what a [left-out field](Guarded) would drop.
 //! What is applied belongs to [`Realm::Manifests`], so it can never change or remove an object of the operator.
 
 mod compat;
@@ -11,12 +12,13 @@ mod survey;
 
 use std::collections::HashMap;
 
-use cmq_admin::topics::Declarations;
+use cmq_admin::topics::{Declarations, ObjectName};
 use cmq_admin::{ApplyReport, Loss};
 use cmq_engine::catalogue::Realm;
 
 use crate::Service;
 use crate::declare::QueueDeclaration;
+use crate::omission::Guarded;
 use crate::types::ServiceError;
 
 #[allow(deprecated)]
@@ -33,6 +35,10 @@ pub struct Wanted {
     queues: Vec<QueueDeclaration>,
     topics: Declarations,
     prune: Prune,
+    /// By kind and object.
+    omitted: HashMap<(String, ObjectName), Vec<Guarded>>,
+    /// Subscriptions that stay as they are, each with the reason.
+    held_back: HashMap<ObjectName, String>,
 }
 
 /// What is removed of the objects that manifests declared before, and lack now.
@@ -53,7 +59,7 @@ pub enum Prune {
 pub enum ApplyMode {
     /// None.
     DryRun,
-    /// Those that drop no message.
+    /// Those that drop no message, and have no [omissions](Plan::omissions).
     Lossless,
     /// All.
     AcceptLoss,
@@ -62,7 +68,17 @@ pub enum ApplyMode {
 impl Wanted {
     /// The objects must be valid as a set.
     pub fn declaring(queues: Vec<QueueDeclaration>, topics: Declarations, prune: Prune) -> Self {
-        Self { queues, topics, prune }
+        Self { queues, topics, prune, ..Self::default() }
+    }
+
+    /// Notes the fields that an object neither writes nor names in [`Guarded::CONSENT`].
+    pub fn set_omitted(&mut self, kind: &str, object: ObjectName, fields: Vec<Guarded>) {
+        self.omitted.insert((kind.into(), object), fields);
+    }
+
+    /// Keeps a wanted Subscription from being created or changed. What exists of it is not removed either.
+    pub fn hold_back(&mut self, subscription: ObjectName, reason: String) {
+        self.held_back.insert(subscription, reason);
     }
 
     /// Gives up all but the declarations of queues, so that a plan removes no object.
@@ -86,15 +102,17 @@ impl Service {
         let mut plan = plan(wanted, &self.survey(wanted).await?, &|_| true);
         let shown: Option<HashMap<_, _>> =
             shown.map(|losses| losses.iter().map(|loss| (loss.to_string(), loss.messages)).collect());
-        let is_accepted = |loss: &Loss| match &shown {
+        let is_accepted = |loss: &Loss, needs_consent: bool| match &shown {
             Some(shown) => shown.get(&loss.to_string()).is_some_and(|most| loss.messages <= *most),
-            None => loss.messages == 0 || mode == ApplyMode::AcceptLoss,
+            None => !needs_consent || mode == ApplyMode::AcceptLoss,
         };
-        let losses = [plan.grave_losses(), plan.minor_losses()].concat();
+        let others = [plan.grave_losses(), plan.minor_losses()].concat();
         let mut report = ApplyReport::default();
         report.applied = mode != ApplyMode::DryRun
             && plan.steps.iter().all(|step| step.base.problem.is_none())
-            && losses.iter().all(is_accepted);
+            && plan.omissions().iter().all(|loss| is_accepted(loss, true))
+            && others.iter().all(|loss| is_accepted(loss, loss.messages > 0));
+        let losses = [plan.omissions(), &others].concat();
         if report.applied {
             self.execute(&mut plan).await?;
         }

@@ -36,6 +36,7 @@ pub mod members;
 mod messages;
 pub mod names;
 pub mod node;
+pub mod omission;
 mod place;
 pub mod problems;
 mod queues;

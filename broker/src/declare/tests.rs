@@ -144,7 +144,8 @@ async fn changes_of_the_files_are_followed() {
     assert_eq!((described.attributes.visibility_timeout_seconds, described.counts.active), (7, 1));
 
     // The relation is turned round.
-    place.write("a.yaml", &(queue("a", "") + &source("b", "a", "")));
+    let consent = "name: a, annotations: {cmq.dev/allow-removal: deadLetter}";
+    place.write("a.yaml", &(queue("a", "").replace("name: a", consent) + &source("b", "a", "")));
     broker.until("the turn", |it| it.queues()[1].starts_with("b > a")).await;
     assert!(broker.queues()[0].starts_with("a by"));
 

@@ -115,7 +115,7 @@ impl Reference {
 }
 
 impl<T> Object<T> {
-    pub(super) fn object_name(&self) -> ObjectName {
+    pub(crate) fn object_name(&self) -> ObjectName {
         ObjectName { namespace: self.namespace.clone(), name: self.name.clone() }
     }
 }

@@ -93,35 +93,49 @@ fn an_endpoint_is_paused_until_its_secret_is_in_the_files() {
 }
 
 #[test]
-fn filters_that_yaml_reads_otherwise_get_a_warning() {
+fn filters_that_yaml_reads_otherwise_are_refused() {
     let warnings = |filter: &str| {
         let text = "# 订单\r\n".to_owned() + &subscription(&format!("{TO_BILLING}, {filter}"));
-        Vec::from_iter(parse(&text).unwrap().warnings().iter().map(ToString::to_string))
+        parse(&text).map(|manifests| Vec::from_iter(manifests.warnings().iter().map(ToString::to_string)))
     };
     let line = EXAMPLE.lines().count() + 3;
     for (policy, expected) in [
-        ("{country: [NO, SE]}", ".country[0]: NO is read as false; write \"NO\" for the text, or else false"),
+        (
+            "{country: [NO, SE]}",
+            ".country[0]: NO is read as false; allowed: \"NO\" in quotes for the text, or else false",
+        ),
         ("{a: [x, on]}", ".a[1]: on is read as true"),
+        ("{a: [y]}", ".a[0]: y is read as true"),
+        ("{a: [Off]}", ".a[0]: Off is read as false"),
+        ("{a: [True]}", ".a[0]: True is read as true"),
         ("{a: [{anything-but: [1.10]}]}", ".a[0].anything-but[0]: 1.10 is read as 1.1"),
         ("{a: [~]}", ".a[0]: ~ is read as null"),
+        ("{a: [NULL]}", ".a[0]: NULL is read as null"),
         ("{a: [+47]}", ".a[0]: +47 is read as 47"),
         ("{a: [0x1F]}", ".a[0]: 0x1F is read as 31"),
         ("{a: [12e3]}", ".a[0]: 12e3 is read as 12000"),
         ("{a: [010]}", ".a[0]: 010 is text here, but a number to kubectl"),
         ("{a: [1_000]}", ".a[0]: 1_000 is text here"),
         ("{on: [x]}", ".on: kubectl reads the name on as true or false"),
-        ("~", ": is empty, and filters nothing"),
+        ("{$or: [{a: [x]}, {exists: [no]}]}", ".$or[1].exists[0]: no is read as false"),
     ] {
-        let found = warnings(&format!("filterPolicy: {policy}"));
+        let error = warnings(&format!("filterPolicy: {policy}")).unwrap_err();
         let expected = format!("a.yaml:{line}: spec.filterPolicy{expected}");
-        assert!(found.len() == 1 && found[0].starts_with(&expected), "{policy}: {found:?}");
+        assert!(error.lines().count() == 1 && error.starts_with(&expected), "{policy}: {error}");
     }
     for policy in [
-        r#"{"on": ["NO", '010', "1.10", 1.2.3, false , null, -7, 1.5, &one 1, *one]}"#,
+        r#"{"on": ["NO", '010', "1.10", 1.2.3, true, false , null, -7, 1.5, &one 1, *one]}"#,
         "{a: [{numeric: ['<', 9.90]}, {exists: yes}]}",
     ] {
-        assert_eq!(warnings(&format!("filterPolicy: {policy}")), [""; 0]);
+        assert_eq!(warnings(&format!("filterPolicy: {policy}")), Ok(Vec::new()));
     }
+    for (filter, expected) in [("filterPolicy: ~", "filters nothing"), ("filterTags: [010]", "is text here")]
+    {
+        assert!(warnings(filter).unwrap()[0].contains(expected), "{filter}");
+    }
+    let json = r#"{"apiVersion": "cmq.dev/v1alpha1", "kind": "Subscription", "metadata": {"name": "a"}, "spec":
+        {"topicRef": {"name": "t", "namespace": "b"}, "queueRef": {"name": "q"}, "filterPolicy": {"a": [9.90]}}}"#;
+    manifests::parse(&Texts::of(Path::new("a.json"), json.into())).unwrap();
     let error = parse(&subscription(&format!("{TO_BILLING}, filterTags: [NO]"))).unwrap_err();
     assert!(error.contains("spec.filterTags[0]: is false, because it has no quotes"), "{error}");
 }

@@ -3,6 +3,8 @@
 //! A loss is *grave* if the old files would not undo its harm: it drops messages, lets a subscriber miss some, or removes a
 //! protection. The plan leaves out a grave loss that is not accepted, and keeps what depends on it. A *minor* loss, such as an empty
 //! queue or a revoked right, makes calls fail where their callers see it. It is only listed.
+//!
+//! An *omission* is a loss that only the default of a [`Guarded`] field causes. It counts even while no message is at stake.
 
 mod queue_removals;
 mod queues;
@@ -20,6 +22,7 @@ use cmq_engine::catalogue::{ObjectRef, QueueEntry};
 
 use super::{Present, REALM, Wanted};
 use crate::declare::QueueDeclaration;
+use crate::omission::Guarded;
 use crate::topics::{Subscription, Topic};
 
 /// The index of a step in its plan.
@@ -32,6 +35,7 @@ pub struct Plan {
     pub(super) warnings: Vec<String>,
     pub(super) work: Work,
     queue_names: HashMap<StepId, Box<str>>,
+    omissions: Vec<Loss>,
     grave: Vec<Loss>,
     minor: Vec<Loss>,
 }
@@ -56,7 +60,12 @@ impl Plan {
         self.steps.iter().enumerate().map(|(id, step)| (step, self.queue_names.get(&id).map(|name| &**name)))
     }
 
-    /// The losses that happen only if they are accepted.
+    /// The losses that nobody wrote down. They happen only if they are accepted.
+    pub fn omissions(&self) -> &[Loss] {
+        &self.omissions
+    }
+
+    /// The other losses that happen only if they are accepted.
     pub fn grave_losses(&self) -> &[Loss] {
         &self.grave
     }
@@ -67,7 +76,7 @@ impl Plan {
     }
 }
 
-/// Plans the way to what is wanted, as far as it goes with the grave losses that the caller `accepts`.
+/// Plans the way to what is wanted, as far as it goes with the omissions and grave losses that the caller `accepts`.
 pub fn plan(wanted: &Wanted, present: &Present, accepts: &dyn Fn(&Loss) -> bool) -> Plan {
     let mut subscriptions: HashMap<_, Vec<_>> = HashMap::new();
     for subscription in &present.subscriptions {
@@ -148,11 +157,41 @@ impl<'a> Planner<'a> {
 
     /// Lists a grave loss, and says whether it may happen.
     fn may_lose(&mut self, step: StepId, effect: impl Into<String>, messages: u64) -> bool {
-        let loss = self.plan.steps[step].loss(effect.into(), messages);
-        let is_accepted = (self.accepts)(&loss);
-        self.plan.steps[step].base.drops += if is_accepted { messages } else { 0 };
+        let (loss, is_accepted) = self.ask(step, effect.into(), messages);
         self.plan.grave.push(loss);
         is_accepted
+    }
+
+    /// As [`Self::may_lose`], for a loss that the value of `field` causes.
+    fn may_lose_by(&mut self, step: StepId, field: Guarded, effect: &str, messages: u64) -> bool {
+        if !self.omits(step, field) {
+            return self.may_lose(step, effect, messages);
+        }
+        let name = field.name();
+        let (loss, is_accepted) = self.ask(step, format!("{effect}, because {name} is left out"), messages);
+        self.plan.omissions.push(loss);
+        if !is_accepted {
+            let consent = Guarded::CONSENT;
+            let reason = format!(
+                "without {name} it {effect}, which waits for consent; write that field, or name it in the annotation {consent}"
+            );
+            self.plan.steps[step].waits.get_or_insert(reason);
+        }
+        is_accepted
+    }
+
+    fn omits(&self, step: StepId, field: Guarded) -> bool {
+        let AppliedObject { kind, namespace, name, .. } = &self.plan.steps[step].base;
+        let object = (kind.clone(), ObjectName { namespace: namespace.clone(), name: name.clone() });
+        self.wanted.omitted.get(&object).is_some_and(|fields| fields.contains(&field))
+    }
+
+    /// A loss, and whether the caller accepts it.
+    fn ask(&mut self, step: StepId, effect: String, messages: u64) -> (Loss, bool) {
+        let loss = self.plan.steps[step].loss(effect, messages);
+        let is_accepted = (self.accepts)(&loss);
+        self.plan.steps[step].base.drops += if is_accepted { messages } else { 0 };
+        (loss, is_accepted)
     }
 
     /// As [`Self::may_lose`], for a loss that is minor without messages.

@@ -19,7 +19,7 @@ use futures_util::future::join_all;
 use super::entry::Draft;
 use super::labels::{ADOPTED, BY_ADMIN_API, DELETION, DRAINING, SHORT_TOPIC_NAME, WHEN_BACKLOG_FULL};
 use super::manage::{CONTENDED, Commit};
-use super::{Subscription, Topic, TopicError, validate};
+use super::{DeduplicationScope, Subscription, Topic, TopicError, validate};
 use crate::trail::Object;
 use crate::types::ServiceError;
 use crate::{Service, grants};
@@ -111,6 +111,13 @@ impl<'a> Declaration<'a> {
         let old = index.topic(&wanted.topic_name);
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
             check_takeover(foreign, foreign.owner.as_ref().filter(|other| self.is_alive(other)), wanted)?;
+            // The scope of an object is fixed, so nobody could correct a default that was filled in.
+            validate::require(
+                (foreign.settings.fifo, wanted.fifo)
+                    != (Some(DeduplicationScope::MessageGroup), Some(DeduplicationScope::Queue)),
+                "the topic would drop messages as duplicates of those of other message groups; to adopt it, declare \
+                 fifo.deduplicationScope: MessageGroup",
+            )?;
         }
         self.put_topic(item, old).await
     }

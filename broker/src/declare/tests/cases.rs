@@ -56,7 +56,7 @@ const CASES: &[Case] = &[
     Case {
         what: "a dead-letter queue stays while the policy does",
         before: &["Queue empty", "Queue q deadLetter: {queueRef: {name: empty}, maxReceiveCount: 1}"],
-        after: &["Queue q"],
+        after: &["Queue q!deadLetter"],
         plan: "Update q, Delete empty",
         meanwhile: Some("empty!=0@empty q=1@q"),
         end: "q=1@q",

@@ -1,5 +1,8 @@
 //! Changes that would drop messages.
 
+use cmq_admin::problems::ProblemKind;
+
+use super::problems::listed;
 use super::*;
 
 const DELETE: &str = "  deletionPolicy: Delete\n";
@@ -56,10 +59,36 @@ async fn changes_during_downtime_wait_and_then_apply() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shorter_retention_applies_once_the_queue_is_empty() {
     let (place, broker) = with_a_message(&queue("a", "  retentionSeconds: 1209600\n")).await;
-    place.write("a.yaml", &queue("a", ""));
+    place.write("a.yaml", &queue("a", "  retentionSeconds: 345600\n"));
     broker.until("the warning", |it| it.metrics.held.get() == 1).await;
     broker.receive_and_delete("a").await;
     broker.until("the change", |it| attributes(it) == QueueAttributes::default()).await;
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_takeover_keeps_the_retention_until_somebody_writes_one() {
+    let place = Place::new();
+    place.write("a.yaml", "# none");
+    let broker = place.start().await;
+    let long = QueueAttributes { retention_seconds: 1_209_600, ..QueueAttributes::default() };
+    broker.service.create_queue("a", long.clone(), Default::default(), None).await.unwrap();
+    broker.send("a").await.unwrap();
+    place.write("a.yaml", &queue("a", "  delaySeconds: 1\n  retentionSeconds:\n"));
+    broker.until("the rest of the spec", |it| attributes(it).delay_seconds == 1).await;
+    broker.receive_and_delete("a").await;
+    broker.end().await;
+
+    // Neither a restart, an empty queue nor a grace period of 0 is consent.
+    let broker = place.start().await;
+    assert_eq!(attributes(&broker), QueueAttributes { delay_seconds: 1, ..long });
+    let problem = listed(&broker.service, &[ProblemKind::NotAsDeclared]).await.remove(0);
+    assert!(problem.summary.contains("without retentionSeconds it lowers"), "{problem}");
+    assert_eq!((broker.metrics.pending.get(), broker.metrics.held.get()), (1, 0));
+
+    place.write("a.yaml", &queue("a", "  retentionSeconds: 345600\n"));
+    broker.until("the written value", |it| attributes(it) == QueueAttributes::default()).await;
+    listed(&broker.service, &[]).await;
     broker.end().await;
 }
 

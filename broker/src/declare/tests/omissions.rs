@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::ApplyReport;
+use cmq_service::omission::Guarded;
 use serde_json::{Value, json};
 
 use super::stage::{Stage, objects};
@@ -35,6 +36,8 @@ const IGNORED: [&str; 4] = ["bindingCredentials", "bindingSecretName", "broker",
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Verdict {
     Refused,
+    /// `apply` needs consent even in a script, and files change nothing until the annotation names the field.
+    NeedsConsent,
     /// `apply` needs consent, and files change nothing in the grace period.
     Waits,
     /// `apply` needs consent, and files take effect at once.
@@ -45,7 +48,8 @@ enum Verdict {
 const VERDICTS: &[(&str, Verdict, &str)] = &[
     ("Queue", Verdict::Refused, "queueName fifo fifo/deduplicationScope"),
     ("Queue", Verdict::Refused, "deadLetter/maxReceiveCount deadLetter/maxTimeToLiveSeconds"),
-    ("Queue", Verdict::Waits, "deadLetter deletionPolicy retentionSeconds rewindSeconds"),
+    ("Queue", Verdict::NeedsConsent, "deadLetter retentionSeconds rewindSeconds"),
+    ("Queue", Verdict::Waits, "deletionPolicy"),
     ("Queue", Verdict::Revokes, "grants grants/0/namespace schedules"),
     (
         "Queue",
@@ -56,15 +60,12 @@ const VERDICTS: &[(&str, Verdict, &str)] = &[
     ("Queue", Verdict::Harmless, "maxDelayed maxInFlight maxMessageBytes maxMessages pollingWaitSeconds"),
     ("Queue", Verdict::Harmless, "retryBackoff retryBackoff/maxSeconds visibilityTimeoutSeconds"),
     ("Topic", Verdict::Refused, "topicName fifo filter subscribers"),
-    ("Topic", Verdict::Waits, "fifo/deduplicationScope whenBacklogFull"),
+    ("Topic", Verdict::NeedsConsent, "fifo/deduplicationScope whenBacklogFull"),
     ("Topic", Verdict::Revokes, "grants grants/0/namespace publishers"),
     ("Topic", Verdict::Harmless, "deletionPolicy fifo/contentBasedDeduplication maxMessageBytes trace"),
     ("Subscription", Verdict::Refused, "http queueRef topicRef/namespace"),
-    (
-        "Subscription",
-        Verdict::Waits,
-        "bindingKeys filterPolicy filterPolicyScope filterTags deadLetter format",
-    ),
+    ("Subscription", Verdict::NeedsConsent, "deadLetter filterPolicyScope"),
+    ("Subscription", Verdict::Waits, "bindingKeys filterPolicy filterTags format"),
     ("Subscription", Verdict::Waits, "http/authorizationSecretRef http/caRef http/signingSecretRef"),
     ("Subscription", Verdict::Harmless, "deletionPolicy http/maxConcurrency paused retry"),
 ];
@@ -83,15 +84,30 @@ fn optional(schema: &Value, path: &str) -> Vec<String> {
     pointers.collect()
 }
 
-async fn verdict(stage: &Stage, full: &[Value], slipped: &[Value]) -> Verdict {
+async fn verdict(stage: &Stage, full: &[Value], slipped: &[Value], field: &str) -> Verdict {
     let is_possible = |report: &ApplyReport| report.objects.iter().all(|it| it.base.problem.is_none());
     let Some(unasked) = stage.apply(slipped, Some(&[])).await.ok().filter(is_possible) else {
         return Verdict::Refused;
     };
-    let held = stage.follow(slipped, GRACE_DEFAULT).await.held.get();
-    let undo = stage.apply(full, None).await.unwrap();
+    let is_as_before = async || {
+        let undo = stage.apply(full, None).await.unwrap();
+        undo.objects.iter().all(|it| it.base.action == ApplyAction::Unchanged)
+    };
+    let metrics = stage.follow(slipped, GRACE_DEFAULT).await;
+    let outcome = (unasked.applied, metrics.held.get(), is_as_before().await);
+    if outcome == (false, 0, true) {
+        assert!(!stage.apply_as_script(slipped).await.applied, "{field}");
+        assert_eq!(stage.follow(slipped, Duration::ZERO).await.pending.get(), 1, "{field}");
+        assert!(is_as_before().await, "{field}");
+        let mut consented = slipped.to_vec();
+        for object in &mut consented {
+            object["metadata"]["annotations"][Guarded::CONSENT] = format!("other, {field}").into();
+        }
+        assert_eq!(stage.follow(&consented, GRACE_DEFAULT).await.held.get(), 1, "{field}");
+    }
     stage.follow(full, Duration::ZERO).await;
-    match (unasked.applied, held, undo.objects.iter().all(|it| it.base.action == ApplyAction::Unchanged)) {
+    match outcome {
+        (false, 0, true) => Verdict::NeedsConsent,
         (false, 1, true) => Verdict::Waits,
         (false, 0, false) => Verdict::Revokes,
         (true, 0, false) => Verdict::Harmless,
@@ -125,7 +141,12 @@ async fn no_omitted_field_removes_anything_without_consent() {
                 slipped.iter_mut().filter(|it| it["kind"] == kind).find(|it| it.pointer(&pointer).is_some());
             let (parent, name) = pointer.rsplit_once('/').unwrap();
             object.expect(&field).pointer_mut(parent).unwrap().as_object_mut().unwrap().remove(name);
-            assert_eq!(Some(verdict(&stage, &full, &slipped).await), expected.remove(&field), "{field}");
+            let name = pointer.trim_start_matches("/spec/").replace('/', ".");
+            assert_eq!(
+                Some(verdict(&stage, &full, &slipped, &name).await),
+                expected.remove(&field),
+                "{field}"
+            );
         }
     }
     assert!(expected.is_empty(), "{expected:?}");

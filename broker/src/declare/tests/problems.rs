@@ -9,7 +9,7 @@ use cmq_service::problems::ProblemQuery;
 use super::*;
 
 /// Waits until the list has just these kinds.
-async fn listed(service: &Service, kinds: &[ProblemKind]) -> Vec<ListedProblem> {
+pub(super) async fn listed(service: &Service, kinds: &[ProblemKind]) -> Vec<ListedProblem> {
     let mut query = ProblemQuery::default();
     query.limit = 20;
     let deadline = Instant::now() + SOON;

@@ -2,6 +2,7 @@
 
 use cmq_admin::{ApplyReport, Loss};
 use cmq_service::apply::ApplyMode;
+use cmq_service::omission::Guarded;
 use serde_json::{Value, json};
 
 use super::*;
@@ -11,15 +12,17 @@ pub(super) struct Stage {
     node: TestNode,
 }
 
-/// The manifests of lines such as `Queue shop/orders paused: true`.
+/// The manifests of lines such as `Queue shop/orders paused: true`. `!FIELD` after the name stands for the annotation that consents.
 pub(super) fn objects(lines: &[&str]) -> Vec<Value> {
     let object = |line: &&str| {
         let mut words = line.splitn(3, ' ');
         let [kind, name, spec] = [(); 3].map(|()| words.next().unwrap_or_default());
+        let (name, consent) = name.split_once('!').unwrap_or((name, ""));
         let (namespace, name) = name.split_once('/').unwrap_or(("default", name));
         let broker = if kind == "Subscription" { "" } else { "brokerRef: {name: main}, " };
         let spec: Value = serde_saphyr::from_str(&format!("{{{broker}{spec}}}")).unwrap();
-        let metadata = json!({"namespace": namespace, "name": name});
+        let metadata =
+            json!({"namespace": namespace, "name": name, "annotations": {Guarded::CONSENT: consent}});
         json!({"apiVersion": "cmq.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec})
     };
     lines.iter().map(object).collect()
@@ -53,6 +56,12 @@ impl Stage {
         manifests.check_against(&self.service.queues())?;
         let mode = consent.map_or(ApplyMode::DryRun, |_| ApplyMode::Lossless);
         Ok(self.service.apply_wanted(&manifests.into_wanted(Prune::All), mode, consent).await.unwrap())
+    }
+
+    /// As `cmq apply` without a terminal or `--yes`.
+    pub(super) async fn apply_as_script(&self, objects: &[Value]) -> ApplyReport {
+        let wanted = load(objects, Duration::ZERO).unwrap().manifests.into_wanted(Prune::All);
+        self.service.apply_wanted(&wanted, ApplyMode::Lossless, None).await.unwrap()
     }
 
     /// Each queue, topic and subscription as `NAME=MESSAGES@OBJECT`, with `!` after the name if it takes no messages.

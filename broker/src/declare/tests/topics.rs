@@ -1,7 +1,9 @@
 //! Topics and subscriptions follow the files. No dispatcher runs, so nothing is pushed and backlogs stay.
 
-use cmq_service::topics::{GiveUpReason, Outbox, Publication};
+use cmq_admin::problems::ProblemKind;
+use cmq_service::topics::{GiveUpReason, MessageFilter, Outbox, Publication};
 
+use super::problems::listed;
 use super::*;
 
 const TOPIC: &str =
@@ -53,6 +55,40 @@ async fn removed_subscriptions_stay_for_the_grace_period_even_without_a_backlog(
     place.write("topic.yaml", &manifest());
     broker.until("the removal is cancelled", |it| it.metrics.held.get() == 0).await;
     assert_eq!(backlogs(&broker).await, [0, 1]);
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unquoted_filter_value_stops_a_reload_and_at_a_start_only_its_subscription() {
+    let place = Place::new();
+    let write = |countries: &str, more: &str| {
+        let spec = format!("queueRef: {{name: a}}, filterPolicy: {{country: [{countries}]}}");
+        place.write("a.yaml", &[TOPIC, &subscription("direct", &spec), &queue("a", ""), more].concat());
+    };
+    let is_filter = async |broker: &Running, countries: &str| {
+        let filter = MessageFilter::AttributePolicy(format!(r#"{{"country":[{countries}]}}"#));
+        broker.service.subscriptions(None).await.unwrap()[0].settings.filter == filter
+    };
+    write("DE, NO", "");
+    let refusal = place.try_start().await.err().expect("a new broker has nothing to keep serving");
+    assert!(refusal.contains("spec.filterPolicy.country[1]: NO is read as false"), "{refusal}");
+
+    write("DE", "");
+    let broker = place.start().await;
+    write("DE, NO", &queue("b", ""));
+    listed(&broker.service, &[ProblemKind::FilesRefused]).await;
+    assert_eq!(broker.names(), ["a"]);
+    broker.end().await;
+
+    let broker = place.start().await;
+    assert_eq!(broker.names(), ["a", "b"]);
+    assert!(is_filter(&broker, r#""DE""#).await);
+    let problem = listed(&broker.service, &[ProblemKind::NotAsDeclared]).await.remove(0);
+    assert!(problem.summary.contains("NO is read as false"), "{problem}");
+
+    write("DE, 'NO'", "");
+    listed(&broker.service, &[]).await;
+    assert!(is_filter(&broker, r#""DE","NO""#).await);
     broker.end().await;
 }
 

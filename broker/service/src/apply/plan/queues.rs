@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
 use crate::declare::{DeclaredLabels, QueueDeclaration, WantedQueue, differences};
+use crate::omission::Guarded;
 use crate::{grants, view};
 
 impl Planner<'_> {
@@ -78,14 +79,19 @@ impl Planner<'_> {
         let in_force = self.present.retentions.get(&old.id).copied().unwrap_or_default();
         let (counts, old) = (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes);
         let counts = view::counts(&counts, 0);
-        let mut is_held = |change: Option<Shortening>| {
-            change.is_some_and(|change| !self.may_drop(step, change.to_string(), change.messages))
+        let mut is_held = |field, change: Option<Shortening>| match change {
+            None => false,
+            Some(change) if change.messages == 0 && !self.omits(step, field) => {
+                self.list_minor(step, change.to_string());
+                false
+            }
+            Some(change) => !self.may_lose_by(step, field, &change.to_string(), change.messages),
         };
         let retention = Shortening::of_retention(old.retention_seconds, new.retention_seconds, &counts);
-        if is_held(retention.map(|change| change.with_time_in_force(in_force))) {
+        if is_held(Guarded::Retention, retention.map(|change| change.with_time_in_force(in_force))) {
             new.retention_seconds = old.retention_seconds;
         }
-        if is_held(Shortening::of_rewind(old.rewind_seconds, new.rewind_seconds, &counts)) {
+        if is_held(Guarded::Rewind, Shortening::of_rewind(old.rewind_seconds, new.rewind_seconds, &counts)) {
             // A rewind window must fit into the retention, and excludes limits for message groups.
             new.rewind_seconds = old.rewind_seconds;
             new.retention_seconds = new.retention_seconds.max(old.rewind_seconds);
@@ -103,7 +109,7 @@ impl Planner<'_> {
     ) -> bool {
         let mut is_possible = true;
         if let (Some(policy), None) = (old.attributes.dead_letter, &new.dead_letter)
-            && !self.may_lose(step, "loses its dead-letter queue", 0)
+            && !self.may_lose_by(step, Guarded::DeadLetter, "loses its dead-letter queue", 0)
         {
             new.dead_letter = dead_letter_owner.map(|owner| (owner.clone(), policy.rule));
             is_possible = new.dead_letter.is_some();

@@ -19,7 +19,8 @@ impl<'a> Planner<'a> {
     pub(super) fn declare_subscriptions(&mut self, homes: &Homes<'a>) {
         for (item, old) in self.wanted.topics.subscriptions.iter().zip(self.match_subscriptions(homes)) {
             let step = self.add_step("Subscription", &owner_of(&item.base.object));
-            let refusal = self.present.refused_endpoints.get(&item.base.object);
+            let refusals = [&self.wanted.held_back, &self.present.refused_endpoints];
+            let refusal = refusals.into_iter().find_map(|reasons| reasons.get(&item.base.object));
             match (homes.get(&owner_of(&item.base.topic)), refusal, old) {
                 (None, ..) => self.refuse(step, topic_missing(&item.base.topic).message),
                 (_, Some(refusal), _) => self.refuse(step, refusal),
@@ -173,8 +174,11 @@ impl<'a> Planner<'a> {
         let mut may_change = !is_taken_over
             || old.has_filter_of(&item.base)
             || self.may_lose(step, format!("replaces the filter of subscription {}", address(old)), 0);
-        for effect in lost_protections(&old.settings, new) {
-            may_change &= self.may_lose(step, effect, 0);
+        for (effect, field) in lost_protections(&old.settings, new) {
+            may_change &= match field {
+                Some(field) => self.may_lose_by(step, field, effect, 0),
+                None => self.may_lose(step, effect, 0),
+            };
         }
         may_change
     }

@@ -13,6 +13,7 @@ use super::{Planner, StepId, ours, owner_of, path};
 use crate::apply::Prune;
 use crate::apply::diff::changes;
 use crate::grants;
+use crate::omission::Guarded;
 use crate::topics::declare::{check_takeover, check_topic, topic_settings};
 use crate::topics::{DeduplicationScope, Topic};
 
@@ -106,13 +107,23 @@ impl<'a> Planner<'a> {
     /// Keeps the protections whose loss is not accepted.
     fn guard_topic(&mut self, step: StepId, old: &Topic, new: &mut TopicDeclaration) {
         if (old.when_backlog_full(), new.when_backlog_full) == (Some(WhenBacklogFull::Refuse), None)
-            && !self.may_lose(step, "loses whenBacklogFull: Refuse, so subscriptions may miss messages", 0)
+            && !self.may_lose_by(
+                step,
+                Guarded::WhenBacklogFull,
+                "loses whenBacklogFull: Refuse, so subscriptions may miss messages",
+                0,
+            )
         {
             new.when_backlog_full = old.when_backlog_full();
         }
         if old.settings.fifo == Some(DeduplicationScope::MessageGroup)
             && new.base.fifo != old.settings.fifo
-            && !self.may_lose(step, "drops messages as duplicates of those of other message groups", 0)
+            && !self.may_lose_by(
+                step,
+                Guarded::DeduplicationScope,
+                "drops messages as duplicates of those of other message groups",
+                0,
+            )
         {
             new.base.fifo = old.settings.fifo;
         }

@@ -1,0 +1,46 @@
+//! The fields of a manifest whose defaults can drop messages.
+
+/// A field whose default drops messages that another value keeps. If a manifest leaves it out, the value in force stays until
+/// somebody consents, because a forgotten field must not cost a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Guarded {
+    /// Of a Queue.
+    Retention,
+    /// Of a Queue.
+    Rewind,
+    /// Of a Queue or a Subscription.
+    DeadLetter,
+    /// Of a Topic.
+    DeduplicationScope,
+    /// Of a Topic.
+    WhenBacklogFull,
+    /// Of a Subscription.
+    FilterScope,
+}
+
+impl Guarded {
+    /// Every such field.
+    pub const ALL: [Self; 6] = [
+        Self::Retention,
+        Self::Rewind,
+        Self::DeadLetter,
+        Self::DeduplicationScope,
+        Self::WhenBacklogFull,
+        Self::FilterScope,
+    ];
+
+    /// The annotation that consents, with the names of fields and commas between them. It is the same in Kubernetes.
+    pub const CONSENT: &str = "cmq.dev/allow-removal";
+
+    /// Its path in the spec, with dots.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Retention => "retentionSeconds",
+            Self::Rewind => "rewindSeconds",
+            Self::DeadLetter => "deadLetter",
+            Self::DeduplicationScope => "fifo.deduplicationScope",
+            Self::WhenBacklogFull => "whenBacklogFull",
+            Self::FilterScope => "filterPolicyScope",
+        }
+    }
+}
