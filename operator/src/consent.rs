@@ -13,7 +13,7 @@ use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use authorship::Authorship;
+use authorship::{Authorship, Origin};
 use guards::Removal;
 pub(crate) use in_force::InForce;
 
@@ -54,6 +54,8 @@ pub(crate) struct Review {
     held: Option<String>,
     /// The fields that the annotation names, and whose consent was not used before.
     consents: BTreeSet<String>,
+    /// The fields of [`TIMES`] that have a default, of which nothing shows that somebody wrote it.
+    defaulted: Vec<&'static str>,
     /// The blocks of [`KEPT_AS_WRITTEN`] that the spec has.
     written: Vec<(&'static str, Value)>,
     /// The hash of the spec in force. The rollback of a CRD prunes fields without a new generation.
@@ -66,7 +68,7 @@ impl Review {
     /// Changes whenever the outcome of the review does, which can happen within one generation.
     pub(crate) fn fingerprint(&self) -> u64 {
         let accepted = self.accepted.as_ref().map(|it| (&it.spec, &it.used_consents));
-        hash((accepted, self.is_unrecorded, &self.held, self.spec_hash))
+        hash((accepted, self.is_unrecorded, &self.held, &self.defaulted, self.spec_hash))
     }
 }
 
@@ -117,11 +119,17 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     let written =
         KEPT_AS_WRITTEN.into_iter().filter_map(|at| Some((at, object["spec"].pointer(at)?.clone())));
     let spec_hash = hash(&object["spec"]);
+    let authorship = Authorship::new(&object["metadata"], managed_fields);
+    let is_defaulted = |field: &&str| {
+        let (path, value) = (format!("/{field}"), &object["spec"][*field]);
+        guards::is_default(kind, &path, value) && authorship.origin(&path, value) != Origin::Written
+    };
     Review {
         is_unrecorded: accepted != recorded,
         accepted,
         held,
         consents,
+        defaulted: TIMES.into_iter().filter(is_defaulted).collect(),
         written: written.collect(),
         spec_hash,
         deadlines: Vec::deserialize(&object["status"][deadline::FIELD]).unwrap_or_default(),

@@ -214,7 +214,7 @@ reasons! {
     NamespaceNotAllowed: "The Broker does not serve objects of this namespace."
         => "Ask the owner of the Broker to add the namespace to spec.allowedNamespaces.",
     QueueExists: "A client has created a queue with this name, or another object has left it, so the operator leaves it alone."
-        => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client. Check spec.retentionSeconds first: older messages are dropped at once.",
+        => "Set the annotation cmq.dev/adopt to \"true\" to take the queue over with its messages, or delete it as a client.",
     OtherQueueDeclares: "Another Queue object declares a queue with this name, or declared it in the backup that the Broker was restored from."
         => "Choose another spec.queueName. To finish a rename, delete the old Queue. After a restore, create the Queue with the name and in the namespace that it had.",
     AdoptionNotAllowed: "A queue with this name exists. This Queue may not adopt it, because it is not in the Broker's namespace."
@@ -286,15 +286,15 @@ reasons! {
         => "Repair the endpoint, or correct spec.http. Delivery resumes by itself.",
     EndpointNotAllowed: "The broker may not connect to the endpoint, or cannot use its URL, CA or credentials."
         => "Correct spec.http. A Service of this namespace is NAME.NAMESPACE.svc; other private addresses need spec.push.allowedNetworks of the Broker.",
-    BacklogFull: "The backlog of the subscription is full. Without a dead-letter queue, publishes that match it fail."
-        => "Repair the target, set spec.deadLetter, or delete the Subscription. With spec.whenBacklogFull: Suspend of the Topic, publishes go on without it.",
+    BacklogFull: "The backlog of the subscription is full. It blocks the Topic: publishes that match it fail."
+        => "Repair the target, and run `cmq redrive TOPIC/SUBSCRIPTION` if messages are parked. If it may miss messages, set spec.whenBacklogFull: Suspend of the Topic, or delete the Subscription.",
 
     [added]
     MessagesParked: "The subscription could not deliver some messages, and parks them for up to 14 days."
         => "Remove the cause, which `cmq peek TOPIC/SUBSCRIPTION` shows. Then `cmq redrive TOPIC/SUBSCRIPTION` sends them again.",
     Suspended: "The backlog of the subscription is full, so it misses new messages. status.missed counts them."
         => "Repair the target, or set spec.deadLetter. The subscription gets messages again when it has room.",
-    Abandoned: "The target has been missing or failing for a day. The subscription is suspended when its backlog has used up its share of the volume."
+    Abandoned: "The target has been missing or failing for a day. When the backlog has used up its share of the volume, publishes fail. Another namespace's subscription is suspended instead, and so is any with whenBacklogFull: Suspend."
         => "Repair the target, or delete the Subscription with spec.deletionPolicy: Delete.",
     Draining: "The subscription will be deleted when no message waits or is parked."
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
@@ -330,6 +330,8 @@ reasons! {
         => "Let all clients load ca.crt again. Then set the annotation cmq.dev/rotate-certificates to a new value.",
     DeadlineNear: "A certificate was not renewed in time, or clients must load a new CA. status.deadlines has the dates."
         => "Act before the date in the message: see docs/runbooks.md#cmqdeadlinenear.",
+    FilterHasBoolean: "The filter compares a message attribute with a boolean, which only an element of a String.Array can be. YAML reads an unquoted NO, on or y as one."
+        => "If text was meant, put it in quotes in spec.filterPolicy. Until then, the subscription misses the messages with that text.",
 }
 
 impl PartialEq<Reason> for AnyReason {

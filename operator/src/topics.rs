@@ -33,6 +33,7 @@ mod calls;
 mod cleanup;
 mod controller;
 mod deliveries;
+mod filter_doubt;
 mod reconcile;
 mod references;
 mod status;
@@ -147,8 +148,8 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
     /// The Subscriptions whose undelivered messages would go with this object.
     fn subscriptions(object: &InForce<Self>, context: &Context) -> Vec<InForce<Subscription>>;
 
-    /// What a withdrawal does to those messages.
-    fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion;
+    /// What a withdrawal does to those messages. With `leaves_backlog`, the deletions around it do not wait for them.
+    fn deletion_policy(&self, leaves_backlog: bool) -> SubscriptionDeletion;
 
     /// Puts the spec into force. `object` is updated with any status that has to be written first.
     fn put_in_force(

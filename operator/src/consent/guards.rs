@@ -214,7 +214,7 @@ impl Removal {
             None => Origin::Defaulted,
             Some(map) if entries.any(|(key, _)| map[key].is_null()) => Origin::Defaulted,
             Some(list) if has_truncated_item(at(old, &self.path), list) => Origin::Defaulted,
-            Some(value) if value == at(&DEFAULTS[kind], &self.path) => authorship.origin(&self.path, value),
+            Some(value) if is_default(kind, &self.path, value) => authorship.origin(&self.path, value),
             Some(_) => Origin::Written,
         }
     }
@@ -234,6 +234,11 @@ impl fmt::Display for Removal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ({})", self.guard.name, self.guard.effect)
     }
+}
+
+/// Whether the API server fills in this value for a guarded field.
+pub(super) fn is_default(kind: &str, path: &str, value: &Value) -> bool {
+    DEFAULTS[kind].pointer(path) == Some(value)
 }
 
 /// Whether a spec has any protective field.

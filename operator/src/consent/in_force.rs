@@ -43,6 +43,11 @@ impl<K> InForce<K> {
         self.review.consents.contains(field)
     }
 
+    /// Whether the API server may have filled in `retentionSeconds` or `rewindSeconds`, because the manifest lacks it.
+    pub(crate) fn leaves_out(&self, field: &str) -> bool {
+        self.review.defaulted.contains(&field)
+    }
+
     /// The `status.accepted` that every write of the status must include.
     pub(crate) fn accepted(&self) -> Option<&Accepted> {
         self.review.accepted.as_ref()

@@ -1,4 +1,5 @@
 //! A shorter retention or rewind window that would drop messages waits for a grace period, as it does in a broker with `--manifests`.
+//! One that nobody wrote waits for consent.
 //!
 //! The deadlines are in memory. A restart of the operator begins them anew, so its downtime never uses up a grace period.
 
@@ -12,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::admin::QueueStock;
-use crate::consent::InForce;
+use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
@@ -47,13 +48,32 @@ pub(super) async fn hold(
     stock: Option<&QueueStock>,
 ) -> Option<Verdict> {
     let key = Key::of(queue);
-    let mut losses = stock.map(|stock| losses(queue, stock)).unwrap_or_default();
-    losses.retain(|loss| !queue.consents_to(loss.field));
+    let mut losses = stock.map(|stock| shortenings(queue, stock)).unwrap_or_default();
+    // A consent that was used up before the broker took the change still leaves it the grace period.
+    let is_slip =
+        |loss: &&Shortening| queue.leaves_out(loss.field) && !consent::is_named(&*queue, loss.field);
+    let slips = Vec::from_iter(losses.iter().filter(is_slip).copied());
+    if !slips.is_empty() {
+        context.deadlines.forget(&key);
+        losses.iter().for_each(|loss| undo(queue, loss));
+        let (change, fields) = describe(&slips);
+        let detail = format!(
+            "a default {change}, which can drop messages. To consent, set the annotation {ALLOW_REMOVAL}=\"{fields}\""
+        );
+        return Some(Verdict {
+            reachable: Some(true),
+            ..Verdict::waiting(AnyReason::ConsentRequired, detail)
+        });
+    }
+    let oldest_age_ms = stock.and_then(|stock| stock.counts.oldest_age_ms);
+    losses.retain(|loss| {
+        loss.messages > 0 && !is_harmless(loss, oldest_age_ms) && !queue.consents_to(loss.field)
+    });
     let Some(messages) = losses.iter().map(|loss| loss.messages).reduce(u64::saturating_add) else {
         context.deadlines.forget(&key);
         return None;
     };
-    let change = Vec::from_iter(losses.iter().map(Shortening::to_string)).join(" and ");
+    let (change, fields) = describe(&losses);
     let effect = format!("the spec {change}, which drops up to {messages} messages");
     if context.deadlines.is_over(&key, &change) {
         let note = format!("the grace period is over: {effect}");
@@ -61,12 +81,17 @@ pub(super) async fn hold(
         return None;
     }
     losses.iter().for_each(|loss| undo(queue, loss));
-    let fields = Vec::from_iter(losses.iter().map(|loss| loss.field)).join(",");
     let detail = format!(
         "after a grace period of {} s, {effect}. To skip the wait, set the annotation {ALLOW_REMOVAL}=\"{fields}\" anew",
         PERIOD.as_secs()
     );
     Some(Verdict { reachable: Some(true), ..Verdict::waiting(AnyReason::ConsentRequired, detail) })
+}
+
+/// The changes in words, and their fields as the annotation names them.
+fn describe(changes: &[Shortening]) -> (String, String) {
+    let words = Vec::from_iter(changes.iter().map(Shortening::to_string));
+    (words.join(" and "), Vec::from_iter(changes.iter().map(|change| change.field)).join(","))
 }
 
 /// Whether the broker may have the queue with longer times. A new Queue can meet one by taking it back, by adoption, a handover or a restore.
@@ -76,21 +101,20 @@ pub(super) fn may_shorten(queue: &Queue) -> bool {
     })
 }
 
-/// The times that the spec shortens, and that messages depend on.
-fn losses(queue: &Queue, QueueStock { attributes, counts, .. }: &QueueStock) -> Vec<Shortening> {
+/// The times that the spec shortens.
+fn shortenings(queue: &Queue, QueueStock { attributes, counts, .. }: &QueueStock) -> Vec<Shortening> {
     let spec = &queue.spec;
     let retention =
         Shortening::of_retention(attributes.retention_seconds, spec.retention_seconds.unsigned_abs(), counts);
-    let retention = retention.filter(|change| !is_harmless(change, counts.oldest_age_ms));
     let rewind = Shortening::of_rewind(attributes.rewind_seconds, spec.rewind_seconds.unsigned_abs(), counts);
-    retention.into_iter().chain(rewind).filter(|loss| loss.messages > 0).collect()
+    retention.into_iter().chain(rewind).collect()
 }
 
 /// Whether a shorter retention would drop nothing, even after the grace period. The age in sight is sure only of a single message,
 /// because an old dead letter or an undone one may be behind a young one.
 fn is_harmless(change: &Shortening, oldest_age_ms: Option<u64>) -> bool {
     let is_young = |age_ms| Duration::from_millis(age_ms) + PERIOD < Duration::from_secs(change.to.into());
-    change.messages == 1 && oldest_age_ms.is_some_and(is_young)
+    change.field == "retentionSeconds" && change.messages == 1 && oldest_age_ms.is_some_and(is_young)
 }
 
 /// Puts the old time back into the spec. A rewind window must fit into the retention, and excludes limits for message groups.

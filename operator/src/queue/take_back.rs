@@ -13,19 +13,19 @@ use serde_json::json;
 
 use crate::admin::QueueStock;
 use crate::broker::former::{self, Former};
+use crate::consent::{self, InForce};
 use crate::context::Context;
-use crate::labels::{self, INSTANCE, KEPT, VOLUME};
+use crate::labels::{INSTANCE, KEPT, VOLUME};
 use crate::queue_state::was_declared;
 use crate::reason::AnyReason;
 use crate::reconcile::is_deleting;
 use crate::succession::Renamable;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{consent, finalizer};
 
 /// The name of the Broker with whose data a new Queue goes on. After a rename, that is not the Queue's own name.
 pub(super) async fn former_broker(context: &Context, queue: &Queue) -> kube::Result<Option<String>> {
-    if !queue.has_own_broker() || finalizer::is_set(queue) {
+    if !queue.has_own_broker() {
         return Ok(None);
     }
     let key = Key::of(queue);
@@ -49,27 +49,28 @@ pub(super) async fn former_broker(context: &Context, queue: &Queue) -> kube::Res
     Ok(brokers.min_by_key(|name| **name != queue.own_broker_name()).cloned())
 }
 
-/// Why a Queue does not take back the queue that its declaration would change.
-pub(super) fn hold(context: &Context, queue: &Queue, stock: &QueueStock) -> Option<Verdict> {
+/// Why a Queue does not take back or adopt the queue that its declaration would change.
+pub(super) fn hold(context: &Context, queue: &InForce<Queue>, stock: &QueueStock) -> Option<Verdict> {
     // A former Queue that went without a withdrawal is still the owner. A handover has checked its successor.
-    if was_declared(queue) || queue.is_renaming() || labels::is_on(queue, labels::ADOPT) {
+    if was_declared(queue) || queue.is_renaming() {
         return None;
     }
+    // A time that somebody wrote has its grace period.
     let former = json!({
-        "retentionSeconds": stock.attributes.retention_seconds,
-        "rewindSeconds": stock.attributes.rewind_seconds,
+        "retentionSeconds": queue.leaves_out("retentionSeconds").then_some(stock.attributes.retention_seconds),
+        "rewindSeconds": queue.leaves_out("rewindSeconds").then_some(stock.attributes.rewind_seconds),
         "deadLetter": stock.dead_letter,
     });
     if let Err(held) =
         consent::check_take_back("Queue", (&former, &BTreeSet::new()), &json!(queue.spec), queue)
     {
-        let detail = format!("compared with the retained queue that it takes back, the spec {held}");
+        let detail = format!("compared with the queue that it takes over, the spec {held}");
         return Some(Verdict::user_error(AnyReason::ConsentRequired, detail));
     }
     // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
     let rule = queue.spec.dead_letter.as_ref().filter(|_| stock.dead_letter.is_some())?;
     let target = Key::new(Key::of(queue).namespace, &*rule.queue_ref.name);
-    let detail = format!("the retained queue is taken back when its dead-letter Queue {target} is ready");
+    let detail = format!("the queue is taken over when its dead-letter Queue {target} is ready");
     let is_ready =
         context.queues().get(&target).is_some_and(|target| was_declared(&target) && !is_deleting(&target));
     (!is_ready).then(|| Verdict::waiting(AnyReason::DeadLetterQueueMissing, detail))

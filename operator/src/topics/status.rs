@@ -9,7 +9,7 @@ use cmq_crds::queue::status::Binding;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{PubSubKind, cleanup, is_deleting, references};
+use super::{PubSubKind, cleanup, filter_doubt, is_deleting, references};
 use crate::binding::Standing;
 use crate::broker_state::enforces_grants;
 use crate::coarse::two_digits;
@@ -86,7 +86,7 @@ pub(super) fn of_subscription(
     };
     if let Some(delivering) = delivering {
         if let (None, Report::Row(status)) = (verdict, report) {
-            findings.push(ready(&status.row, &delivering));
+            findings.push(with_doubt(ready(&status.row, &delivering), subscription));
         }
         findings.push(delivering);
     } else if let Some(verdict) = verdict {
@@ -163,6 +163,8 @@ fn delivering(status: &admin::SubscriptionStatus) -> AnyFinding {
     let target = of_target(&status.row);
     let (state, reason) = if status.suspended_since_ms.is_some() {
         (State::False, AnyReason::Suspended)
+    } else if status.blocks_topic {
+        return target;
     } else if status.abandoned {
         (State::False, AnyReason::Abandoned)
     } else if status.parked > 0 && (target.state == State::True || status.row.backlog == 0) {
@@ -209,6 +211,15 @@ fn ready(row: &SubscriptionRow, delivering: &AnyFinding) -> AnyFinding {
             AnyFinding { condition, ..target }
         }
         _ => AnyFinding { condition, state: State::True, ..delivering.clone() },
+    }
+}
+
+/// Names a filter that may miss messages, unless `Ready` has more urgent news. It stays true, because the filter may be meant.
+fn with_doubt(ready: AnyFinding, subscription: &Subscription) -> AnyFinding {
+    let is_plain = matches!(ready.reason, AnyReason::Delivering | AnyReason::DeliveryPaused);
+    match filter_doubt::find(&subscription.spec).filter(|_| is_plain) {
+        Some(doubt) => finding(ready.condition, ready.state, AnyReason::FilterHasBoolean, &printable(&doubt)),
+        None => ready,
     }
 }
 

@@ -16,6 +16,7 @@ use crate::cluster::scenario::{Act, Scenario, simulated};
 use crate::cluster::world::{Snapshot, World};
 
 const LONG: u32 = 1_209_600;
+const DEFAULT: u32 = 345_600;
 const FILLED: &[Act] =
     &[|world| broker(world, "bus", json!({})), |world| orders(world, LONG), orders_are_placed];
 
@@ -107,6 +108,40 @@ fn an_adoption_with_a_shorter_retention_waits_too() {
 }
 
 #[test]
+fn an_adoption_without_a_retention_waits_for_consent() {
+    with_filled_queue(async |world| {
+        delete(world, "Queue", "orders");
+        sleep(Duration::from_secs(30)).await;
+        let spec = json!({ "brokerRef": { "name": "bus" }, "queueName": "orders" });
+        queue(world, "new", spec);
+        annotate(world, "Queue", "new", "cmq.dev/adopt", json!("true"));
+        waits_for_consent(world, "new", "Stalled").await;
+    });
+}
+
+#[test]
+fn a_retention_that_an_unknown_tool_removes_waits_for_consent() {
+    with_filled_queue(async |world| {
+        // The API server fills in the default, and makes the tool its owner.
+        set(world, "Queue", "orders", "/spec/retentionSeconds", json!(DEFAULT));
+        waits_for_consent(world, "orders", "Reconciling").await;
+    });
+}
+
+#[test]
+fn an_adoption_that_writes_the_default_has_its_grace_period() {
+    with_filled_queue(async |world| {
+        delete(world, "Queue", "orders");
+        sleep(Duration::from_secs(30)).await;
+        orders(world, DEFAULT);
+        annotate(world, "Queue", "orders", "cmq.dev/adopt", json!("true"));
+        is_held(world).await;
+        sleep(Duration::from_secs(200)).await;
+        assert_eq!(in_force(world), DEFAULT);
+    });
+}
+
+#[test]
 fn a_successor_with_a_shorter_retention_waits_too() {
     with_filled_queue(async |world| {
         queue(
@@ -168,6 +203,18 @@ async fn is_held(world: &World) {
     says(world, "Queue", "orders", "which drops up to 7 messages");
     assert_eq!(get(world, "Queue", "orders")["status"]["attributes"]["retentionSeconds"], LONG);
     assert_eq!(in_force(world), LONG);
+}
+
+/// Sees that several grace periods pass without the change, and that the annotation ends the wait.
+async fn waits_for_consent(world: &World, name: &str, kind: &str) {
+    sleep(Duration::from_secs(2_000)).await;
+    assert_eq!(condition(world, "Queue", name, kind), "True ConsentRequired");
+    says(world, "Queue", name, r#"cmq.dev/allow-removal="retentionSeconds""#);
+    assert_eq!(in_force(world), LONG);
+    allow_removal(world, "Queue", name, "retentionSeconds");
+    sleep(Duration::from_secs(5)).await;
+    ready(world, "Queue", &[name]);
+    assert_eq!(in_force(world), DEFAULT);
 }
 
 fn orders(world: &World, retention: u32) {

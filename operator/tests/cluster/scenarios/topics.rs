@@ -36,6 +36,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         assert_eq!(figures(world), json!([0, null, null]));
     })
     .after(EVERYTHING),
+    Scenario::new("topics: kubectl has turned NO into false", &[converted_filter], |world| {
+        expect(world, "billing", "True FilterHasBoolean", "True Delivering");
+        super::says(world, SUBSCRIPTION, "billing", "compares the attribute country with the boolean false");
+    })
+    .after(EVERYTHING),
     Scenario::new("topics: a Secret comes late, and is rotated", ROTATION, |world| {
         let Target::Http(http) = declared(world, "shipping").unwrap().target else { panic!("no endpoint") };
         assert_eq!(http.authorization, Some(Secret("Bearer second".into())));
@@ -269,6 +274,10 @@ pub(crate) fn subscriptions(world: &World) {
     let billing = json!({ "topicRef": topic, "queueRef": { "name": "billing" }, "format": "Sns", "filterPolicy": policy });
     apply(world, SUBSCRIPTION, "billing", billing);
     shipping(world, topic);
+}
+
+fn converted_filter(world: &World) {
+    set(world, SUBSCRIPTION, "billing", "/spec/filterPolicy/country", json!(["DE", false]));
 }
 
 fn shipping(world: &World, topic: Value) {
