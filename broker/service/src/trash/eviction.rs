@@ -1,7 +1,7 @@
 //! Which entries give way when the trash is over a limit. No I/O and no clock.
 //!
-//! The namespace that has most of what is short gives up its oldest entry, which has the least time left, until the rest fits. An entry then
-//! stays after all if the others have made enough room.
+//! The namespace that has most of what is short gives up the entry that is worth least, until the rest fits. An entry then stays after
+//! all if the others have made enough room.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use crate::room::Room;
 
 /// Purges and deletions that the trash keeps.
 ///
-/// Beyond it: the oldest entry of the namespace with the most entries gives way.
+/// Beyond it: the namespace with the most entries loses those that are repeated and small.
 pub const TRASH_ENTRIES_KEPT: usize = 1_000;
 
 /// What the trash may take of one resource.
@@ -71,15 +71,15 @@ impl Limit {
             *taken += self.taken_by(held);
             entries.push(held);
         }
-        by_tenant.values_mut().for_each(|(_, entries)| entries.sort_by_key(|held| Reverse(held.entry.id)));
+        by_tenant.values_mut().for_each(|(_, entries)| sort_by_worth(entries));
         let mut chosen = Vec::new();
         while sum > self.most()
             && let Some((taken, entries)) = by_tenant.values_mut().max_by_key(|(taken, _)| *taken)
-            && let Some(oldest) = entries.pop()
+            && let Some(least) = entries.pop()
         {
-            *taken -= self.taken_by(oldest);
-            sum -= self.taken_by(oldest);
-            chosen.push(oldest);
+            *taken -= self.taken_by(least);
+            sum -= self.taken_by(least);
+            chosen.push(least);
         }
         chosen.reverse();
         chosen.retain(|held| {
@@ -89,6 +89,20 @@ impl Limit {
         });
         chosen
     }
+}
+
+/// Puts the entries of a namespace last that are least likely to be missed, and of equal ones the oldest, which has the least time left.
+///
+/// An entry is worth its messages, divided by the square of the entries of its name. So a habit counts for less than a single slip even if it
+/// removes more each time, while a large purge that was repeated once still outlasts the temporary queues of a test suite.
+fn sort_by_worth(entries: &mut [&TrashUsage]) {
+    let mut repeats = BTreeMap::<&str, u128>::new();
+    for held in entries.iter().copied() {
+        *repeats.entry(&held.entry.queue.name).or_default() += 1;
+    }
+    let worth =
+        |held: &TrashUsage| (u128::from(held.messages) << 64) / repeats[&*held.entry.queue.name].pow(2);
+    entries.sort_by_cached_key(|held| Reverse((worth(held), held.entry.id)));
 }
 
 /// The entries that must go so that the others fit, each with what is short.
