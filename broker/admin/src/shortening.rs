@@ -23,7 +23,7 @@ pub struct Shortening {
 impl Shortening {
     /// A change of `retentionSeconds`, if it lowers the value.
     pub fn of_retention(from: u32, to: u32, counts: &MessageCounts) -> Option<Self> {
-        // The age of the oldest message cannot narrow the count, because an old dead letter may be behind a young message.
+        // The age of the oldest message cannot narrow the count, because it misses what came behind a younger one before engine version 6.
         let messages = counts.ready.saturating_add(counts.in_flight).saturating_add(counts.delayed);
         (to < from).then_some(Self { field: "retentionSeconds", from, to, messages, in_force: None })
     }
@@ -55,7 +55,7 @@ impl fmt::Display for Shortening {
 
 impl QueueDetails {
     /// Whether it may hold messages that are older than its oldest one in sight, because dead letters and returned messages come in any
-    /// order of age.
+    /// order of age. Only those that came under engine version 6 are always in sight.
     pub fn may_hide_older_messages(&self, retention_in_force_seconds: u32) -> bool {
         let MessageCounts { ready, in_flight, delayed, .. } = self.counts;
         ready + in_flight + delayed > 1

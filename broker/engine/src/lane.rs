@@ -13,6 +13,7 @@ mod open;
 mod packed;
 mod records;
 mod rows;
+mod runs;
 mod salvage;
 mod small_map;
 mod untouched;
@@ -193,7 +194,11 @@ impl Lane {
     /// The memory of a message group, without its records and what receives add. A queue has few other lanes, and they are not counted.
     pub(crate) fn memory_bytes(&self) -> u16 {
         let Some(name) = self.group.as_deref().filter(|_| !self.is_drained()) else { return 0 };
-        let tables = if self.records.packed_len() == 0 { 0 } else { RECORD_TABLES_BYTES };
+        let tables = match self.records.runs() {
+            Some(runs) => RECORD_TABLES_BYTES + runs.memory_bytes(),
+            None if self.records.packed_len() > 0 => RECORD_TABLES_BYTES,
+            None => 0,
+        };
         let slots = self.open.encoded_bytes();
         let slack = slots.saturating_sub(self.first_packed().map_or(0, |_| PACKED_BATCH_BYTES)) / 2;
         let bytes = GROUP_BYTES + name.len().next_multiple_of(16) + slots + slack + tables;
@@ -214,8 +219,8 @@ impl Lane {
         self.fresh < self.tail
     }
 
-    /// When the message at the head was sent, or the first one that has a record. Nearly always that is the oldest; see
-    /// [`crate::shard::Counts::oldest_ms`].
+    /// When the message at the head was sent, or the first one that has a record. An older one may be in a run: see
+    /// [`Lane::oldest_behind_ms`].
     pub(crate) fn oldest_ms(&self) -> Option<u64> {
         let fresh_ms = self.has_fresh().then_some(self.fresh_sent_ms);
         let record_ms = self.records.first().map(|(_, record)| record.slot.sent_ms);

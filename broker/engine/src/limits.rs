@@ -30,6 +30,14 @@ pub const IN_FLIGHT_RESERVE: usize = HIDDEN_MAX / 10;
 ///
 /// Beyond it: the admin API responds with status 503.
 pub const HOLES_MAX: usize = 250_000;
+/// Messages of a shard that have grown too old behind newer ones, and are remembered until receives get there.
+///
+/// Beyond it: such messages count as ready until the newer ones are gone. No receive gets them.
+pub const AGED_HOLES_MAX: usize = 10_000;
+/// Places in a lane at which an old message follows a newer one, and whose age is known exactly.
+///
+/// Beyond it: neighbours count as old as the older one, and their messages expire when they are first in line.
+pub const RUNS_MAX: usize = 16;
 /// Messages of a lane that wait in memory after a lease, where a handle still finds them. Those beyond go to disk, as those
 /// whose delay has ended do. Where messages move to a dead-letter queue by age, only [`RECORDS_CROWDED`] limits them.
 pub const RETURNED_MAX: usize = 1_024;

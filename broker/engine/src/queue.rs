@@ -9,6 +9,7 @@
 
 mod ages;
 mod attempts;
+mod behind;
 mod browse;
 mod carried;
 mod complete_and_send;
@@ -143,6 +144,8 @@ pub(crate) struct Context<'a> {
     pub(crate) steps: usize,
     /// Whether the shard has so much state in memory that nothing may be added which does not end by itself.
     pub(crate) is_crowded: bool,
+    /// Messages that may still go by their age from the middle of a backlog.
+    pub(crate) holes_left: usize,
     /// The first body that counts toward the stored bytes of its queue; None: none does.
     pub(crate) counted_from: Option<BodyRef>,
 }
@@ -164,8 +167,10 @@ pub(crate) struct Queue {
     age_timers: BTreeSet<(u64, LaneId)>,
     /// Lanes from which a redrive can take something now.
     leaving: BTreeSet<LaneId>,
-    /// Stamp of the oldest message of each lane that holds any.
+    /// Stamp of the first message of each lane that holds any.
     oldest: BTreeSet<(u64, LaneId)>,
+    /// Stamp of the oldest message in the runs of each lane that has any.
+    oldest_behind: BTreeSet<(u64, LaneId)>,
     /// Lanes of deleted messages that a rewind can bring back, by the start of their spans, which do not overlap.
     segments: BTreeMap<u64, LaneId>,
     /// Lanes of messages that a rewind brought back.
@@ -221,6 +226,7 @@ impl Queue {
             age_timers: BTreeSet::new(),
             leaving: BTreeSet::new(),
             oldest: BTreeSet::new(),
+            oldest_behind: BTreeSet::new(),
             segments: BTreeMap::new(),
             rewound: BTreeSet::new(),
             rewinds_done: 0,
@@ -422,6 +428,11 @@ impl Queue {
 
     /// See [`crate::shard::Counts::oldest_ms`].
     pub(crate) fn oldest_ms(&self) -> Option<u64> {
+        self.oldest.first().into_iter().chain(self.oldest_behind.first()).map(|(sent_ms, _)| *sent_ms).min()
+    }
+
+    /// See [`crate::shard::Shard::oldest_in_line_ms`].
+    pub(crate) fn oldest_in_line_ms(&self) -> Option<u64> {
         self.oldest.first().map(|(sent_ms, _)| *sent_ms)
     }
 

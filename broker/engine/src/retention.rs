@@ -10,8 +10,8 @@ const STEPS: u64 = 16;
 /// A dead letter raises the floor of its new queue to the retention of its source, so that it does not expire on arrival. A restore can raise
 /// it to start every retention anew. The floor belongs to the queue, because a deadline for each message would enlarge every slot.
 ///
-/// Dead letters arrive in any order of age, and a queue sees only the heads of its lanes. So the floor also follows the oldest message in
-/// sight. An older one behind it gets a *head start*: it ages from there, and cannot expire before the queue has warned of an expiry. A redrive
+/// Dead letters arrive in any order of age, and nobody can receive one that waits behind others. So the floor also follows the oldest head of a
+/// lane. An older message behind it gets a *head start*: it ages from there, and cannot expire before the queue has warned of an expiry. A redrive
 /// gives all messages a head start, so that they do not expire while they wait for their turn.
 ///
 /// From engine version 5 on, a floor is *bounded*. A head start is at most one retention, so no message stays for more than two. The retention
@@ -77,7 +77,7 @@ impl RetentionFloor {
         Self { head_ms: if is_young { 0 } else { self.head_ms }, ..self }
     }
 
-    /// This floor in a queue whose oldest message in sight was sent at `oldest_ms`. It changes only where dead letters have arrived.
+    /// This floor in a queue whose oldest head of a lane was sent at `oldest_ms`. It changes only where dead letters have arrived.
     pub(crate) fn following(self, retention_seconds: u32, oldest_ms: u64) -> Self {
         if self.holds[0].seconds == 0 {
             return self;

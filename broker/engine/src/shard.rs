@@ -32,7 +32,7 @@ use crate::command::{Command, NewMessage};
 use crate::faults::{self, Fault, LossFault};
 use crate::ledger::{DeletedQueue, RemovalCause, Removals};
 use crate::limits::{
-    DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
+    AGED_HOLES_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
     RECORDS_CROWDED, STEPS_MAX,
 };
 use crate::meaning::Action;
@@ -297,6 +297,9 @@ impl Shard {
         if self.engine.has_bounded_floors() && !before.has_bounded_floors() {
             self.bound_floors();
         }
+        if self.engine.has_lineages() && !before.has_lineages() {
+            self.begin_lineages();
+        }
     }
 
     /// What records the events of traced queues.
@@ -403,6 +406,7 @@ impl Shard {
             trace: self.trace.of(id, self.stamp_ms),
             steps: self.prepared.steps_left,
             is_crowded: self.sizes.records.saturating_sub(self.sizes.delayed) >= RECORDS_CROWDED,
+            holes_left: AGED_HOLES_MAX.saturating_sub(self.sizes.holes),
             counted_from: self.counted_from,
         };
         let result = operation(queue, &mut context);

@@ -133,8 +133,7 @@ fn of_each(queues: &[QueueFigures]) -> Vec<MetricFamily> {
         ),
         family(
             "cmq_queue_oldest_message_age_seconds",
-            "Approximate age of the oldest undeleted message of a queue; 0 if it has none. The broker looks at the first message \
-             in line. An older one may be behind it after a delay, a rewind or dead-lettering.",
+            "Approximate age of the oldest undeleted message of a queue; 0 if it has none.",
             MetricType::GAUGE,
             ages.collect(),
         ),

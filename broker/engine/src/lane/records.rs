@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::delays::{Delay, Delays, Due};
+use super::runs::Runs;
 use super::small_map::SmallMap;
 use super::{Record, State, Turn};
 use crate::limits::CHUNK_MESSAGES;
@@ -23,6 +24,8 @@ struct Tables {
     leased: u32,
     /// Messages that wait for their retry.
     waiting: u32,
+    /// They are here because few lanes have any, and a field of its own would enlarge every lane.
+    runs: Option<Box<Runs>>,
 }
 
 static EMPTY: Tables = Tables::new(None);
@@ -147,10 +150,31 @@ impl Records {
         let record =
             tables.unpacked.remove(sequence).or_else(|| Some(tables.delays.remove(sequence)?.unpack().1))?;
         tables.unlist(sequence, &record);
-        if self.is_empty() {
+        self.free_if_unused();
+        Some(record)
+    }
+
+    pub(super) fn runs(&self) -> Option<&Runs> {
+        self.0.as_ref()?.runs.as_deref()
+    }
+
+    /// [`Records::put_runs`] must follow.
+    pub(super) fn take_runs(&mut self) -> Option<Box<Runs>> {
+        self.0.as_mut()?.runs.take()
+    }
+
+    pub(super) fn put_runs(&mut self, runs: Box<Runs>) {
+        if runs.is_empty() {
+            self.free_if_unused();
+        } else {
+            self.tables_mut().runs = Some(runs);
+        }
+    }
+
+    fn free_if_unused(&mut self) {
+        if self.is_empty() && self.runs().is_none() {
             self.0 = None;
         }
-        Some(record)
     }
 
     /// Unpacks the earliest delay of the lane and leaves a tombstone. The caller must end that delay at once.
@@ -207,6 +231,7 @@ impl Tables {
             parked: BTreeSet::new(),
             leased: 0,
             waiting: 0,
+            runs: None,
         }
     }
 

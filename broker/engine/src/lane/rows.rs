@@ -1,6 +1,7 @@
 //! The rows of a lane: one for the lane itself with its open chunk, and one for the records of each chunk's messages.
 
 use super::open::OpenChunk;
+use super::runs::Runs;
 use super::{Lane, LaneKind, Record, Records, State};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::faults::{self, Fault};
@@ -8,6 +9,8 @@ use crate::limits::{CHUNK_MESSAGES, SEQUENCE_MAX};
 use crate::message::Slot;
 
 const LANE_FORMAT: u8 = 1;
+/// Has the runs after the open chunk. Only engine version 6 has any.
+const RUNS_FORMAT: u8 = 2;
 const RECORDS_FORMAT: u8 = 1;
 /// The tag that precedes the state of an unconfirmed record, from engine version 4 on.
 const UNCONFIRMED: u8 = 6;
@@ -40,7 +43,8 @@ impl LaneKind {
 
 impl Lane {
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = Writer::with_format(LANE_FORMAT);
+        let runs = self.records.runs();
+        let mut out = Writer::with_format(if runs.is_some() { RUNS_FORMAT } else { LANE_FORMAT });
         self.role.encode(&mut out);
         out.text_option(self.group.as_deref())
             .int(self.fresh)
@@ -49,6 +53,9 @@ impl Lane {
             .int(self.leaves_before)
             .int(self.ticket);
         self.open.encode(self.open_first(), &mut out);
+        if let Some(runs) = runs {
+            runs.encode(&mut out);
+        }
         if let Some((due_ms, sequence)) = self.records.watermark() {
             out.int(due_ms).int(sequence);
         }
@@ -57,7 +64,9 @@ impl Lane {
 
     /// Reads a lane row; its records come from rows of their own.
     pub(crate) fn decode(row: &[u8]) -> Result<Self, DecodeError> {
-        let mut from = Reader::with_format(row, LANE_FORMAT, "a lane row")?;
+        let has_runs = row.first() == Some(&RUNS_FORMAT);
+        let mut from =
+            Reader::with_format(row, if has_runs { RUNS_FORMAT } else { LANE_FORMAT }, "a lane row")?;
         let mut role = LaneKind::decode(&mut from)?;
         if matches!(role, LaneKind::Kept { .. }) && faults::is_active(Fault::RewindForgets) {
             role = LaneKind::Dropped;
@@ -72,8 +81,12 @@ impl Lane {
         let is_dense = first.checked_add(open.len() as u64) == Some(lane.tail);
         // The open chunk is trimmed up to `fresh`; what is fresh below it lies in whole chunks.
         let fits = lane.fresh == first || lane.fresh < first && first.is_multiple_of(CHUNK_MESSAGES);
+        let runs = has_runs.then(|| Runs::decode(&mut from, lane.tail)).transpose()?;
         if !from.is_empty() {
             lane.records = Records::with_watermark((from.int()?, from.int()?));
+        }
+        if let Some(runs) = runs {
+            lane.records.put_runs(Box::new(runs));
         }
         let is_watermark_ahead = lane.records.watermark().is_some_and(|(_, sequence)| sequence >= lane.tail);
         if lane.tail > SEQUENCE_MAX || !is_dense || !fits || is_watermark_ahead {

@@ -1,5 +1,7 @@
 //! Untouched messages away from the head of a lane: looked at, or removed by an operator.
 
+use std::ops::Range;
+
 use super::{Lane, Record, State};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::limits::CHUNK_MESSAGES;
@@ -30,6 +32,21 @@ impl Lane {
         }
         let offset = sequence.checked_sub(self.open_first())?;
         self.open.slots().nth(usize::try_from(offset).ok()?)
+    }
+
+    /// The slots of untouched messages, as far as the chunk of the first one reaches; none when its page was not named.
+    pub(crate) fn slots_of(
+        &self,
+        queue: QueueEpoch,
+        lane: LaneId,
+        sequences: Range<u64>,
+        pages: &NamedPages<'_>,
+    ) -> Vec<(u64, Slot)> {
+        let Some(number) = self.chunk_of(sequences.start) else {
+            return self.open_slots().filter(|(sequence, _)| sequences.contains(sequence)).collect();
+        };
+        let chunk = pages.get(&ChunkKey { queue, lane, number });
+        sequences.map_while(|sequence| Some((sequence, *chunk?.slot(sequence)?))).collect()
     }
 
     /// Finishes an untouched message above `fresh`, whose slot is `slot`: a record remembers it until `fresh` passes.

@@ -1,6 +1,4 @@
 //! How old messages may grow, by what they are to their queue.
-//!
-//! A lane takes the age of its oldest message from its head. That is exact as long as all its messages came by sends.
 
 use super::{Context, Queue};
 use crate::attributes::{DeadLetterRule, RETENTION_SECONDS};
@@ -53,12 +51,12 @@ impl Queue {
         self.set_floor(self.in_force(self.floor, context).max(self.in_force(floor, context)), context);
     }
 
-    /// Ends the floor of an empty queue, which has no timer that depends on it. Any other floor follows the oldest message.
+    /// Ends the floor of an empty queue, which has no timer that depends on it. Any other floor follows the oldest message in line.
     pub(crate) fn settle_floor(&mut self, context: &mut Context<'_>) {
         if self.is_empty() {
             self.floor = RetentionFloor::default();
             context.dirty.mark(RowKey::Queue(self.epoch));
-        } else if let Some(oldest_ms) = self.oldest_ms() {
+        } else if let Some(oldest_ms) = self.oldest_in_line_ms() {
             let (floor, seconds) = (self.in_force(self.floor, context), self.attributes.retention_seconds);
             let floor = Some(floor.following(seconds, oldest_ms))
                 .filter(|it| !it.has_ended(seconds, context.stamp_ms));

@@ -111,6 +111,9 @@ impl Queue {
         let (before, role) = (lane.records.len(), lane.role);
         let Some(record) = lane.finish(sequence) else { return };
         let (is_hole, is_head) = (lane.records.len() == before, sequence == lane.fresh);
+        if is_hole {
+            lane.forget_age(sequence, context.stamp_ms);
+        }
         self.records -= usize::from(!is_hole);
         self.holes += usize::from(is_hole);
         self.stored -= 1;

@@ -207,11 +207,12 @@ impl Queue {
     /// Puts a message behind all others of a lane as one that came back, with a timer for its age. Behind untouched ones it
     /// has to be as they are.
     fn append_returned(&mut self, id: LaneId, slot: Slot, context: &mut Context<'_>) {
-        let lane = self.lanes.get_or_create(id);
-        if lane.has_fresh() {
+        if self.lanes.get(&id).is_some_and(|lane| lane.has_fresh()) {
             self.append(id, slot, context);
             return;
         }
+        self.note_arrival(id, &slot, context);
+        let lane = self.lanes.get_or_create(id);
         let (sequence, role) = (lane.push_returned(slot), lane.role);
         self.stored += 1;
         self.records += 1;
@@ -241,11 +242,14 @@ impl Queue {
         self.forget_deduplication(context);
         self.continue_redrive(context);
         let lanes = self.aged_lanes(context.stamp_ms, lanes_max);
-        pages.extend(lanes.iter().flat_map(|lane| self.lane_pages(*lane)));
+        for id in &lanes {
+            pages.extend(self.lane_pages(*id));
+            pages.extend(self.run_page(*id, context.stamp_ms).filter(|page| !pages.contains(page)));
+        }
         lanes
     }
 
-    /// Lanes at whose head something may have to go by now, by a redrive or by its age.
+    /// Lanes from which something may have to go by now, by a redrive or by its age.
     pub(crate) fn aged_lanes(&self, stamp_ms: u64, limit: usize) -> Vec<LaneId> {
         let is_open = self.redrive.due_ms() <= stamp_ms;
         let leaving = self.leaving.iter().filter(|_| is_open).copied();
@@ -254,11 +258,12 @@ impl Queue {
         leaving.chain(others).take(limit).collect()
     }
 
-    /// Takes the untouched messages at the head of a lane out that do not belong there any more.
+    /// Takes the untouched messages at the head of a lane or of a run out that do not belong there any more.
     pub(crate) fn age_lane(&mut self, id: LaneId, context: &mut Context<'_>) {
         if let Some(lane) = self.lanes.get_mut(&id) {
             lane.sort_open();
         }
+        let steps = context.steps;
         self.redrive_lane(id, context);
         while context.steps > 0
             && let Some(lane) = self.lanes.get_mut(&id)
@@ -270,6 +275,10 @@ impl Queue {
                 break;
             }
             self.drop_fresh(id, &slot, context);
+        }
+        // A new head may raise the floor, which happens after this command.
+        if context.steps == steps {
+            self.age_run(id, context);
         }
         self.settle(id, context);
     }

@@ -119,6 +119,7 @@ impl Queue {
             self.count_entered(count, context);
             self.segments.remove(&segment_ms);
             self.rewound.insert(id);
+            self.note_rewind(id, segment_ms.max(start_ms), context);
             self.settle(id, context);
         }
         context.effects.wake(self.epoch.queue);

@@ -8,7 +8,7 @@ use crate::faults::{self, Fault};
 use crate::lane::{Lane, State};
 use crate::ledger::RemovalCause;
 use crate::limits::CHUNK_MESSAGES;
-use crate::message::{DeliveryId, Slot};
+use crate::message::{DeliveryId, LaneId, Slot};
 use crate::outcome::{Deleted, Handled, Outcome, Refusal};
 use crate::row::RowKey;
 use crate::trace::Step;
@@ -164,20 +164,26 @@ impl Queue {
                 if sequence > lane.fresh && !has_room {
                     return Err(Outcome::Refused(Refusal::ShardFull));
                 }
-                self.remove_untouched(message, &slot, context);
+                self.remove_untouched(id, sequence, &slot, context);
                 Ok(slot)
             }
         }
     }
 
-    fn remove_untouched(&mut self, message: &DeliveryId, slot: &Slot, context: &mut Context<'_>) {
-        let (id, sequence) = (message.lane, message.sequence);
+    pub(super) fn remove_untouched(
+        &mut self,
+        id: LaneId,
+        sequence: u64,
+        slot: &Slot,
+        context: &mut Context<'_>,
+    ) {
         let Some(lane) = self.lanes.get_mut(&id) else { return };
         self.stored -= 1;
         if sequence == lane.fresh {
             self.pass_fresh(id, slot, context);
         } else {
             lane.finish_untouched(sequence, *slot);
+            lane.forget_age(sequence, context.stamp_ms);
             self.records += 1;
             self.holes += 1;
             context.dirty.mark(RowKey::Records(self.epoch, id, sequence / CHUNK_MESSAGES));

@@ -174,6 +174,7 @@ impl Queue {
             (id, self.append(id, slot, context))
         } else {
             self.stored += 1;
+            self.note_arrival(DELAYED_LANE, &slot, context);
             (DELAYED_LANE, self.lanes.get_or_create(DELAYED_LANE).skip_slot())
         };
         self.delay(id, sequence, slot, context.stamp_ms.saturating_add(delay_ms));
@@ -216,6 +217,7 @@ impl Queue {
     /// Puts a message behind all others of a lane, which has to be settled afterwards; answers its sequence.
     pub(super) fn append(&mut self, id: LaneId, slot: Slot, context: &mut Context<'_>) -> u64 {
         self.unpack_before_closing(id, context);
+        self.note_arrival(id, &slot, context);
         let (sequence, closed) = self.lanes.get_or_create(id).push(slot);
         if let Some((number, row)) = closed {
             context.effects.closed_chunks.push((ChunkKey { queue: self.epoch, lane: id, number }, row));

@@ -14,6 +14,9 @@ impl Queue {
     /// Brings the tables in line with a lane that was touched. One without messages ends.
     pub(super) fn settle(&mut self, id: LaneId, context: &mut Context<'_>) {
         self.pack(id, context);
+        if !self.oldest_behind.is_empty() {
+            self.trim_runs(id, context);
+        }
         if self.returns_to.is_some() && !context.engine.has_whole_returns() {
             self.extend_return(id);
         }
@@ -67,6 +70,10 @@ impl Queue {
     fn listing(&self, id: LaneId, lane: &Lane, is_ready: bool) -> Listing {
         // What is delayed goes when it would come out, and so does what waits behind it.
         let due_ms = if self.is_fifo() && lane.is_held_up() { None } else { self.ages().head_due_ms(lane) };
+        let due_ms = match self.aging_run(lane) {
+            Some((run_ms, _)) => Some(due_ms.map_or(run_ms, |head_ms| head_ms.min(run_ms))),
+            None => due_ms,
+        };
         let rank = if lane.goes_first() {
             0
         } else if self.is_fifo() || faults::is_active(Fault::PriorityIgnored) {
@@ -136,6 +143,7 @@ impl Queue {
         self.segments.clear();
         self.rewound.clear();
         self.leaving.clear();
+        self.oldest_behind.clear();
         (self.stored, self.in_flight, self.leased, self.delayed, self.rewindable) = (0, 0, 0, 0, 0);
         (self.records, self.holes, self.group_bytes, self.redrive.lanes) = (0, 0, 0, 0);
         let (mut timers, mut age_timers) = (Vec::new(), Vec::new());
@@ -186,6 +194,7 @@ impl Queue {
         if lane.can_leave(self.is_fifo()) {
             self.leaving.insert(id);
         }
+        self.oldest_behind.extend(lane.oldest_behind_ms().map(|sent_ms| (sent_ms, id)));
         self.redrive.lanes += usize::from(lane.leaves_before > 0);
         self.group_bytes += usize::from(lane.listing.memory_bytes);
         self.records += lane.records.len();

@@ -160,6 +160,7 @@ impl Shard {
             trace: self.trace.of(entry.key().queue, self.stamp_ms),
             steps: STEPS_MAX,
             is_crowded: false,
+            holes_left: 0,
             counted_from: None,
         };
         if !entry.get_mut().clean_up(&mut context) {

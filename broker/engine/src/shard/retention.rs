@@ -17,6 +17,11 @@ impl Shard {
         epochs.filter_map(Queue::expiry).min_by_key(|expiry| expiry.at_ms)
     }
 
+    /// When the oldest of the messages was sent that are first in their lanes. The floor of a dead-letter queue follows it.
+    pub fn oldest_in_line_ms(&self, queue: QueueId) -> Option<u64> {
+        self.queues.get(&queue)?.oldest_in_line_ms()
+    }
+
     /// The retention in force, which dead letters and an undo can make longer than the queue's own.
     pub fn retention_seconds(&self, queue: QueueId) -> Option<u32> {
         self.queues.get(&queue).map(Queue::retention_seconds)

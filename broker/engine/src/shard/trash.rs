@@ -12,7 +12,7 @@ use crate::catalogue::Change;
 use crate::chunk::{ChunkKey, NamedPages, Pages};
 use crate::faults::LossFault;
 use crate::ledger::{Ledger, RemovalCause, Removals};
-use crate::limits::LANES_TOUCHED_MAX;
+use crate::limits::{AGED_HOLES_MAX, LANES_TOUCHED_MAX};
 use crate::meaning::{QueueUpdate, TrashedEpoch};
 use crate::message::QueueEpoch;
 use crate::queue::{Context, Queue, relist};
@@ -219,6 +219,7 @@ impl Shard {
             trace: untraced.of(epoch.queue, self.stamp_ms),
             steps: self.prepared.steps_left,
             is_crowded: false,
+            holes_left: AGED_HOLES_MAX.saturating_sub(queue.sizes().holes),
             counted_from: self.counted_from,
         };
         let result = operation(queue, &mut context);

@@ -22,9 +22,9 @@ pub struct Counts {
     pub rewindable: u64,
     /// Bytes of the bodies of all these. Messages that engine version 1 stored are not counted, nor those from before a repair.
     pub bytes: u64,
-    /// About when the oldest message that is not finished was sent: the oldest among the first of each message group. An
-    /// older one may stand behind these where it came by another way than a send: as a dead letter, by a rewind, or after a
-    /// delay or a lease that ended. For a moment the stamp may be that of the message that was first before.
+    /// When the oldest message that is not finished was sent, wherever it stands. The stamp may be earlier beyond
+    /// [`RUNS_MAX`](crate::limits::RUNS_MAX), and for a moment after that message has gone. It may be later if the message came to stand
+    /// behind a newer one before engine version 6.
     pub oldest_ms: Option<u64>,
     /// Seconds within which consumers finish 99 % of the messages, where they finish more than 1 % after the lease has ended. Known
     /// only of the last half hour to hour before the newest entry, and only of what this replica applied since its start.

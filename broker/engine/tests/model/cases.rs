@@ -13,7 +13,9 @@ use crate::model::workload::{Op, dead_letter_slot, is_fifo, retry_backoff};
 use crate::model::world::World;
 
 mod attempts;
+mod behind;
 mod ledgers;
+mod lineages;
 mod order;
 mod returns;
 mod version_2;

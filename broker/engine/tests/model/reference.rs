@@ -176,6 +176,8 @@ struct Queue {
     attempts: Vec<Attempt>,
     /// Deliveries that messages of this queue followed, each with their content, and when that is forgotten.
     followed: Vec<((DeliveryId, u64), u64, BodyRef)>,
+    /// Messages that atomic sends have stored, when that is forgotten, and their lineages.
+    lineages: Vec<(BodyRef, u64, follow::Lineage)>,
     /// Whether it took messages by dead-letter moves, or has some of a deep rewind: one that is too old may stand behind
     /// younger ones, and goes when it is at the head.
     has_disorder: bool,
@@ -195,6 +197,8 @@ pub(crate) struct Model {
     pub(crate) is_version_3: bool,
     pub(crate) is_version_4: bool,
     pub(crate) is_version_5: bool,
+    /// The first body that was sent under engine version 6.
+    pub(crate) version_6_from: Option<BodyRef>,
     /// What all queues have counted, also those that are gone.
     removed: Removed,
     pub(crate) raised_at: Option<BodyRef>,

@@ -92,6 +92,8 @@ struct World {
     model: BTreeMap<QueueEpoch, Vec<Message>>,
     /// The bodies that the shard has taken and not freed.
     bodies: BTreeSet<BodyRef>,
+    /// Whether all messages have come under the newest engine version.
+    began_newest: bool,
 }
 
 impl World {
@@ -108,6 +110,7 @@ impl World {
             index: 0,
             model: BTreeMap::new(),
             bodies: BTreeSet::new(),
+            began_newest: engine == *ENGINE_VERSIONS.end(),
         };
         world.raise(engine);
         world.operate(TrashCommand::KeepFor { seconds: 86_400 });
@@ -321,6 +324,10 @@ impl World {
             assert_eq!(counts.active + counts.in_flight + counts.delayed, expected, "{epoch:?}");
             assert_eq!([counts.oldest_ms.is_some(), shard.expiry(epoch.queue).is_some()], [expected > 0; 2]);
             assert!(shard.ledger(epoch.queue).unwrap().balances(expected));
+            let oldest_ms = self.model.get(&epoch).and_then(|own| own.iter().map(|it| it.sent_ms).min());
+            if self.began_newest && oldest_ms.is_some() {
+                assert!(counts.oldest_ms <= oldest_ms, "{counts:?} hides a message of {oldest_ms:?}");
+            }
         }
     }
 
@@ -457,6 +464,34 @@ fn messages_in_the_trash_take_no_budget_and_expire_without_a_second_count() {
     assert_eq!(world.bodies.len(), 0);
     let removals = world.replica.shard.removals();
     assert_eq!((removals.of(RemovalCause::Purged).messages, removals.messages()), (5, 5));
+}
+
+#[test]
+fn undone_messages_behind_a_newer_one_show_their_age_and_leave_the_counts_when_they_expire() {
+    const HOUR_MS: u64 = 3_600_000;
+    for (queue, group, is_delayed) in
+        [(0, 0, false), (0, 0, true), (0, 1, false), (1, 1, false), (1, 1, true)]
+    {
+        let mut world = World::new();
+        let sent_ms = world.now_ms;
+        world.send(NAMES[queue], group, 30, false);
+        world.run(&Op::Wait(90 * HOUR_MS));
+        world.run(&Op::Purge(queue));
+        world.send(NAMES[queue], group, 1, is_delayed);
+        [Op::Undo(0), Op::Wait(1), Op::Checkpoint, Op::Crash].iter().for_each(|op| world.run(op));
+        let epoch = world.live(NAMES[queue]).unwrap();
+        let oldest_ms = |world: &World| world.replica.shard.counts(epoch.queue).unwrap().oldest_ms;
+        assert_eq!(oldest_ms(&world), Some(sent_ms));
+        assert_eq!(world.replica.shard.expiry(epoch.queue).unwrap().at_ms, sent_ms + 96 * HOUR_MS);
+
+        world.now_ms = sent_ms + 96 * HOUR_MS;
+        (0..2).for_each(|_| _ = world.apply(Command::Expire));
+        world.model.get_mut(&epoch).unwrap().truncate(1);
+        world.settle();
+        assert_eq!(oldest_ms(&world), Some(sent_ms + 90 * HOUR_MS));
+        assert_eq!(world.replica.shard.removals().of(RemovalCause::Expired).messages, 30);
+        world.end();
+    }
 }
 
 #[test]

@@ -146,6 +146,8 @@ pub(crate) enum Op {
     RaiseToLedgers,
     /// Goes on with engine version 5, whose floors end.
     RaiseToBoundedFloors,
+    /// Goes on with engine version 6, which sees old messages behind newer ones.
+    RaiseToRuns,
     /// Deletes a message without a lease, as the broker does at the end of a move.
     DeleteUnleased {
         slot: usize,
@@ -173,7 +175,7 @@ pub(crate) fn ops() -> impl Strategy<Value = Vec<Op>> {
     (
         prop::option::weighted(
             0.7,
-            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 1 => Just(Op::RaiseToLedgers), 2 => Just(Op::RaiseToBoundedFloors)],
+            prop_oneof![1 => Just(Op::Raise), 1 => Just(Op::RaiseToPacking), 1 => Just(Op::RaiseToLedgers), 1 => Just(Op::RaiseToBoundedFloors), 3 => Just(Op::RaiseToRuns)],
         ),
         first.collect::<Vec<_>>(),
         prop_oneof![small, large],
@@ -243,7 +245,7 @@ fn op(is_large: bool) -> impl Strategy<Value = Op> {
         1 => dead_letters().prop_map(|slot| Op::StopRedrive { slot }),
         2 => (dead_letters(), nth()).prop_map(|(slot, nth)| Op::RedriveOne { slot, nth }),
         1 => (0..SLOTS).prop_map(|without| Op::Complete { without }),
-        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers), Just(Op::RaiseToBoundedFloors)],
+        1 => prop_oneof![Just(Op::Raise), Just(Op::RaiseToPacking), Just(Op::RaiseToLedgers), Just(Op::RaiseToBoundedFloors), Just(Op::RaiseToRuns)],
         2 => prop_oneof![
             4 => (0..SLOTS, 0..2_000_usize).prop_map(|(slot, nth)| Op::DeleteUnleased { slot, nth }),
             2 => (0..SLOTS).prop_map(|slot| Op::DropHistory { slot }),

@@ -134,6 +134,9 @@ impl World {
                 self.model.is_version_2 |= version.number >= 2;
                 self.model.is_version_3 |= version.number >= 3;
                 self.model.is_version_4 |= version.number >= 4;
+                if version.number >= 6 {
+                    self.model.version_6_from.get_or_insert(first_body);
+                }
                 if version.number >= 5 && !self.model.is_version_5 {
                     self.model.bound_floors(now);
                 }
@@ -369,6 +372,7 @@ impl World {
             Op::RaiseToPacking => _ = self.apply(raise(3)),
             Op::RaiseToLedgers => _ = self.apply(raise(4)),
             Op::RaiseToBoundedFloors => _ = self.apply(raise(5)),
+            Op::RaiseToRuns => _ = self.apply(raise(6)),
             Op::DeleteUnleased { slot, nth } => self.delete_unleased(*slot, *nth),
             Op::DropHistory { slot } => self.drop_history(*slot),
             Op::Restore { age_ms } => self.restore(*age_ms),

@@ -15,6 +15,7 @@ use super::eviction::{Limit, evictions};
 use super::sweep::DRAINED_ENTRY_STAYS;
 use super::*;
 use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::problems::ProblemQuery;
 use crate::testing::TestNode;
 use crate::topics::testing::{bodies, message, publish, queue, set_quotas, subscribe, topic};
 use crate::topics::{Format, SubscriptionKey, SubscriptionSettings, TopicError};
@@ -270,6 +271,78 @@ async fn the_tenant_that_holds_most_gives_up_its_oldest_entries_that_help() {
     assert_eq!([disk(0, 271), disk(0, 270), disk(0, 260)], [vec![], vec![1], vec![2]]);
     assert_eq!([disk(0, 151), disk(0, 61), disk(1, 0)], [vec![2, 3], vec![0, 2, 3], vec![3]]);
     assert_eq!([evicted(Limit::Memory { bytes: 9 }), evicted(Limit::Entries(3))], [vec![4], vec![1, 2]]);
+}
+
+#[tokio::test]
+async fn repeated_and_small_entries_give_way_first() {
+    let (service, _node) = start_newest().await;
+    let mut entries = vec![("orders", 500), ("orders", 400), ("mails", 3), ("temporary", 1)];
+    entries.extend([("scratch", 100); 20]);
+    for (name, _) in &entries {
+        if service.describe_queue(name).await.is_err() {
+            queue(&service, name, 100).await;
+        }
+        service.purge_queue(name).await.unwrap();
+    }
+    let mut all = service.core.replica.trash(|_| true).await.unwrap();
+    all.sort_by_key(|held| held.entry.id);
+    for (held, (_, messages)) in all.iter_mut().zip(&entries) {
+        (held.messages, held.disk_bytes) = (*messages, vec![*messages]);
+    }
+    let kept = |limit| {
+        let evicted = Vec::from_iter(evictions(&all, &[limit]).iter().map(|(held, _)| held.entry.id));
+        Vec::from_iter((0..all.len()).filter(|at| !evicted.contains(&all[*at].entry.id)))
+    };
+    assert_eq!(kept(Limit::Entries(5)), [0, 1, 2, 3, 23]);
+    assert_eq!([kept(Limit::Entries(3)), kept(Limit::Entries(1))], [vec![0, 1, 2], vec![0]]);
+    let disk = |bytes| kept(Limit::Disk { shards: vec![0], bytes });
+    assert_eq!([disk(1_004), disk(600)], [vec![0, 1, 2, 3, 23], vec![0, 2, 3]]);
+}
+
+#[tokio::test]
+async fn a_purge_outlasts_a_thousand_purges_of_a_scratch_queue() {
+    let (service, _node) = start_newest().await;
+    for name in ["orders", "scratch"] {
+        queue(&service, name, 100).await;
+    }
+    send(&service, "orders", &["a"]).await;
+    service.purge_queue("orders").await.unwrap();
+    let id = listed(&service).await[0].id;
+    for _ in 0..TRASH_ENTRIES_KEPT + 10 {
+        send(&service, "scratch", &["x", "y"]).await;
+        service.purge_queue("scratch").await.unwrap();
+    }
+    service.overseers.trash.sweep(&service.core).await.unwrap();
+    assert_eq!(listed(&service).await.len(), TRASH_ENTRIES_KEPT);
+    service.undo(id, None).await.unwrap();
+    assert_eq!(bodies(&service, "orders", 1).await, ["a"]);
+}
+
+#[tokio::test]
+async fn undone_messages_behind_newer_ones_are_announced_before_they_expire() {
+    let (service, _node) = start_newest().await;
+    declare(&service, "shop", "orders").await;
+    let counts = async || service.describe_queue("orders").await.unwrap().counts;
+    let problems = async || {
+        let query = ProblemQuery { limit: 10, ..ProblemQuery::default() };
+        format!("{:?}", service.problems("broker".into(), &query).await.unwrap())
+    };
+    for _ in 0..30 {
+        send(&service, "orders", &["old"]).await;
+    }
+    let oldest_ms = counts().await.oldest_ms;
+    service.advance_clock(90 * HOUR).await.unwrap();
+    service.purge_queue("orders").await.unwrap();
+    for _ in 0..9 {
+        send(&service, "orders", &["new"]).await;
+    }
+    service.undo(listed(&service).await[0].id, None).await.unwrap();
+    service.advance_clock(5 * HOUR).await.unwrap();
+    assert_eq!((counts().await.active, counts().await.oldest_ms), (39, oldest_ms));
+    assert!(problems().await.contains("orders expires in"), "{}", problems().await);
+    service.advance_clock(2 * HOUR).await.unwrap();
+    assert_eq!(counts().await.active, 9);
+    assert_eq!(bodies(&service, "orders", 9).await, ["new"; 9]);
 }
 
 #[tokio::test]

@@ -44,6 +44,10 @@ impl Model {
             return;
         }
         assert_eq!(counts.oldest_ms.is_some(), oldest_ms.is_some());
+        let is_seen = |message: &Message| self.version_6_from.is_some_and(|first| message.body >= first);
+        if queue.messages.iter().all(is_seen) {
+            assert!(counts.oldest_ms <= oldest_ms, "{counts:?} hides a message of {oldest_ms:?}");
+        }
         // Where all came by sends, and no page is missing, it is exact.
         let is_in_order = |message: &Message| message.line != Line::Rewound;
         if !queue.has_disorder

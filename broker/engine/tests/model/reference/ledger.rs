@@ -150,7 +150,7 @@ impl Model {
             floor.is_bounded = self.is_version_5;
             assert_eq!(in_force_ms, queue.retention_ms());
             if !queue.floor.holds.is_empty()
-                && let Some(oldest_ms) = shard.counts(*id).and_then(|counts| counts.oldest_ms)
+                && let Some(oldest_ms) = shard.oldest_in_line_ms(*id).filter(|_| held > 0)
             {
                 let step_ms = in_force_ms / 16;
                 queue.floor.head_ms = queue.floor.head_ms.max(oldest_ms / step_ms * step_ms);
