@@ -2195,6 +2195,9 @@ spec:
                     - key
                     - name
                     type: object
+                  dropExpired:
+                    description: "Lets retention count from the send, so that messages that are past it are deleted when the broker starts. Default: each message gets a full retention, counted from the restore. Needs a broker of 0.6.0 or later."
+                    type: boolean
                   folder:
                     description: "Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top."
                     maxLength: 1024
@@ -2233,7 +2236,7 @@ spec:
                     description: Lets the pod get credentials from the instance metadata service.
                     type: boolean
                   keepExpired:
-                    description: "Gives each message a full retention, counted from the restore. Default: messages that are past their retention are deleted when the broker starts. Needs a broker of 0.4.0 or later."
+                    description: Makes a broker of 0.4 or 0.5 keep every message, as later ones do without it.
                     type: boolean
                   name:
                     description: "Name of the backup in the folder. Default: the newest, of whichever Broker."
@@ -2363,6 +2366,9 @@ spec:
                 - message: at most one of proxy and proxySecretRef is set
                   reason: FieldValueInvalid
                   rule: "!has(self.proxy) || !has(self.proxySecretRef)"
+                - message: at most one of dropExpired and keepExpired is true
+                  reason: FieldValueInvalid
+                  rule: "!(has(self.dropExpired) && self.dropExpired && has(self.keepExpired) && self.keepExpired)"
               selfService:
                 description: >-
                   Lets those who may edit a namespace use `kubectl cmq` and the console for its
@@ -2837,6 +2843,11 @@ spec:
                 description: Number of shards that the pods have.
                 format: int32
                 type: integer
+              staysOpen:
+                description: >-
+                  True while the pods take any call and the spec has no `access`. New pods are
+                  then open too, until `access` says what is wanted.
+                type: boolean
               storage:
                 description: The volumes.
                 properties:

@@ -2138,6 +2138,9 @@ spec:
                         - key
                         - name
                         type: object
+                      dropExpired:
+                        description: "Lets retention count from the send, so that messages that are past it are deleted when the broker starts. Default: each message gets a full retention, counted from the restore. Needs a broker of 0.6.0 or later."
+                        type: boolean
                       folder:
                         description: "Folder in the volume or bucket, such as `shop/orders`. Give each Broker its own. Default: the top."
                         maxLength: 1024
@@ -2176,7 +2179,7 @@ spec:
                         description: Lets the pod get credentials from the instance metadata service.
                         type: boolean
                       keepExpired:
-                        description: "Gives each message a full retention, counted from the restore. Default: messages that are past their retention are deleted when the broker starts. Needs a broker of 0.4.0 or later."
+                        description: Makes a broker of 0.4 or 0.5 keep every message, as later ones do without it.
                         type: boolean
                       name:
                         description: "Name of the backup in the folder. Default: the newest, of whichever Broker."
@@ -2306,6 +2309,9 @@ spec:
                     - message: at most one of proxy and proxySecretRef is set
                       reason: FieldValueInvalid
                       rule: "!has(self.proxy) || !has(self.proxySecretRef)"
+                    - message: at most one of dropExpired and keepExpired is true
+                      reason: FieldValueInvalid
+                      rule: "!(has(self.dropExpired) && self.dropExpired && has(self.keepExpired) && self.keepExpired)"
                   service:
                     description: "How clients reach the pods. Default: from inside the cluster only."
                     properties:
@@ -2823,10 +2829,10 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
                     startingDeadlineSeconds:
-                      default: 3600
                       description: >-
                         How late a tick may be sent, after an outage or while the queue is full. After
-                        that it counts as missed.
+                        that it counts as missed. Without it, the latest tick is sent however late, and
+                        so are all ticks of the last hour.
                       format: int32
                       maximum: 86400
                       minimum: 60
@@ -3097,7 +3103,7 @@ spec:
                       maxLength: 1024
                       type: string
                     missed:
-                      description: Ticks that were not stored before their deadline. Left out if there are none.
+                      description: Ticks that were too late to be stored. Left out if there are none.
                       format: int64
                       type: integer
                     name:

@@ -102,7 +102,7 @@ spec:
                 type: object
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: "What deleting this object does with the messages of subscriptions whose object is gone, or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped."
+                description: "What deleting this object does with the undelivered messages of subscriptions that have no object, such as those of SDKs, or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped."
                 enum:
                 - DeleteIfEmpty
                 - Delete
@@ -211,7 +211,7 @@ spec:
                   publish, and `cmq trace` shows it.
                 type: boolean
               whenBacklogFull:
-                description: "What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails, but an abandoned subscription is suspended, and so is that of another namespace on a Broker with `naming: PerNamespace`."
+                description: "What a publish does when the backlog of a subscription is full. `Refuse`: it fails, and no subscription misses a message. `Suspend`: that subscription misses messages until it has room. Default: a Subscription of this namespace misses nothing, and the publish fails. So it does for any other subscription, but that is suspended if it is abandoned, or is of another namespace on a Broker with `naming: PerNamespace`."
                 enum:
                 - Refuse
                 - Suspend

@@ -143,8 +143,11 @@ where
 /// Takes a field out of a status if an older CRD has refused it for that, and says what is missing without it.
 fn drop_undeclared(status: &mut Value, error: &kube::Error) -> Option<&'static str> {
     let (kube::Error::Api(refusal), Value::Object(fields)) = (error, status) else { return None };
-    let optional =
-        [(accepted::FIELD, "no change waits for consent"), (deadline::FIELD, "no deadline is shown")];
+    let optional = [
+        (accepted::FIELD, "no change waits for consent"),
+        (deadline::FIELD, "no deadline is shown"),
+        ("staysOpen", "open pods close if their StatefulSet is created again"),
+    ];
     optional.into_iter().find_map(|(field, effect)| {
         let is_named = refusal.message.contains(&format!(".{field}: field not declared"));
         (is_named && fields.remove(field).is_some()).then_some(effect)

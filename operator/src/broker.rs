@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::{Broker, Queue};
 use cmq_crds::deadline::{self, Deadline, Subject};
 use futures_util::{StreamExt, future};
@@ -280,7 +281,7 @@ async fn advance(
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Failure> {
     let served = served::read(context, broker, observed).await?;
-    (outcome.is_open, outcome.stays_open) = (served.is_open, served.stays_open);
+    (outcome.is_open, outcome.stays_open) = (served.is_open, Some(served.stays_open));
     let steps = advance::advance(context, broker, observed, &served, outcome);
     let error = match timeout(STEPS_TIME_MAX, steps).await {
         Ok(Ok(())) => return Ok(()),
@@ -401,9 +402,10 @@ fn next(broker: &Broker, outcome: &Outcome<'_>) -> Duration {
     if growth_waits || has_failed { next.min(PERSON_WAIT_MAX) } else { next }
 }
 
-/// Whether a claim of a Broker is being deleted. Its status may be behind, or tell of another problem.
-pub(crate) async fn loses_volume(context: &Context, broker: &Broker) -> kube::Result<bool> {
-    Ok(observe::claims(context, broker).await?.iter().any(|claim| claim.ending))
+/// Whether all volumes of a Broker would outlive it. The claims tell, because its status may be behind, or tell of another problem.
+pub(crate) async fn keeps_volumes(context: &Context, broker: &Broker) -> kube::Result<bool> {
+    Ok(broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain
+        && !observe::claims(context, broker).await?.iter().any(|claim| claim.ending))
 }
 
 /// Whether a Broker goes on with the volumes of a former one, or is about to. The claims tell also when the annotation is gone.
@@ -479,7 +481,6 @@ async fn forbidden(
     let ready =
         status.conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True");
     let ready = if ready { State::True } else { State::Unknown };
-    let message = &open::keep_question(broker, message);
     let found = [
         Finding::new(ConditionType::Ready, ready, reason, message),
         Finding::new(ConditionType::Stalled, State::True, reason, message),

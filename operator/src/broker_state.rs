@@ -5,7 +5,6 @@ use cmq_crds::current::Broker;
 
 use crate::condition::{self, ConditionType};
 use crate::reason::{AnyReason, Reason};
-use crate::remembered::Remembered;
 use crate::wakes::Key;
 
 /// The first engine version that only brokers with qualified names can run.
@@ -52,9 +51,9 @@ pub(crate) fn enforces_grants(broker: &Broker) -> bool {
     broker.spec.names_credentials() && !is_open(broker)
 }
 
-/// Whether the status asks if open pods are to stay so.
+/// Whether the pods stay open until the spec has `access`.
 pub(crate) fn stays_open(broker: &Broker) -> bool {
-    broker.status.as_ref().is_some_and(|status| Remembered::StaysOpen.is_among(&status.conditions))
+    broker.status.as_ref().is_some_and(|status| status.stays_open)
 }
 
 /// Whether pods take any call, though they are to check keys or tokens.

@@ -18,8 +18,6 @@ pub(crate) enum Remembered<'a> {
     StoppedAt { kind: &'a str, name: &'a str },
     /// This Job failed to make a backup.
     BackupFailed { job: &'a str },
-    /// The pods of a Broker take any call, and its spec has no `access`.
-    StaysOpen,
 }
 
 impl Remembered<'_> {
@@ -27,9 +25,7 @@ impl Remembered<'_> {
     pub(crate) fn is_in(&self, message: &str) -> bool {
         let words = self.to_string();
         match self {
-            Self::NameRefused { .. } | Self::BackupFailed { .. } | Self::StaysOpen => {
-                message.starts_with(&words)
-            }
+            Self::NameRefused { .. } | Self::BackupFailed { .. } => message.starts_with(&words),
             // A condition may put its own words before this cause.
             Self::StoppedAt { .. } => message.contains(&words),
         }
@@ -49,7 +45,6 @@ impl fmt::Display for Remembered<'_> {
             }
             Self::StoppedAt { kind, name } => write!(f, "{kind} {name} exists and"),
             Self::BackupFailed { job } => write!(f, "Job {job}: "),
-            Self::StaysOpen => f.write_str("the pods stay open to everybody"),
         }
     }
 }

@@ -68,6 +68,9 @@ pub struct BrokerStatus {
     /// When the last backup of `spec.backup` was stored.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_backup_time: Option<Time>,
+    /// True while the pods take any call and the spec has no `access`. New pods are then open too, until `access` says what is wanted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stays_open: bool,
 }
 
 /// A port that is served in the cluster.

@@ -14,7 +14,6 @@ use super::render::pod::broker_of;
 use super::render::policy;
 use crate::condition::{AnyFinding, ConditionType};
 use crate::reason::AnyReason;
-use crate::remembered::Remembered;
 use crate::verdict::Verdict;
 use crate::{apply, broker_state};
 
@@ -25,21 +24,13 @@ pub(super) fn is_open(pod: &PodSpec) -> bool {
 }
 
 /// Whether the pods stay open although the spec does not ask for that. The last revision that `served` decides, so a change that
-/// is taken back half way leads to where it began. What a former Broker has left does not count.
+/// is taken back half way leads to where it began. What a former Broker has left does not count. Without a StatefulSet, only the
+/// status knows.
 pub(super) fn stays_open(broker: &Broker, observed: &Observed, served: Option<&PodSpec>) -> bool {
     let owner = apply::owner_reference(broker);
     let own_set = observed.set.as_ref().filter(|set| apply::owned(&set.metadata, "", &owner).is_ok());
     let pod = own_set.and_then(|set| served.or(set.spec.as_ref()?.template.spec.as_ref()));
     broker.spec.access.is_none() && pod.map_or_else(|| broker_state::stays_open(broker), is_open)
-}
-
-/// A `problem` that replaces all conditions. It repeats that the pods stay open, because without a StatefulSet only the status knows that.
-pub(super) fn keep_question(broker: &Broker, problem: &str) -> String {
-    if broker.spec.access.is_none() && broker_state::stays_open(broker) {
-        format!("{}, and {problem}", Remembered::StaysOpen)
-    } else {
-        problem.to_owned()
-    }
 }
 
 /// The spec that the pods of such a Broker follow.
@@ -51,7 +42,7 @@ pub(super) fn anonymous(mut spec: BrokerSpec) -> BrokerSpec {
 /// What the status says of them. It takes the place of the `findings` about progress, so it repeats those. While something else needs a
 /// person, it gives no advice: an order to close would stop pods that can get no keys.
 pub(super) fn question(broker: &Broker, findings: &[AnyFinding]) -> Verdict {
-    let fact = Remembered::StaysOpen;
+    let fact = "the pods stay open to everybody";
     let block =
         owning_queue(broker).map_or_else(|| "spec".into(), |queue| format!("spec.broker of Queue {queue}"));
     let is_progress =

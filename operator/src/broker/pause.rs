@@ -24,7 +24,7 @@ pub(super) async fn inspect(
     outcome: &mut Outcome<'_>,
 ) -> kube::Result<()> {
     let served = served::read(context, broker, observed).await?;
-    (outcome.is_open, outcome.stays_open) = (served.is_open, served.stays_open);
+    (outcome.is_open, outcome.stays_open) = (served.is_open, Some(served.stays_open));
     if let Some(pod) = served.pod {
         outcome.paused_revocation = pending_revocation(context, broker, observed, pod).await?;
     }

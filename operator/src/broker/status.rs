@@ -79,8 +79,8 @@ pub(super) struct Outcome<'a> {
     pub(super) paused_revocation: Option<&'static str>,
     /// Whether pods take any call, though they are to check keys or tokens.
     pub(super) is_open: bool,
-    /// See [`open::stays_open`].
-    pub(super) stays_open: bool,
+    /// See [`open::stays_open`]. None: the pods were not looked at.
+    pub(super) stays_open: Option<bool>,
     /// See [`super::served::lacks_policy`].
     pub(super) lacks_policy: bool,
     /// Whether somebody asked for no writes.
@@ -168,6 +168,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
         }),
         certificates: ends(spec, outcome, before.certificates.unwrap_or_default()),
         last_backup_time: outcome.backups.success.clone(),
+        stays_open: outcome.stays_open.unwrap_or(before.stays_open),
     }
 }
 
@@ -300,7 +301,7 @@ fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFindi
     if let Some(pending) = &outcome.pending_consent {
         pending.stall(&mut findings);
     }
-    if outcome.stays_open {
+    if outcome.stays_open == Some(true) {
         open::question(broker, &findings).stall(&mut findings);
     }
     findings

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use cmq_admin::QueueRow;
-use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::{Broker, Queue};
 use cmq_crds::queue::DeletionPolicy;
 use futures_util::future::join_all;
@@ -205,11 +204,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     let kept_in_use = leaving_sources.iter().all(|(source, _)| is_kept(source))
         && leaving_sources.iter().any(|(_, facts)| facts.own_broker && facts.broker == broker_key);
     let volumes_stay = match &broker {
-        Some(broker)
-            if !namespace_goes && broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain =>
-        {
-            !crate::broker::loses_volume(context, broker).await?
-        }
+        Some(broker) if !namespace_goes => crate::broker::keeps_volumes(context, broker).await?,
         _ => false,
     };
     let volumes_adopted = match &broker {

@@ -107,7 +107,7 @@ spec:
                 type: object
               deletionPolicy:
                 default: DeleteIfEmpty
-                description: "What deleting this object does. `DeleteIfEmpty`: the subscription gets no new messages, a pause ends, and the deletion waits until no message waits or is parked. `Delete`: those messages are dropped."
+                description: "What deleting this object does. `DeleteIfEmpty`: the subscription gets no new messages, a pause ends, and the deletion waits until no message waits or is parked. If the Broker is deleted too, they stay on its volumes instead. `Delete`: those messages are dropped."
                 enum:
                 - DeleteIfEmpty
                 - Delete
@@ -300,8 +300,8 @@ spec:
             properties:
               abandoned:
                 description: >-
-                  True if the target has been missing or failing for a day. A full backlog then
-                  suspends the subscription.
+                  True if the target has been missing or failing for a day. The backlog then has
+                  a fixed share of the volume, beyond which `whenBacklogFull` of the Topic applies.
                 type: boolean
               accepted:
                 description: >-

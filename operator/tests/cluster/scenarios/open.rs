@@ -51,6 +51,7 @@ fn is_open(world: &World) -> bool {
 
 fn asks(world: &World) {
     assert_eq!(condition(world, "Broker", "bus", "Stalled"), "True ConsentRequired");
+    assert_eq!(get(world, "Broker", "bus")["status"]["staysOpen"], true);
     let status = get(world, "Broker", "bus")["status"].to_string();
     for line in ["`access: {anonymous: true}`", "`access: {anonymous: false}`"] {
         assert!(status.contains(line), "{status}");
@@ -67,7 +68,7 @@ fn serves_and_asks(world: &World) {
 
 fn is_closed(world: &World) {
     ready(world, "Broker", &["bus"]);
-    assert!(!is_open(world));
+    assert!(!is_open(world) && get(world, "Broker", "bus")["status"]["staysOpen"].is_null());
 }
 
 pub(super) const SCENARIOS: &[Scenario] = &[
