@@ -148,6 +148,8 @@ struct Index {
     by_broker: HashMap<Key, BTreeSet<Key>>,
     by_own_broker: HashMap<Key, BTreeSet<Key>>,
     by_wire_name: HashMap<(Key, String), BTreeSet<Key>>,
+    /// By namespace and name on the wire.
+    by_homonym: HashMap<Key, BTreeSet<Key>>,
     by_dead_letter: HashMap<Key, BTreeSet<Key>>,
     brokers: HashMap<Key, BrokerFacts>,
 }
@@ -262,6 +264,11 @@ impl Neighbours {
         index.facts(index.by_wire_name.get(&(broker.clone(), wire_name.to_owned())))
     }
 
+    /// Queues of a namespace that want this name on the wire, on whichever Broker.
+    pub fn homonyms(&self, namespace: &str, wire_name: &str) -> BTreeSet<Key> {
+        self.0.read().by_homonym.get(&Key::new(namespace, wire_name)).cloned().unwrap_or_default()
+    }
+
     /// Brokers that have Queues.
     pub fn brokers(&self) -> HashSet<Key> {
         self.0.read().by_broker.keys().cloned().collect()
@@ -299,6 +306,10 @@ impl Index {
         }
         let wire_name = (facts.broker.clone(), facts.wire_name.clone());
         self.by_wire_name.entry(wire_name).or_default().insert(key.clone());
+        self.by_homonym
+            .entry(Key::new(key.namespace.clone(), &*facts.wire_name))
+            .or_default()
+            .insert(key.clone());
         if let Some(target) = &facts.dead_letter {
             self.by_dead_letter.entry(target.clone()).or_default().insert(key.clone());
         }
@@ -327,6 +338,7 @@ impl Index {
         take(&mut self.by_broker, &facts.broker, key);
         take(&mut self.by_own_broker, &facts.broker, key);
         take(&mut self.by_wire_name, &(facts.broker.clone(), facts.wire_name.clone()), key);
+        take(&mut self.by_homonym, &Key::new(key.namespace.clone(), &*facts.wire_name), key);
         if let Some(target) = &facts.dead_letter {
             take(&mut self.by_dead_letter, target, key);
         }

@@ -241,7 +241,10 @@ async fn advance(
     context: &Context,
     stored_name: &mut String,
 ) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
-    let former_broker = take_back::former_broker(context, queue).await?;
+    let former_broker = match finalizer::is_set(queue) {
+        true => None,
+        false => take_back::former_broker(context, queue).await?,
+    };
     if let Some(name) = former_broker.as_ref().filter(|name| **name != queue.own_broker_name())
         && inheritance::is_unassigned(context, queue)
     {

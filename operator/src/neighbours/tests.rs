@@ -38,6 +38,8 @@ fn queues_are_found_by_what_they_share() {
     assert_eq!(names(&neighbours.on_broker(&key("main"))), ["bills", "dead", "orders"]);
     assert_eq!(names(&neighbours.sources(&key("dead"))), ["orders"]);
     assert_eq!(names(&neighbours.of_wire_name(&key("main"), "Orders")), ["bills"]);
+    assert_eq!(neighbours.homonyms(&key("bills").namespace, "Orders"), [key("bills"), key("other")].into());
+    assert!(neighbours.homonyms("elsewhere", "Orders").is_empty());
     assert_eq!(neighbours.0.read().queues.len(), 4);
     let facts = neighbours.get(&key("orders")).unwrap();
     assert_eq!((facts.dead_letter, facts.own_broker, facts.fifo), (Some(key("dead")), false, false));

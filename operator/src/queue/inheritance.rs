@@ -8,6 +8,7 @@ use serde_json::json;
 use super::own_broker::is_own;
 use crate::consent::InForce;
 use crate::context::Context;
+use crate::default_broker::Placeable;
 use crate::queue_state::broker_of;
 use crate::reason::AnyReason;
 use crate::verdict::Verdict;
@@ -76,10 +77,5 @@ pub(super) fn is_unassigned(context: &Context, queue: &Queue) -> bool {
 }
 
 pub(super) fn namesakes(context: &Context, queue: &Queue) -> Vec<InForce<Queue>> {
-    context.queues().filter(|other| {
-        other.has_own_broker()
-            && other.wire_name() == queue.wire_name()
-            && other.metadata.namespace == queue.metadata.namespace
-            && other.metadata.name != queue.metadata.name
-    })
+    queue.homonyms(context).into_iter().filter(|other| other.has_own_broker()).collect()
 }

@@ -10,19 +10,20 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::{self, Placeable};
 use crate::queue_state::{broker_of, was_declared};
+use crate::reason::AnyReason;
 use crate::reconcile::is_deleting;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, finalizer, names};
+use crate::{apply, names};
 
 impl Placeable for Queue {
     fn is_unplaced(&self) -> bool {
         self.spec.broker_ref.is_none()
             && self.spec.broker.is_none()
             && !self.annotations().contains_key(BROKER_NAME)
-            && !finalizer::is_set(self)
             && !was_declared(self)
-            && self.status.as_ref().is_none_or(|status| status.broker.is_none())
+            // Only pods of its own have a selector. The finalizer and `status.broker` may remain from a `brokerRef` that was dropped.
+            && self.status.as_ref().is_none_or(|status| status.selector.is_none())
     }
 
     fn named_broker(&self) -> Option<Key> {
@@ -30,11 +31,9 @@ impl Placeable for Queue {
     }
 
     fn homonyms(&self, context: &Context) -> Vec<InForce<Self>> {
-        context.queues().filter(|other| {
-            other.wire_name() == self.wire_name()
-                && other.metadata.namespace == self.metadata.namespace
-                && other.metadata.name != self.metadata.name
-        })
+        let key = Key::of(self);
+        let all = context.neighbours.homonyms(&key.namespace, self.wire_name());
+        all.iter().filter(|other| **other != key).filter_map(|other| context.queues().get(other)).collect()
     }
 }
 
@@ -43,6 +42,11 @@ pub(super) async fn place(context: &Context, queue: &Queue) -> kube::Result<Opti
     let Some(default) = &context.options.default_broker else { return Ok(None) };
     if !queue.is_unplaced() || needs_own_broker(context, queue).await? {
         return Ok(None);
+    }
+    // The schema refuses a new `brokerRef` while the status names a Broker. The report of this verdict clears that.
+    if queue.status.as_ref().is_some_and(|status| status.broker.is_some()) {
+        let detail = format!("spec.brokerRef was removed, so the Queue goes to the default Broker {default}");
+        return Ok(Some(Verdict::waiting(AnyReason::Changing, detail)));
     }
     Ok(Some(default_broker::place(queue, default, context).await))
 }

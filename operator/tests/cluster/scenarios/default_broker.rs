@@ -24,6 +24,10 @@ const OBJECTS: [(&str, &str); 3] = [("Queue", "orders"), ("Topic", "events"), ("
 const ON_FORMER_DEFAULT: &[Act] =
     &[bus_is_default, |world| create(world, "old"), fill, |world| default_is_new(world, "next")];
 
+/// A Queue on the default Broker `bus`, which has no room for it.
+const REFUSED: &[Act] =
+    &[bus_is_default, |world| world.brokers().queues_max = Some(0), own_orders, stays_refused];
+
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario::new(
         "default Broker: it is written once, and outlasts an apply and another default",
@@ -93,6 +97,18 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     )
     .after(&[own_orders, orders_are_placed]),
+    Scenario::new(
+        "default Broker: a refused Queue that is replaced stays on it",
+        &[replace_orders],
+        stays_refused,
+    )
+    .after(REFUSED),
+    Scenario::new(
+        "default Broker: a refused Queue that loses brokerRef stays on it",
+        &[drop_reference],
+        stays_refused,
+    )
+    .after(REFUSED),
     Scenario::new("default Broker: a Queue takes its kept volumes back", &[own_orders], |world| {
         has_own_broker(world, "orders", "orders");
     })
@@ -196,6 +212,25 @@ fn bare(world: &World, name: &str) {
 
 fn own_orders(world: &World) {
     bare(world, "orders");
+}
+
+fn drop_reference(world: &World) {
+    set(world, "Queue", "orders", "/spec/brokerRef", Value::Null);
+}
+
+/// `kubectl replace` drops all that the operator has added, but the status.
+fn replace_orders(world: &World) {
+    edit(world, "Queue", "orders", &mut |queue| {
+        queue["spec"].as_object_mut().unwrap().remove("brokerRef");
+        queue["metadata"].as_object_mut().unwrap().remove("finalizers");
+    });
+}
+
+fn stays_refused(world: &World) {
+    assert_eq!(brokers(world), ["bus"]);
+    assert_eq!(named_broker(world, "Queue", "orders"), "shop/bus");
+    let status = &get(world, "Queue", "orders")["status"];
+    assert!(status["broker"] == "shop/bus" && status["attributes"].is_null(), "{status:#}");
 }
 
 fn prune_orders(world: &World) {
