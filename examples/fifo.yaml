@@ -9,6 +9,8 @@ metadata:
 spec:
   # In a cluster, this queue gets a Broker of its own.
   broker: {}
+  # A deletion leaves the messages on the volume, and applying this file again brings them back.
+  deletionPolicy: Retain
   # Each send needs a MessageDeduplicationId, such as the id of the transaction. A retry within five minutes is stored once.
   fifo:
     # This scope spreads the groups over all shards. It cannot be changed later.
@@ -28,3 +30,4 @@ spec:
   fifo:
     deduplicationScope: MessageGroup
   retentionSeconds: 1209600
+  deletionPolicy: Retain

@@ -17,6 +17,7 @@ kind: Queue
 metadata: {name: jobs}
 spec:
   brokerRef: {name: jobs}
+  deletionPolicy: Retain
   visibilityTimeoutSeconds: 120
 ---
 apiVersion: apps/v1

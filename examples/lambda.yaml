@@ -8,6 +8,7 @@ kind: Queue
 metadata: {name: photos}
 spec:
   brokerRef: {name: jobs}
+  deletionPolicy: Retain
   visibilityTimeoutSeconds: 60
   deadLetter: {queueRef: {name: photos-dead}, maxReceiveCount: 5}
 ---
@@ -16,6 +17,7 @@ kind: Queue
 metadata: {name: photos-dead}
 spec:
   brokerRef: {name: jobs}
+  deletionPolicy: Retain
 ---
 apiVersion: apps/v1
 kind: Deployment

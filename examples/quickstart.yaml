@@ -13,10 +13,9 @@ spec:
   broker:
     storage:
       size: 10Gi
-      deletionPolicy: Delete
-  # For a trial: whoever deletes these objects deletes the messages too. Leave out every `deletionPolicy` where messages matter. A
-  # deleted queue then stays until it is empty, and its volume stays after that.
-  deletionPolicy: Delete
+  # `kubectl delete` ends at once, and leaves the messages on the volume. Applying this file again brings them back.
+  # Without this, a deletion waits until consumers have emptied the queue.
+  deletionPolicy: Retain
   # A consumer has 30 seconds to delete a message. After that, the message is delivered again.
   visibilityTimeoutSeconds: 30
   # A receive waits up to 10 seconds for a message, unless the call names another time.
@@ -39,4 +38,4 @@ spec:
     name: orders
   # Two weeks to find out what went wrong, counted from the first send.
   retentionSeconds: 1209600
-  deletionPolicy: Delete
+  deletionPolicy: Retain

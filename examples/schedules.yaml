@@ -7,6 +7,7 @@ kind: Queue
 metadata:
   name: reports
 spec:
+  deletionPolicy: Retain
   schedules:
     - name: nightly
       cron: "0 2 * * *"

@@ -18,6 +18,7 @@ kind: Queue
 metadata: {name: payments}
 spec:
   brokerRef: {name: shared}
+  deletionPolicy: Retain
   bindingSecretName: payments
   grants:
     - {serviceAccount: web, rights: [send]}

@@ -3,6 +3,7 @@
 #   on one machine:   cmq-broker --manifests examples/topics.yaml
 #   in a cluster:     kubectl apply -f examples/topics.yaml
 #
+# `kubectl delete` with this file leaves all messages on the volume, and applying it again brings them back.
 # docs/topics.md shows how to publish, and docs/reference/resources.md describes every field.
 apiVersion: cmq.dev/v1alpha1
 kind: Broker
@@ -11,8 +12,6 @@ metadata:
 spec:
   storage:
     size: 10Gi
-    # For a trial. Where messages matter, leave out all `deletionPolicy` fields of this file.
-    deletionPolicy: Delete
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Topic
@@ -30,7 +29,7 @@ spec:
   # A subscribed queue is on the same Broker as the topic.
   brokerRef:
     name: events
-  deletionPolicy: Delete
+  deletionPolicy: Retain
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Subscription
@@ -41,7 +40,6 @@ spec:
     name: order-events
   queueRef:
     name: billing
-  deletionPolicy: Delete
 ---
 apiVersion: cmq.dev/v1alpha1
 kind: Subscription
@@ -54,4 +52,3 @@ spec:
     # Put your endpoint here: a Service of this namespace or, on one machine, http://127.0.0.1:8080/orders.
     # Until it responds with 2xx, its messages are retried for a day, and then parked. `billing` is not affected.
     url: http://shipping.default.svc:8080/orders
-  deletionPolicy: Delete

@@ -8,10 +8,9 @@ kind: Queue
 metadata:
   name: tasks
 spec:
-  # For a trial. Where messages matter, leave out both `deletionPolicy` fields.
-  deletionPolicy: Delete
-  broker:
-    storage: {deletionPolicy: Delete}
+  # A deletion leaves the messages on the volume, and applying this file again brings them back.
+  deletionPolicy: Retain
+  broker: {}
 ---
 apiVersion: batch/v1
 kind: Job

@@ -64,7 +64,7 @@ fn the_quickstart_declares_two_queues() {
     );
     assert_eq!(
         (dead.deletion_policy, orders.deletion_policy),
-        (DeletionPolicy::Delete, DeletionPolicy::Delete)
+        (DeletionPolicy::Retain, DeletionPolicy::Retain)
     );
     assert_eq!((dead.has_placement, orders.has_placement), (true, true));
     assert!(dead.cluster_warnings.is_empty() && orders.cluster_warnings.is_empty());

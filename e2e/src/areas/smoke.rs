@@ -1,5 +1,7 @@
 //! The steps of the README, with the quickstart file as it is.
 
+use std::time::Instant;
+
 use serde_json::json;
 
 use super::pods;
@@ -10,7 +12,10 @@ use crate::kubectl;
 use crate::load::Load;
 use crate::program::Program;
 use crate::scene::{READY_MAX_SECONDS, Scene};
-use crate::wait;
+use crate::{wait, wire};
+
+/// A deletion that waited for consumers would never end.
+const DELETION_TIMEOUT: &str = "--timeout=60s";
 
 pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     let file = scene.flags.quickstart.to_string_lossy().into_owned();
@@ -35,6 +40,8 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     server_side(scene, &file)?;
     check::same("the pod", &uid, &scene.pod_uid()?)?;
 
+    deleted_and_applied_again(scene, &file)?;
+
     scene.kubectl.run(&["scale", "queue", "orders", "--replicas=3"])?;
     only_the_binding_gets_in(scene, &address)?;
 
@@ -46,6 +53,41 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
         table.contains("orders-dead") && table.contains(&address),
         "kubectl get cmq shows no queue or no address",
     )
+}
+
+/// The messages of both queues outlast `kubectl delete`.
+fn deleted_and_applied_again(scene: &Scene<'_>, quickstart: &str) -> Result<()> {
+    let (kubectl, queues) = (&scene.kubectl, ["orders", "orders-dead"]);
+    for queue in queues {
+        wire::send_all(kubectl, "orders", queue, &[format!("kept-in-{queue}")])?;
+    }
+    let began = Instant::now();
+    kubectl.run(&["delete", "--filename", quickstart, DELETION_TIMEOUT])?;
+    check::fact(format!("deleted with its messages in {:.1} s", began.elapsed().as_secs_f64()));
+    wait::until(
+        "the pod is gone",
+        READY_MAX_SECONDS,
+        || kubectl.find("pod", "orders-cmq-0"),
+        Option::is_none,
+    )?;
+
+    kubectl.run(&["apply", "--filename", quickstart])?;
+    for queue in queues {
+        scene.settle("queue", queue, READY_MAX_SECONDS)?;
+        // The Service may not lead to the new pod yet.
+        let receive = || wire::call(kubectl, "orders", "ReceiveMessage", &[("queueName", queue)]);
+        let (_, message) =
+            wait::until("a message is back", READY_MAX_SECONDS, receive, |it| it["code"] == 0)?;
+        check::same(
+            "the message",
+            &format!("kept-in-{queue}").as_str(),
+            &kubectl::text(&message, "/msgBody"),
+        )?;
+        let handle = ("receiptHandle", kubectl::text(&message, "/receiptHandle"));
+        let deleted = wire::call(kubectl, "orders", "DeleteMessage", &[("queueName", queue), handle])?;
+        check::same("code of DeleteMessage", &json!(0), &deleted["code"])?;
+    }
+    Ok(())
 }
 
 fn only_the_binding_gets_in(scene: &Scene<'_>, address: &str) -> Result<()> {

@@ -1,5 +1,6 @@
 //! The example for topics on three pods. Its endpoint is scaled to zero and back, and a broker pod is killed meanwhile. Then the
-//! endpoint refuses messages until they are parked, and everything is deleted: that waits until one command has delivered them.
+//! endpoint refuses messages until they are parked, and everything is deleted twice. With a volume that stays, the same manifest brings
+//! them back. With a volume that goes, the deletion waits until one command has delivered them.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::failure::Result;
 use crate::plugin::Plugin;
-use crate::scene::Scene;
+use crate::scene::{PODS, Scene};
 use crate::{check, kubectl, wait, wire};
 
 const EXAMPLE: &str = include_str!("../../../examples/topics.yaml");
@@ -43,6 +44,7 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
     wait_for_delivering(scene)?;
 
     let parked = park(&mut publisher)?;
+    deleted_and_applied_again(scene)?;
     wait_for_queue(scene, &(&(&before | &waiting) | &parked))?;
     delete_owners_first(scene)?;
     repair_and_redrive(scene)?;
@@ -53,11 +55,12 @@ pub(super) fn run(scene: &Scene<'_>) -> Result<()> {
 
 fn install(scene: &Scene<'_>) -> Result<()> {
     scene.kubectl.apply(&ENDPOINT.replace("IMAGE", &scene.flags.busybox_image))?;
+    apply_example(scene)
+}
+
+fn apply_example(scene: &Scene<'_>) -> Result<()> {
     let endpoint = format!("{}.svc:8080/cgi-bin", scene.kubectl.namespace());
     let example = EXAMPLE.replace("default.svc:8080", &endpoint).replace("10Gi", "1Gi");
-    // The Subscriptions get the default policy.
-    let (owners, subscriptions) = example.split_at(example.find("kind: Subscription").unwrap_or_default());
-    let example = owners.to_owned() + &subscriptions.replace("  deletionPolicy: Delete\n", "");
     scene.kubectl.apply(&example.replace("  storage:", "  replicas: 3\n  storage:"))?;
     for (kind, name) in
         [("broker", BROKER), ("ctopic", "order-events"), ("csub", "billing"), ("csub", "shipping")]
@@ -155,7 +158,23 @@ fn park(publisher: &mut Publisher<'_>) -> Result<Bodies> {
     Ok(refused)
 }
 
+/// The parked messages hold up no deletion, and are there again afterwards.
+fn deleted_and_applied_again(scene: &Scene<'_>) -> Result<()> {
+    let parked = shipping(scene)?["parked"].as_u64();
+    scene.kubectl.run(&["delete", "broker,ctopic,queue,csub", "--all", "--timeout=60s"])?;
+    wait::until("the pods are gone", WAIT_SECONDS, || scene.kubectl.list("pod", PODS), Vec::is_empty)?;
+    apply_example(scene)?;
+    let is_back = |status: &Value| status["parked"].as_u64() == parked;
+    wait::until("the parked messages are back", WAIT_SECONDS, || shipping(scene), is_back).map(drop)
+}
+
 fn delete_owners_first(scene: &Scene<'_>) -> Result<()> {
+    scene.kubectl.patch(
+        "broker",
+        BROKER,
+        &json!({ "spec": { "storage": { "deletionPolicy": "Delete" } } }),
+    )?;
+    scene.kubectl.patch("queue", "billing", &json!({ "spec": { "deletionPolicy": "Delete" } }))?;
     scene.kubectl.run(&["delete", "broker,ctopic,queue", "--all", "--wait=false"])?;
     scene.wait_for_reason("ctopic", "order-events", "InUse", WAIT_SECONDS)?;
     scene.wait_for_reason("csub", "billing", "QueueMissing", WAIT_SECONDS)?;

@@ -171,8 +171,13 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
                 for claim in own_claims {
                     // People delete unused volumes by this label.
                     let former = json!(Former::of(broker, claim)).to_string();
-                    let metadata =
-                        json!({ "labels": { VOLUME: KEPT }, "annotations": { FORMER_BROKER: former } });
+                    let annotations = json!({
+                        FORMER_BROKER: former,
+                        // Argo CD, if it tracks by the label of the instance, would prune a claim without an owner.
+                        "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+                        "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+                    });
+                    let metadata = json!({ "labels": { VOLUME: KEPT }, "annotations": annotations });
                     match apply::merge(&claims, &claim.name, json!({ "metadata": metadata })).await {
                         Err(error) if apply::is_absent(&error) => {}
                         result => result?,

@@ -3,14 +3,13 @@
 //! A subscription that stayed behind would keep delivering, and clients cannot remove a declared one. So a deletion waits for a
 //! Broker that is down, unless that Broker or the object's namespace is being deleted too.
 //!
-//! Undelivered messages are treated like those of a Queue: a deletion waits for them, but a namespace never does. It leaves them on
-//! the broker.
+//! A deletion waits for undelivered messages, but a namespace never does. Nor does an object whose Broker is deleted too, and keeps its
+//! volumes. Both leave the messages on the broker, where the same object finds them again.
 
-use cmq_crds::broker::storage::VolumeDeletionPolicy;
 use cmq_crds::current::SubscriptionDeletion;
 
 use super::{PubSubKind, await_renames, calls, is_deleting, references};
-use crate::broker_state::is_stopped;
+use crate::broker::keeps_volumes;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::AnyReason;
@@ -63,17 +62,17 @@ pub(super) async fn withdraw<K: PubSubKind>(
         }
         None => check_unused(dependents)?,
     }
-    let policy = object.deletion_policy(namespace_ends);
+    let stays_on_volumes = is_deleting(&broker) && keeps_volumes(context, &broker).await?;
+    let leaves_backlog = namespace_ends || stays_on_volumes;
+    let policy = object.deletion_policy(leaves_backlog);
     let withdrawn = match references::check_serving(&broker) {
         Ok(()) => calls::withdraw::<K>(context, &key, object, policy).await,
         Err(unavailable) => Err(unavailable),
     };
-    let volumes_stay = broker.spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
-    let has_nothing_to_lose = policy == SubscriptionDeletion::Delete
-        || !object.was_declared()
-        || (is_stopped(&broker) && volumes_stay);
+    let has_nothing_to_lose =
+        policy == SubscriptionDeletion::Delete || !object.was_declared() || stays_on_volumes;
     // An object that is not being deleted moves to another Broker, and would miss the publishes there.
-    let cannot_wait = namespace_ends || !is_deleting(object);
+    let cannot_wait = leaves_backlog || !is_deleting(object);
     let is_silent = withdrawn.as_ref().is_err_and(|verdict| verdict.reason != AnyReason::Draining);
     deletion::note_silence(object, context, is_silent && is_deleting(object));
     let is_overdue = deletion::waited(object, context) >= PATIENCE;

@@ -86,10 +86,10 @@ impl PubSubKind for Topic {
         subscriptions_of(context, topic)
     }
 
-    /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. In a
-    /// namespace that ends it has not waited for other teams, so their messages must stay.
-    fn deletion_policy(&self, namespace_ends: bool) -> SubscriptionDeletion {
-        if namespace_ends { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
+    /// After its dependents, a Topic has only subscriptions that it has shut out, or whose objects are gone. Where
+    /// nobody has waited for their messages, these must stay.
+    fn deletion_policy(&self, leaves_backlog: bool) -> SubscriptionDeletion {
+        if leaves_backlog { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
     }
 
     async fn put_in_force(topic: &mut InForce<Self>, context: &Context) -> Result<TopicRow, Verdict> {

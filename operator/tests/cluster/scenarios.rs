@@ -18,6 +18,7 @@ mod deadlines;
 pub(crate) mod default_broker;
 mod deleted_claims;
 mod deletion;
+mod examples;
 mod guards;
 mod keys;
 mod lost_ca;
@@ -78,6 +79,7 @@ pub(crate) fn all() -> Vec<Scenario> {
         children::SCENARIOS,
         console::SCENARIOS,
         deletion::SCENARIOS,
+        examples::SCENARIOS,
         slips::SCENARIOS,
         renames::SCENARIOS,
         lost_ca::SCENARIOS,

@@ -12,10 +12,20 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         assert_eq!(json!(figures), json!([120, true, "1970-01-01T00:01:00Z", 5]));
     })
     .after(EVERYTHING),
-    Scenario::new("topics: all is deleted, and drains first", DRAINING, |world| {
+    Scenario::new("topics: all is deleted with the volumes, and drains first", DRAINING, |world| {
         all_gone(world);
         assert_eq!(losses(world, "billing"), [""; 0]);
     })
+    .after(EVERYTHING),
+    Scenario::new(
+        "topics: a backlog stays on the volumes of a Broker that is deleted later",
+        BROKER_LAST,
+        |world| {
+            all_gone(world);
+            assert!(is_draining(world));
+            assert_eq!([losses(world, "shipping"), losses(world, "events")].concat(), [""; 0]);
+        },
+    )
     .after(EVERYTHING),
     Scenario::new("topics: a draining target is changed, then given up", GIVEN_UP, dropped_seven)
         .after(EVERYTHING),
@@ -57,11 +67,20 @@ const TROUBLES: &[Act] = &[
     },
     |world| {
         expect(world, "shipping", "True Abandoned", "False Abandoned");
+        report(world, "shipping", |status| status.blocks_topic = true);
+        let full =
+            Failure { cause: FailureCause::BacklogFull, failing_since_ms: 0, last_error: "full".into() };
+        on_bus(world, |bus| _ = bus.outages.insert("shipping".into(), (9, full)));
+    },
+    |world| {
+        expect(world, "shipping", "True BacklogFull", "False BacklogFull");
+        says(world, "shipping", "whenBacklogFull: Suspend");
         report(world, "shipping", |status| (status.suspended_since_ms, status.missed) = (Some(60_123), 5));
     },
 ];
 
 const DRAINING: &[Act] = &[
+    |world| set(world, "Broker", "bus", "/spec/storage/deletionPolicy", json!("Delete")),
     |world| {
         report(world, "billing", |status| status.parked = 3);
         delete_everything(world);
@@ -73,6 +92,19 @@ const DRAINING: &[Act] = &[
         assert_eq!(condition(world, "Queue", "billing", "DeletionBlocked"), "True Deleting");
         assert_eq!(condition(world, "Topic", "events", "DeletionBlocked"), "True InUse");
         on_bus(world, |bus| bus.statuses.clear());
+    },
+];
+
+/// The Topic's policy must not drop what its Subscription has left.
+const BROKER_LAST: &[Act] = &[
+    |world| {
+        set(world, "Topic", "events", "/spec/deletionPolicy", json!("Delete"));
+        delete_with_backlog(world);
+    },
+    |world| {
+        assert_eq!(condition(world, SUBSCRIPTION, "shipping", "DeletionBlocked"), "True Draining");
+        delete(world, SUBSCRIPTION, "billing");
+        delete_dependencies(world);
     },
 ];
 
