@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use crate::limited_keys::{LimitedKeys, Limits};
 use crate::{KEYS_MAX, Key, Keys};
 
 /// Keys at most that a reload is compared with, also removed ones.
@@ -31,6 +32,10 @@ impl KnownKeys {
         }
     }
 
+    pub(crate) fn limited(&self) -> LimitedKeys {
+        LimitedKeys::among(self.0.values().map(Arc::as_ref))
+    }
+
     /// Checks the `keys` that were read from `text`.
     ///
     /// # Errors
@@ -39,12 +44,7 @@ impl KnownKeys {
         let text = text.trim_end_matches(' ');
         for new in keys.all() {
             let old = self.0.get(new.id());
-            if let Some(fields) = old.and_then(|old| lost_fields(old, new)) {
-                return Err(format!(
-                    "the key {} has lost its {fields}, as in a half-written file; if you mean that, give it a new id",
-                    new.id()
-                ));
-            }
+            old.map_or(Ok(()), |old| Limits::of(old).check(new))?;
             let is_cut = match old {
                 Some(old) => ends_within_value(text, old, new),
                 None => text.ends_with(new.id()) && self.0.values().any(|old| has_longer_id(old, new)),
@@ -61,14 +61,6 @@ impl KnownKeys {
     }
 }
 
-/// The fields that limited a key, and without which it may do more.
-fn lost_fields(old: &Key, new: &Key) -> Option<&'static str> {
-    if old.scope.is_some() && new.scope.is_none() {
-        return Some(if old.identity().is_some() { "serviceAccount" } else { "namespaces" });
-    }
-    (old.is_for_inbox() && !new.is_for_inbox()).then_some("inbox")
-}
-
 /// The beginning of a secret is easy to guess, and that of a name may be another team's.
 fn ends_within_value(text: &str, old: &Key, new: &Key) -> bool {
     values(new)
@@ -77,7 +69,7 @@ fn ends_within_value(text: &str, old: &Key, new: &Key) -> bool {
 }
 
 fn is_part_of(old: &Key, new: &Key) -> bool {
-    lost_fields(new, old).is_none() && values(new).all(|new| values(old).any(|old| old == new))
+    Limits::of(new).check(old).is_ok() && values(new).all(|new| values(old).any(|old| old == new))
 }
 
 fn has_longer_id(old: &Key, new: &Key) -> bool {

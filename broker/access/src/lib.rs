@@ -15,6 +15,7 @@ mod jwt;
 mod keys;
 mod known_forms;
 mod known_keys;
+mod limited_keys;
 pub mod people;
 mod reload;
 mod replay;
@@ -31,7 +32,8 @@ use parking_lot::Mutex;
 pub use file::{Error, read};
 pub use keys::{Key, Keys, Secret};
 pub use known_forms::{FORMS_MAX, KnownForms, TRIAL_BYTES_MAX};
-pub use reload::{watch_keys, watch_keys as follow};
+pub use limited_keys::read_for_start;
+pub use reload::watch_keys;
 pub use replay::{GuardFigures, Repeated, SIGNATURES_MAX, Signed};
 
 use audit::Audit;

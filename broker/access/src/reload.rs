@@ -11,11 +11,17 @@ use super::{Access, Keys, file};
 
 /// Follows the file of the keys until `stop` turns true: a good change takes the place of the keys, a bad one is
 /// reported once, and the keys stay.
-pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, stop: watch::Receiver<bool>) {
+pub async fn watch_keys(
+    access: Access,
+    path: PathBuf,
+    data_dir: PathBuf,
+    metrics: AccessMetrics,
+    stop: watch::Receiver<bool>,
+) {
     let Some((keys, _)) = access.keys() else { return };
     metrics.file.took(keys.count());
     let mut known = KnownKeys::default();
-    known.remember(&keys);
+    remember(&mut known, &keys, &data_dir).await;
     let (files, text) = (path.clone(), path.clone());
     let mut watcher = FileWatcher::new(
         keys.fingerprint(),
@@ -43,7 +49,9 @@ pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, s
             Some(Ok(keys)) => {
                 let count = keys.count();
                 access.replace(keys);
-                access.keys().inspect(|(keys, _)| known.remember(keys));
+                if let Some((keys, _)) = access.keys() {
+                    remember(&mut known, &keys, &data_dir).await;
+                }
                 metrics.file.took(count);
                 tracing::info!(file = %path.display(), keys = count, "access keys taken");
             }
@@ -55,12 +63,18 @@ pub async fn watch_keys(access: Access, path: PathBuf, metrics: AccessMetrics, s
     }
 }
 
+/// Keys must change also while the disk is full, so a failed write is only logged.
+async fn remember(known: &mut KnownKeys, keys: &Keys, data_dir: &Path) {
+    known.remember(keys);
+    let (limited, data_dir) = (known.limited(), data_dir.to_owned());
+    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || limited.store(&data_dir)).await {
+        tracing::warn!(%error, "cannot record which access keys are limited, for the next start to check");
+    }
+}
+
 fn parse_change(path: &Path, text: &str, known: &KnownKeys) -> Result<Keys, file::Error> {
     let keys = file::parse(path, text)?;
-    known.check(&keys, text).map_err(|problem| file::Error::Keys {
-        path: path.to_owned(),
-        problem: format!("{problem}. Correct the file before a restart, which would take it as it is"),
-    })?;
+    known.check(&keys, text).map_err(|problem| file::Error::Keys { path: path.to_owned(), problem })?;
     Ok(keys)
 }
 
@@ -89,7 +103,13 @@ mod tests {
             let access = Access::signed(file::read(path).unwrap(), LENIENT);
             let metrics = Metrics::new().access;
             let (stop, stopped) = watch::channel(false);
-            let task = tokio::spawn(watch_keys(access.clone(), path.to_owned(), metrics.clone(), stopped));
+            let task = tokio::spawn(watch_keys(
+                access.clone(),
+                path.to_owned(),
+                path.parent().unwrap().to_owned(),
+                metrics.clone(),
+                stopped,
+            ));
             Self { access, metrics, stop, task }
         }
 
@@ -160,8 +180,12 @@ mod tests {
         std::fs::write(&path, keys(&["team"])).unwrap();
         following.until("the refusal", |it| it.metrics.file.reloads.is_refused.get() == 1).await;
         assert!(!following.knows("team") && !following.access.is_open());
-        assert!(following.metrics.file.reloads.refusal().unwrap().contains("before a restart"));
         following.end().await;
+
+        let at_start = || crate::read_for_start(&path, dir.path()).map_err(|error| error.to_string());
+        assert!(at_start().unwrap_err().contains("the key team has lost its namespaces"));
+        std::fs::write(&path, keys(&["team-2"])).unwrap();
+        assert_eq!(at_start().unwrap().count(), 1);
     }
 
     /// Kubernetes swaps a link to a directory; what is read through it changes at once.

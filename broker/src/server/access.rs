@@ -50,7 +50,9 @@ impl AccessFiles {
             return Err(Failure::IdentityWithoutTls);
         }
         let access = match &config.access_keys {
-            Some(path) => Access::signed(cmq_access::read(path)?, config.access_policy()),
+            Some(path) => {
+                Access::signed(cmq_access::read_for_start(path, &config.data_dir)?, config.access_policy())
+            }
             None if options.identity.is_some() => Access::signed(Keys::default(), config.access_policy()),
             None if options.deny.is_some() => return Err(Failure::DenyWhileOpen),
             None => Access::open(),

@@ -317,8 +317,14 @@ impl Parts {
         let declaring = declarer.map(|declarer| declarer.watch(service.clone(), self.stop.subscribe()));
         self.tasks.extend(declaring.map(tokio::spawn));
         if let Some(path) = self.config.access_keys.clone() {
-            let metrics = self.metrics.access.clone();
-            self.tasks.push(tokio::spawn(access::watch_keys(access, path, metrics, self.stop.subscribe())));
+            let (data_dir, metrics) = (self.config.data_dir.clone(), self.metrics.access.clone());
+            self.tasks.push(tokio::spawn(access::watch_keys(
+                access,
+                path,
+                data_dir,
+                metrics,
+                self.stop.subscribe(),
+            )));
         }
     }
 
