@@ -186,15 +186,16 @@ impl Queue {
 pub struct TopicSpec {
     #[serde(flatten)]
     base: topic::TopicSpec,
-    /// What a publish does when the backlog of a subscription without a dead-letter queue is full. `Refuse`: it fails, and
-    /// nothing is dropped to make room. `Suspend`: that subscription misses messages until it has room. Default: it fails,
-    /// but an abandoned subscription is suspended, and so is that of another namespace on a Broker with `naming: PerNamespace`.
+    /// What a publish does when the backlog of a subscription is full. `Refuse`: it fails, and no subscription misses a message.
+    /// `Suspend`: that subscription misses messages until it has room. Default: a Subscription of this namespace misses nothing,
+    /// and the publish fails. So it does for any other subscription, but that is suspended if it is abandoned, or is of another
+    /// namespace on a Broker with `naming: PerNamespace`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     // With the schema of an `Option`, the description of the enum would replace this one.
     #[schemars(with = "WhenBacklogFull")]
     pub when_backlog_full: Option<WhenBacklogFull>,
-    /// What deleting this object does with the messages of subscriptions whose object is gone, or whose namespace is no longer
-    /// listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
+    /// What deleting this object does with the undelivered messages of subscriptions that have no object, such as those of SDKs,
+    /// or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
     #[serde(default)]
     pub deletion_policy: SubscriptionDeletion,
     /// Name of the Secret that the operator creates in this namespace, with all that a program needs to publish: name it in
@@ -258,7 +259,8 @@ pub struct SubscriptionSpec {
     #[serde(flatten)]
     base: subscription::SubscriptionSpec,
     /// What deleting this object does. `DeleteIfEmpty`: the subscription gets no new messages, a pause ends, and the deletion
-    /// waits until no message waits or is parked. `Delete`: those messages are dropped.
+    /// waits until no message waits or is parked. If the Broker is deleted too, they stay on its volumes instead.
+    /// `Delete`: those messages are dropped.
     #[serde(default)]
     pub deletion_policy: SubscriptionDeletion,
 }
@@ -281,7 +283,8 @@ pub struct SubscriptionStatus {
     /// Messages that it did not get while it was suspended. They count as `dropped` too. Left out if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missed: Option<i64>,
-    /// True if the target has been missing or failing for a day. A full backlog then suspends the subscription.
+    /// True if the target has been missing or failing for a day. The backlog then has a fixed share of the volume, beyond which
+    /// `whenBacklogFull` of the Topic applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub abandoned: Option<bool>,
     /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.

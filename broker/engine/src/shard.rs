@@ -32,8 +32,8 @@ use crate::command::{Command, NewMessage};
 use crate::faults::{self, Fault, LossFault};
 use crate::ledger::{DeletedQueue, RemovalCause, Removals};
 use crate::limits::{
-    AGED_HOLES_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX, LANES_TOUCHED_MAX,
-    RECORDS_CROWDED, STEPS_MAX,
+    AGED_HOLES_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX,
+    LANES_TOUCHED_MAX, RECORDS_CROWDED, STEPS_MAX,
 };
 use crate::meaning::Action;
 use crate::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
