@@ -297,7 +297,7 @@ reasons! {
     Abandoned: "The target has been missing or failing for a day. When the backlog has used up its share of the volume, publishes fail. Another namespace's subscription is suspended instead, and so is any with whenBacklogFull: Suspend."
         => "Repair the target, or delete the Subscription with spec.deletionPolicy: Delete.",
     Draining: "The subscription will be deleted when no message waits or is parked."
-        => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. To drop all messages, set spec.deletionPolicy to Delete.",
+        => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. A backlog refills until the publishers stop. To drop all messages, set spec.deletionPolicy to Delete.",
     MessagesDropped: "A deletion dropped the messages of a queue or subscription, or a shorter retention took effect. The event says how many."
         => "If a deletion was a mistake, `cmq undo` brings them back: see docs/undo.md.",
     BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."

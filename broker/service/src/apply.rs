@@ -76,7 +76,8 @@ impl Wanted {
         self.omitted.insert((kind.into(), object), fields);
     }
 
-    /// Keeps a wanted Subscription from being created or changed. What exists of it is not removed either.
+    /// Keeps a wanted Subscription from being created or changed. No subscription is removed meanwhile, because it may be the one that
+    /// this was to replace.
     pub fn hold_back(&mut self, subscription: ObjectName, reason: String) {
         self.held_back.insert(subscription, reason);
     }

@@ -28,7 +28,7 @@ pub(crate) struct Apply {
     /// Also remove the objects that an earlier apply created and these files lack, each according to its deletionPolicy
     #[arg(long)]
     prune: bool,
-    /// In a script, require --yes to remove an object, a protection or a right; otherwise only dropping messages needs it
+    /// In a script, require --yes to remove an object, a protection or a right; otherwise only a change that can drop messages needs it
     #[arg(long)]
     strict: bool,
 }

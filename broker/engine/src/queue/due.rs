@@ -263,7 +263,8 @@ impl Queue {
         if let Some(lane) = self.lanes.get_mut(&id) {
             lane.sort_open();
         }
-        let steps = context.steps;
+        let head_ms = |queue: &Self| queue.lanes.get(&id).map(|lane| lane.fresh_sent_ms);
+        let before = (context.steps, head_ms(self));
         self.redrive_lane(id, context);
         while context.steps > 0
             && let Some(lane) = self.lanes.get_mut(&id)
@@ -276,8 +277,8 @@ impl Queue {
             }
             self.drop_fresh(id, &slot, context);
         }
-        // A new head may raise the floor, which happens after this command.
-        if context.steps == steps {
+        // A new head may raise the floor, which happens after this command. So may one whose page was not read before.
+        if (context.steps, head_ms(self)) == before {
             self.age_run(id, context);
         }
         self.settle(id, context);

@@ -19,6 +19,10 @@ const BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
 const TYPED_OPERATORS: [&str; 2] = ["exists", "numeric"];
 static DIGITS: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"^[-+]?[0-9][0-9_]*(\.[0-9_]*)?$").expect("the pattern is a constant"));
+/// Large and small numbers as programs print them, such as Helm's `1e+06`. Nobody means these as text.
+static PRINTED_FLOAT: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^-?([1-9](\.[0-9]+)?e[-+][0-9]+|0\.[0-9]*[1-9])$").expect("the pattern is a constant")
+});
 
 /// The search through the documents of one file.
 pub(crate) struct Doubts<'a> {
@@ -138,8 +142,7 @@ fn misreading(scalar: &Node, written: &str) -> Option<(String, String)> {
         }
         _ => {
             let read = scalar.value().to_string();
-            // YAML 1.1 needs a fraction before an exponent, so writers add one.
-            if written.replace(".0e", "e") == read {
+            if written == read || PRINTED_FLOAT.is_match(written) {
                 return None;
             }
             (format!("{written} is read as {read}"), read)

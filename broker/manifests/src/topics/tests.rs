@@ -124,7 +124,7 @@ fn filters_that_yaml_reads_otherwise_are_refused() {
         assert!(error.lines().count() == 1 && error.starts_with(&expected), "{policy}: {error}");
     }
     for policy in [
-        r#"{"on": ["NO", '010', "1.10", 1.2.3, true, false , null, -7, 1.5, &one 1, *one]}"#,
+        r#"{"on": ["NO", '010', "1.10", 1.2.3, true, false , null, -7, 1.5, 1e+06, 1.0e-7, 0.0000001, &one 1, *one]}"#,
         "{a: [{numeric: ['<', 9.90]}, {exists: yes}]}",
     ] {
         assert_eq!(warnings(&format!("filterPolicy: {policy}")), Ok(Vec::new()));

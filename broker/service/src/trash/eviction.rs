@@ -100,8 +100,11 @@ fn sort_by_worth(entries: &mut [&TrashUsage]) {
     for held in entries.iter().copied() {
         *repeats.entry(&held.entry.queue.name).or_default() += 1;
     }
-    let worth =
-        |held: &TrashUsage| (u128::from(held.messages) << 64) / repeats[&*held.entry.queue.name].pow(2);
+    let worth = |held: &TrashUsage| match held.is_complete {
+        true => (u128::from(held.messages) << 64) / repeats[&*held.entry.queue.name].pow(2),
+        // The shard that has yet to report it may hold any number of messages.
+        false => u128::MAX,
+    };
     entries.sort_by_cached_key(|held| Reverse((worth(held), held.entry.id)));
 }
 

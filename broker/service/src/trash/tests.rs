@@ -297,6 +297,10 @@ async fn repeated_and_small_entries_give_way_first() {
     assert_eq!([kept(Limit::Entries(3)), kept(Limit::Entries(1))], [vec![0, 1, 2], vec![0]]);
     let disk = |bytes| kept(Limit::Disk { shards: vec![0], bytes });
     assert_eq!([disk(1_004), disk(600)], [vec![0, 1, 2, 3, 23], vec![0, 2, 3]]);
+
+    // The one message of `temporary` is now only what the first shard has reported.
+    all[3].is_complete = false;
+    assert!(evictions(&all, &[Limit::Entries(1)]).iter().all(|(held, _)| held.entry.id != all[3].entry.id));
 }
 
 #[tokio::test]

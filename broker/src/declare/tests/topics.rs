@@ -93,6 +93,44 @@ async fn an_unquoted_filter_value_stops_a_reload_and_at_a_start_only_its_subscri
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_subscription_stays_while_the_one_that_replaces_it_is_refused() {
+    let place = Place::new();
+    let write = |name: &str, target: &str, countries: &str| {
+        let spec = format!("queueRef: {{name: {target}}}, filterPolicy: {{country: [{countries}]}}");
+        place
+            .write("a.yaml", &[TOPIC, &subscription(name, &spec), &queue("a", ""), &queue("b", "")].concat());
+    };
+    write("old", "a", "DE");
+    place.start().await.end().await;
+    write("new", "b", "DE, NO");
+    let broker = place.start().await;
+    let subscriptions = broker.service.subscriptions(None).await.unwrap();
+    assert_eq!(subscriptions.len(), 1);
+    assert!(subscriptions[0].settings.target.endpoint() == "a" && !subscriptions[0].is_draining());
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_rest_of_a_subscription_applies_while_its_omitted_fields_stay() {
+    let place = Place::new();
+    let write = |spec: &str| {
+        let direct = subscription("direct", &format!("queueRef: {{name: a}}, {spec}"));
+        place.write("a.yaml", &[TOPIC, &direct, &queue("a", ""), &queue("dead", "")].concat());
+    };
+    write(
+        "filterPolicy: {country: [DE]}, filterPolicyScope: MessageBody, deadLetter: {queueRef: {name: dead}}",
+    );
+    place.start().await.end().await;
+    write("filterPolicy: {country: [DE, FR]}");
+    let broker = place.start().await;
+    let settings = broker.service.subscriptions(None).await.unwrap()[0].settings.clone();
+    assert_eq!(settings.filter, MessageFilter::BodyPolicy(r#"{"country":["DE","FR"]}"#.into()));
+    assert_eq!(settings.dead_letter_queue.as_deref(), Some("dead"));
+    listed(&broker.service, &[ProblemKind::NotAsDeclared]).await;
+    broker.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_empty_file_removes_nothing_and_a_comment_everything() {
     let place = Place::new();
     published(&place).await.end().await;

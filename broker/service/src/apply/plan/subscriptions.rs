@@ -5,13 +5,14 @@ use std::sync::Arc;
 
 use cmq_admin::ApplyAction;
 use cmq_admin::names::qualify;
-use cmq_admin::topics::{SubscriptionDeclaration, SubscriptionDeletion};
+use cmq_admin::topics::{DeclaredSubscription, MessageFilter, SubscriptionDeclaration, SubscriptionDeletion};
 use serde_json::json;
 
 use super::topics::Homes;
 use super::{Fate, Planner, StepId, address, ours, owner_of, path};
 use crate::apply::Prune;
 use crate::apply::diff::changes;
+use crate::omission::Guarded;
 use crate::topics::declare::{declared_settings, lost_protections, topic_missing};
 use crate::topics::{Subscription, SubscriptionSettings};
 
@@ -108,12 +109,11 @@ impl<'a> Planner<'a> {
     }
 
     fn change_subscription(&mut self, step: StepId, old: &Arc<Subscription>, item: &SubscriptionDeclaration) {
-        let new = declared_settings(&item.base, Some(old), self.present.account);
-        // The whole step waits for a loss, because an old credential must not go to a new URL.
-        if self.compare_subscription(step, old, item, &new) {
+        let (new, mut item) = (declared_settings(&item.base, Some(old), self.present.account), item.clone());
+        if self.compare_subscription(step, old, &mut item, &new) {
             self.fates.insert(old.id, Fate::Declared);
             if self.plan.steps[step].base.action != ApplyAction::Unchanged {
-                self.plan.work.subscriptions.push((step, (item.clone(), Some(old.clone()))));
+                self.plan.work.subscriptions.push((step, (item, Some(old.clone()))));
             }
         }
     }
@@ -141,20 +141,24 @@ impl<'a> Planner<'a> {
         }
         let twin = self.claim_twin(item, homes, false);
         let new = declared_settings(&item.base, twin.map(|twin| &**twin), self.present.account);
-        let may_change = self.compare_subscription(step, old, item, &new);
+        let mut item = item.clone();
+        let may_change = self.compare_subscription(step, old, &mut item, &new);
         self.set_action(step, ApplyAction::Update);
         if self.may_lose(step, effect, copies) && may_change {
             self.withdraw_subscription(step, old, Fate::Deleted);
-            self.plan.work.subscriptions.push((step, (item.clone(), twin.cloned())));
+            self.plan.work.subscriptions.push((step, (item, twin.cloned())));
         }
     }
 
-    /// Lists the changes and their losses, and says whether all of them may happen.
+    /// Lists the changes and their losses, and says whether `item` may be declared.
+    ///
+    /// A field that keeps messages gets its old value back in `item`, because consent may never come. For any other loss the whole
+    /// step waits, because an old credential must not go to a new URL.
     fn compare_subscription(
         &mut self,
         step: StepId,
         old: &Subscription,
-        item: &SubscriptionDeclaration,
+        item: &mut SubscriptionDeclaration,
         new: &SubscriptionSettings,
     ) -> bool {
         let from = (old.owner.as_ref().map(path), old.deletion_policy(), old.is_draining());
@@ -175,11 +179,23 @@ impl<'a> Planner<'a> {
             || old.has_filter_of(&item.base)
             || self.may_lose(step, format!("replaces the filter of subscription {}", address(old)), 0);
         for (effect, field) in lost_protections(&old.settings, new) {
-            may_change &= match field {
-                Some(field) => self.may_lose_by(step, field, effect, 0),
-                None => self.may_lose(step, effect, 0),
-            };
+            match field {
+                Some(field) if self.may_lose_by(step, field, effect, 0) => {}
+                Some(field) => keep(field, &old.settings, &mut item.base),
+                None => may_change &= self.may_lose(step, effect, 0),
+            }
         }
         may_change
+    }
+}
+
+/// Gives a declaration the value of a field that is in force.
+fn keep(field: Guarded, old: &SubscriptionSettings, new: &mut DeclaredSubscription) {
+    match (field, &mut new.filter) {
+        (Guarded::DeadLetter, _) => new.dead_letter_queue.clone_from(&old.dead_letter_queue),
+        (Guarded::FilterScope, MessageFilter::AttributePolicy(policy)) => {
+            new.filter = MessageFilter::BodyPolicy(std::mem::take(policy));
+        }
+        _ => {}
     }
 }

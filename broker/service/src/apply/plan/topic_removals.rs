@@ -13,8 +13,16 @@ use crate::topics::{Subscription, Topic, TopicError};
 
 const EMPTY_INPUT: &str =
     "it stays while a file or the directory is empty; a file with only a comment declares nothing";
+const HELD_BACK: &str = "it stays while a Subscription is refused, which may be meant to replace it";
 
 impl Planner<'_> {
+    fn why_nothing_leaves(&self) -> Option<&'static str> {
+        if self.wanted.prune == Prune::Queues {
+            return Some(EMPTY_INPUT);
+        }
+        (!self.wanted.held_back.is_empty()).then_some(HELD_BACK)
+    }
+
     pub(super) fn remove_topics_and_subscriptions(&mut self) {
         let named = &self.wanted.topics;
         for topic in &self.present.topics {
@@ -31,9 +39,9 @@ impl Planner<'_> {
             }
             let owner = self.leaving(topic.id, topic.owner.as_ref(), &named.withdraw_topics);
             let step = owner.map(|owner| self.add_step("Topic", owner));
-            if self.wanted.prune == Prune::Queues {
+            if let Some(reason) = self.why_nothing_leaves() {
                 for step in removed.iter().map(|(step, _)| *step).chain(step) {
-                    self.plan.steps[step].waits = Some(EMPTY_INPUT.into());
+                    self.plan.steps[step].waits = Some(reason.into());
                 }
                 continue;
             }
