@@ -58,7 +58,10 @@ fn a_pod_that_starts_again_costs_no_call_for_each_queue() {
 fn at_rest_each_binding_is_read_once_in_five_to_ten_minutes() {
     simulated(async {
         let (world, faults, _operator) = start().await;
+        // Each status gets its counts at the next walk over the Broker, which comes at any second of a minute.
+        sleep(Duration::from_secs(60)).await;
         faults.take_writes();
+        world.server.take_gets();
         sleep(Duration::from_secs(20 * 60)).await;
         let gets = world.server.take_gets();
         assert!((2 * QUEUES..=4 * QUEUES).contains(&reads_of_bindings(&gets)), "{gets:?}");
