@@ -86,7 +86,8 @@ def wait_until_serving(broker, version):
         containers = [container for pod in pods(broker) for container in pod["status"].get("containerStatuses", [])]
         return sum(each["ready"] and each["image"].endswith(f":{version}") for each in containers) == 3
 
-    until(f"three pods of {broker} serve with {version}", serves, 400, 1)
+    # Brokers take their turns in any order, so this one may have to wait for all others.
+    until(f"three pods of {broker} serve with {version}", serves, 400 * len(BROKERS), 1)
     kubectl("wait", f"broker/{broker}", "--for=condition=AllReplicasReady", "--timeout=180s")
 
 
