@@ -152,7 +152,7 @@ async fn greet(
     let node = cluster.node.borrow().clone();
     if let Err(refusal) = admission::check(cluster, hello.from, &shown).await {
         // A member that is opening its volume does not know the addresses of the others yet. Unlike a refusal, this causes no pause.
-        if node.is_none() && cluster.members.joined().borrow().is_some() {
+        if node.is_none() && cluster.members.identity().is_some() {
             return Ok(None);
         }
         return refuse(stream, refusal.to_string(), on_refusal).await;

@@ -113,7 +113,7 @@ impl Cluster {
 
     /// The number by which this broker calls itself, if it has one.
     fn own(&self) -> Option<NodeId> {
-        let joined = self.members.joined().borrow().as_ref().map(|identity| identity.node);
+        let joined = self.members.identity().map(|identity| identity.node);
         // One that lost its data has no name until it is called by a new one.
         joined.or_else(|| self.place().filter(|_| !self.members.is_lost()))
     }

@@ -193,6 +193,11 @@ impl Members {
         self.joined.subscribe()
     }
 
+    /// Who this broker is now. A borrow of [`Self::joined`] that is held across another method would deadlock with the joining.
+    pub fn identity(&self) -> Option<Identity> {
+        self.joined.borrow().clone()
+    }
+
     /// Whether the data of this broker cannot be trusted, and the other members have not taken it in anew yet.
     pub fn is_lost(&self) -> bool {
         self.replaces.is_some() && self.lock().memory.identity.is_none()

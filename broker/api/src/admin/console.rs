@@ -170,7 +170,7 @@ impl Console {
     fn not_open(&self) -> ApiError {
         let message = match self.members() {
             None => return ApiError::starting(),
-            Some(own) if own.members.is_lost() || own.members.joined().borrow().is_some() => {
+            Some(own) if own.members.is_lost() || own.members.identity().is_some() => {
                 "this broker has not reached a quorum since its start. Unless its log shows that it still recovers or \
                  copies data, start the other members, or repair the network. If they run, `cmq members` there shows whether this \
                  broker was removed. If their volumes are lost, see docs/recover.md#lost-quorum"

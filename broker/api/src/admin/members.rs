@@ -87,7 +87,7 @@ async fn answer(
         // Whether there are others is known before it serves.
         return Err(service.map_or_else(ApiError::starting, |_| alone()));
     };
-    let identity = own.joined().borrow().clone();
+    let identity = own.identity();
     if let Some(order) = order {
         match (service, &identity) {
             (Some(service), _) => {
@@ -123,7 +123,7 @@ async fn answer(
     };
     let answer = MembersAnswer {
         volume: format!("{:032x}", own.volume()),
-        node: own.joined().borrow().as_ref().map_or(0, |identity| identity.node),
+        node: own.identity().map_or(0, |identity| identity.node),
         distrusts_data: own.is_lost(),
         founder: own.founder().map(|volume| format!("{volume:032x}")).unwrap_or_default(),
         sole_founder: own.is_sole_founder(),
