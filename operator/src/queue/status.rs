@@ -185,8 +185,10 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         _ => told(*reason, detail),
     };
     let finding = |condition, state| AnyFinding::new(condition, state, *reason, message.clone());
+    // Its queue stays on the Broker, and so serves again after an outage, although no declaration can show that.
+    let is_shut_out = *reason == AnyReason::NamespaceNotAllowed && was_declared(queue);
     let situation = Situation {
-        was_ready: serves(before),
+        was_ready: serves(before) || is_shut_out,
         serves_earlier_spec: found.broker.is_some_and(broker_state::serves),
         failing_for: found.failing_for,
         deleting: found.deleting,
