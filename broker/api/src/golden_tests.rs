@@ -8,11 +8,10 @@ use std::{env, fs};
 
 use cmq_engine::attributes::DelayError;
 use cmq_engine::catalogue::Realm;
-use cmq_service::declare::{NEEDS_UPGRADE, Problem};
+use cmq_service::declare::Problem;
 use cmq_service::filter::FilterError;
-use cmq_service::quotas::QuotaExceeded;
 use cmq_service::topics::TopicError;
-use cmq_service::types::{BusyCause, ServiceError};
+use cmq_service::types::{QuotaExceeded, ServiceError};
 
 use crate::client::{inbox, scaler};
 use crate::{admin, cmq, sns, sqs};
@@ -27,10 +26,6 @@ CMQ and API 3.0 always respond with status 200, and a declare call lists its pro
 | Error | SQS | SQS, of a handle | SQS, of a handle in a batch | SNS | CMQ | API 3.0 | Inbox | Admin | Declare | Scaler |
 |---|---|---|---|---|---|---|---|---|---|---|
 ";
-
-/// The service's text of [`BusyCause::MemoryFull`], which it keeps to itself.
-const MEMORY_FULL: &str = "this queue, with its dead-letter queue or its namespace, has used up its share of the memory that all queues have \
-    for delayed messages, message groups and deduplication ids (raise --state-memory, or the memory limit of the pods)";
 
 type Rows<T> = Vec<(String, T)>;
 
@@ -74,26 +69,16 @@ fn service_errors() -> Rows<ServiceError> {
             RedriveOfSource(text()), MembersWrong, NoMemberStays, NoMajorityStays, QueueChanged(text()),
             QueueClosed(text()), MessageTooLarge { size: 2, limit: 1 }, HeapFull, TooManyInFlightOrDelayed,
             QueueRate, ManageRate, HandleInvalid, HandleStale, MessageGone, HiddenTooLong, Unknown, DiskFull,
-            Stopping, Internal(text()), BacklogFull(text()),
+            Stopping, Internal(text()), BacklogFull(text()), Busy("a bound is reached"), MemoryFull, NeedsUpgrade,
         }
-        besides Busy, DelayTooLong, Quota
+        besides DelayTooLong, Quota
     };
-    let busy = |name: &str, why, cause| {
-        let error = ServiceError::Busy(why);
-        assert_eq!(error.busy_cause(), Some(cause));
-        (name.to_owned(), error)
-    };
-    let causes = vec![
-        busy("Busy", "a bound is reached", BusyCause::Other),
-        busy("MemoryFull", MEMORY_FULL, BusyCause::MemoryFull),
-        busy("NeedsUpgrade", NEEDS_UPGRADE, BusyCause::NeedsUpgrade),
-    ];
     let delays = variants! { DelayError { NotBelowRetention(1), NotBelowTimeToLive(1), } };
     let quotas = variants! {
         QuotaExceeded { Queues("shop".into(), 1), Rate("shop".into(), 1), Backlog("shop".into(), 1), }
     };
     let delays = within("DelayTooLong.", delays, ServiceError::DelayTooLong);
-    [plain, causes, delays, within("Quota.", quotas, ServiceError::Quota)].concat()
+    [plain, delays, within("Quota.", quotas, ServiceError::Quota)].concat()
 }
 
 fn topic_errors() -> Rows<TopicError> {
@@ -102,23 +87,17 @@ fn topic_errors() -> Rows<TopicError> {
             EngineWaits, TopicMissing(text()), TopicExists(text()), TopicInUse(text()), SubscriptionMissing,
             TooManyTopics, TooManySubscriptions, Declared(text()), Forbidden("no"), Immutable("fifo"),
             Invalid(text()), Endpoint(text()), TokenInvalid, MessageTooLarge { size: 2, limit: 1 },
+            OnlyDeclared, NoCreation, SettingsShareUsed, TextsTooLong,
         }
         besides Service, Filter
     };
-    // Only the first is public. No table of this crate can tell the others from their variants, so any text stands for them.
-    let constants = vec![
-        ("OnlyDeclared".to_owned(), TopicError::ONLY_DECLARED),
-        ("NoCreation".to_owned(), TopicError::Forbidden("the key may not create topics")),
-        ("SettingsShareUsed".to_owned(), TopicError::Forbidden("the share is used up")),
-        ("TextsTooLong".to_owned(), TopicError::Invalid("the texts are too long".to_owned())),
-    ];
     let filters = variants! {
         FilterError {
             TooManyTags, TagLength, NoBindingKey, TooManyBindingKeys, KeyLength, TooManyWords, NestedPolicy,
             Policy(text()),
         }
     };
-    [plain, constants, within("Filter.", filters, TopicError::Filter)].concat()
+    [plain, within("Filter.", filters, TopicError::Filter)].concat()
 }
 
 /// The cells of the tables that take only a [`ServiceError`]: the three of SQS, and those of declare calls and of the scaler.
@@ -195,6 +174,14 @@ fn errors_keep_their_codes() {
         written == table,
         "errors.md differs. If clients may see that, run `{COMMAND}`. New lines: {new:#?}"
     );
+}
+
+#[test]
+fn the_admin_api_asks_for_a_retry_beyond_any_rate() {
+    for error in [ServiceError::QueueRate, QuotaExceeded::Rate("shop".into(), 1).into()] {
+        let error = admin::error::ApiError::from(error);
+        assert_eq!((error.status.as_u16(), error.code), (503, "busy"));
+    }
 }
 
 #[test]

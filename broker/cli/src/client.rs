@@ -23,7 +23,7 @@ use crate::transport::{Tls, Transport, read_to_end};
 
 /// Codes with which a broker says that it did nothing, and that the call may be repeated.
 const RETRYABLE: [&str; 3] = ["busy", "starting", "stopping"];
-/// `refused` is a quota or a full queue. After `unknown` messages may be stored, but a second run would send them again too.
+/// `refused` is a backlog quota or a full queue. After `unknown` messages may be stored, but a second run would send them again too.
 const TRANSIENT: [&str; 5] = ["busy", "refused", "starting", "stopping", "unknown"];
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 

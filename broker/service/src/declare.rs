@@ -29,7 +29,6 @@ use super::{Service, view};
 use closing::Asked;
 use plan::Step;
 
-pub use super::types::causes::NEEDS_UPGRADE;
 pub use closing::{Closing, State, Withdrawn};
 #[allow(deprecated)]
 pub use compat::Extras;
@@ -240,7 +239,7 @@ impl Service {
                             .any_queue(step.queue())
                             .is_some_and(|it| labels.awaits_upgrade(&it.labels)) =>
                     {
-                        declared.problems.push(step.problem(ServiceError::Busy(NEEDS_UPGRADE)));
+                        declared.problems.push(step.problem(ServiceError::NeedsUpgrade));
                     }
                     (_, Ok(()), _) => {}
                     (step, Err(error), _) => {

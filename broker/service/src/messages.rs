@@ -18,7 +18,6 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::directory::Directory;
 use super::handle::Handles;
-use super::types::causes::MEMORY_FULL;
 use super::types::{BATCH_MESSAGES_MAX, MessageId, ReceivedMessage, ServiceError};
 use super::{Core, Service, failure};
 use crate::recording::Consuming;
@@ -265,7 +264,7 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         Refusal::DelayTooLong => {
             ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
         }
-        Refusal::MemoryFull => ServiceError::Busy(MEMORY_FULL),
+        Refusal::MemoryFull => ServiceError::MemoryFull,
         Refusal::ShardFull => ServiceError::Busy(
             "a shard has too many messages in flight (add shards), or it has reached engine version 1's limit on delayed messages, \
              message groups or deduplication ids (finish the upgrade)",

@@ -22,9 +22,9 @@ use tokio::time::Instant;
 
 use crate::Core;
 use crate::topics::faults::Fault;
+use crate::types::QuotaExceeded;
 use ledger::Ledger;
 
-pub use crate::types::causes::QuotaExceeded;
 pub use file::{QuotaFile, QuotaFileError};
 pub(crate) use holdings::Holdings;
 #[cfg(test)]

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cmq_admin::{ErrorAnswer, ErrorDetail};
 use cmq_net::http::{Response, body};
 use cmq_service::triage::{ReplaceError, TriageError};
-use cmq_service::types::ServiceError;
+use cmq_service::types::{Class, ServiceError};
 use http_body_util::Full;
 use hyper::StatusCode;
 use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
@@ -163,20 +163,15 @@ impl From<ReplaceError> for ApiError {
 
 impl From<ServiceError> for ApiError {
     fn from(error: ServiceError) -> Self {
-        let (status, code) = match &error {
-            ServiceError::QueueMissing(_) => (StatusCode::NOT_FOUND, "queue_not_found"),
-            ServiceError::Busy(_)
-            | ServiceError::BacklogFull(_)
-            | ServiceError::DiskFull
-            | ServiceError::QueueRate => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
-            ServiceError::AccessDenied(_) | ServiceError::OutOfScope(_) => {
-                (StatusCode::FORBIDDEN, "access_denied")
-            }
-            ServiceError::QueueExists(_) => (StatusCode::CONFLICT, "queue_exists"),
-            ServiceError::Unknown => (StatusCode::SERVICE_UNAVAILABLE, "unknown"),
-            ServiceError::Stopping => (StatusCode::SERVICE_UNAVAILABLE, "stopping"),
-            ServiceError::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),
-            _ => (StatusCode::CONFLICT, "refused"),
+        let (status, code) = match error.class() {
+            _ if error == ServiceError::Stopping => (StatusCode::SERVICE_UNAVAILABLE, "stopping"),
+            Class::Missing => (StatusCode::NOT_FOUND, "queue_not_found"),
+            Class::Exists => (StatusCode::CONFLICT, "queue_exists"),
+            Class::Denied => (StatusCode::FORBIDDEN, "access_denied"),
+            Class::Invalid | Class::Conflict | Class::OverLimit => (StatusCode::CONFLICT, "refused"),
+            Class::Throttled | Class::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
+            Class::Unknown => (StatusCode::SERVICE_UNAVAILABLE, "unknown"),
+            Class::Internal => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),
         };
         Self::new(status, code, error.to_string())
     }

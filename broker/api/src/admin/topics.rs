@@ -9,6 +9,7 @@ use cmq_admin::created::{Topics, WithCreator};
 use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicRow, TopicTraffic};
 use cmq_admin::triage::{FilterResults, FilterTest};
 use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
+use cmq_service::types::Class;
 use cmq_service::view;
 use hyper::StatusCode;
 use schemars::JsonSchema;
@@ -144,14 +145,16 @@ impl From<TopicError> for ApiError {
     fn from(error: TopicError) -> Self {
         let (status, code) = match error {
             TopicError::Service(error) => return error.into(),
-            TopicError::TopicMissing(_) => (StatusCode::NOT_FOUND, "topic_not_found"),
             TopicError::SubscriptionMissing => (StatusCode::NOT_FOUND, "subscription_not_found"),
-            TopicError::TopicExists(_) => (StatusCode::CONFLICT, "topic_exists"),
-            TopicError::Invalid(_)
-            | TopicError::Filter(_)
-            | TopicError::Endpoint(_)
-            | TopicError::MessageTooLarge { .. } => (StatusCode::BAD_REQUEST, "invalid_body"),
-            _ => (StatusCode::CONFLICT, "refused"),
+            _ => match error.class() {
+                Class::Missing => (StatusCode::NOT_FOUND, "topic_not_found"),
+                Class::Exists => (StatusCode::CONFLICT, "topic_exists"),
+                Class::Invalid => (StatusCode::BAD_REQUEST, "invalid_body"),
+                Class::Denied | Class::Conflict | Class::OverLimit => (StatusCode::CONFLICT, "refused"),
+                Class::Throttled | Class::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "busy"),
+                Class::Unknown => (StatusCode::SERVICE_UNAVAILABLE, "unknown"),
+                Class::Internal => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),
+            },
         };
         Self::new(status, code, error.to_string())
     }

@@ -15,7 +15,7 @@ use cmq_base::wall_clock;
 use cmq_net::http::{Response, text};
 use cmq_service::autoscaling::ScalingPolicy;
 use cmq_service::trail::Trail;
-use cmq_service::types::{NAME_BYTES_MAX, ServiceError};
+use cmq_service::types::{Class, NAME_BYTES_MAX, ServiceError};
 use cmq_service::{Scope, Service};
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::request::Parts;
@@ -182,12 +182,19 @@ impl Error {
 
 impl From<ServiceError> for Error {
     fn from(error: ServiceError) -> Self {
-        match error {
-            ServiceError::QueueMissing(_) => {
+        match error.class() {
+            Class::Missing => {
                 Self::new(StatusCode::NOT_FOUND, format!("{error}, or has no grant for the caller"))
             }
-            ServiceError::AccessDenied(_) => Self::new(StatusCode::FORBIDDEN, error.to_string()),
-            _ => Self::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+            Class::Denied => Self::new(StatusCode::FORBIDDEN, error.to_string()),
+            Class::Exists
+            | Class::Invalid
+            | Class::Conflict
+            | Class::OverLimit
+            | Class::Throttled
+            | Class::Unavailable
+            | Class::Unknown
+            | Class::Internal => Self::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
         }
     }
 }

@@ -12,9 +12,8 @@ use std::ops::RangeInclusive;
 use cmq_access::Repeated;
 use cmq_engine::attributes::{DELAY_SECONDS, MAX_TIME_TO_LIVE_SECONDS};
 use cmq_service::filter::{FilterError, KEY_BYTES_MAX, TAG_CHARS_MAX};
-use cmq_service::quotas::QuotaExceeded;
 use cmq_service::topics::TopicError;
-use cmq_service::types::{BATCH_MESSAGES_MAX, ServiceError};
+use cmq_service::types::{BATCH_MESSAGES_MAX, Class, QuotaExceeded, ServiceError};
 
 use super::v3::Code;
 use crate::pages::Foreign;
@@ -198,6 +197,21 @@ impl Error {
     pub(crate) fn retry(reason: &dyn Display) -> Self {
         Self::INTERNAL.because(reason).in_api3(Code::RequestLimitExceeded)
     }
+
+    /// An error of the service that has no row of its own.
+    fn of_class(class: Class, reason: &dyn Display) -> Self {
+        match class {
+            Class::Missing => Self::REFUSED.because(reason).in_api3(Code::ResourceNotFound),
+            Class::Exists | Class::Invalid | Class::Conflict | Class::OverLimit => {
+                Self::REFUSED.because(reason).in_api3(Code::FailedOperation)
+            }
+            Class::Denied => Self::AUTHENTICATION_FAILED.because(reason),
+            Class::Throttled => Self::QUEUE_RATE.because(reason),
+            Class::Unavailable => Self::retry(reason),
+            Class::Unknown => Self::INTERNAL.because(reason),
+            Class::Internal => Self::INTERNAL,
+        }
+    }
 }
 
 /// The one table from refusals of the service to codes and texts of the protocol.
@@ -215,22 +229,6 @@ impl From<ServiceError> for Error {
             R::DeadLetterTooManySources(_) => Self::DEAD_LETTER_SOURCES,
             R::RewindAboveRetention(_) => Self::REWIND_ABOVE_RETENTION,
             R::TimeToLiveNotBelowRetention(_) => Self::time_to_live(),
-            R::Declared(..)
-            | R::QueuesAreDeclared(_)
-            | R::QueueChanged(_)
-            | R::QueueClosed(_)
-            | R::DeadLetterKind(_)
-            | R::KindIsFixed(_)
-            | R::LabelsTooLarge(_)
-            | R::RedriveTargetMissing(_)
-            | R::RedriveKind(_)
-            | R::RedriveOfSource(_)
-            | R::MembersWrong
-            | R::GrantsNeedUpgrade
-            | R::NoMemberStays
-            | R::NoMajorityStays
-            | R::RewindFifo(_) => Self::REFUSED.because(&refusal).in_api3(Code::FailedOperation),
-            R::OutOfScope(_) | R::AccessDenied(_) => Self::AUTHENTICATION_FAILED.because(&refusal),
             R::RewindOff(_) => Self::REWIND_OFF.because(&"its rewindSeconds is 0"),
             R::RewindTime { .. } => Self::REWIND_TIME.because(&refusal),
             R::PurgedTooSoon(..) => Self::retry(&refusal),
@@ -244,13 +242,10 @@ impl From<ServiceError> for Error {
             }
             R::QueueRate => Self::QUEUE_RATE,
             R::Quota(QuotaExceeded::Queues(..)) => Self::QUEUES.because(&refusal),
-            R::Quota(QuotaExceeded::Rate(..)) => Self::QUEUE_RATE.because(&refusal),
             R::Quota(QuotaExceeded::Backlog(..)) => Self::HEAP_FULL.because(&refusal),
             R::ManageRate => Self::MANAGE_RATE,
             R::HandleInvalid | R::HandleStale | R::MessageGone | R::HiddenTooLong => Self::HANDLE,
-            R::Unknown => Self::INTERNAL.because(&refusal),
-            R::Busy(_) | R::BacklogFull(_) | R::DiskFull | R::Stopping => Self::retry(&refusal),
-            R::Internal(_) => Self::INTERNAL,
+            _ => Self::of_class(refusal.class(), &refusal),
         }
     }
 }
@@ -270,15 +265,14 @@ impl From<TopicError> for Error {
             T::TopicInUse(_) => Self::TOPIC_IN_USE,
             T::TooManyTopics => Self::TOPICS,
             T::TooManySubscriptions => Self::SUBSCRIPTIONS.because(&error),
-            T::Forbidden(_) if error == T::ONLY_DECLARED => {
-                Self::AUTHENTICATION_FAILED.because(&error).in_api3(Code::FailedOperation)
-            }
-            T::Forbidden(_) => Self::AUTHENTICATION_FAILED.because(&error),
+            T::OnlyDeclared => Self::AUTHENTICATION_FAILED.because(&error).in_api3(Code::FailedOperation),
             T::Endpoint(_) => Self::ENDPOINT_FORMAT.because(&error),
             T::MessageTooLarge { .. } => Self::MESSAGE_TOO_LARGE.because(&error),
-            T::SubscriptionMissing => Self::REFUSED.because(&error).in_api3(Code::ResourceNotFound),
-            T::Declared(_) => Self::REFUSED.because(&error).in_api3(Code::FailedOperation),
-            T::Immutable(_) | T::Invalid(_) | T::TokenInvalid => Self::REFUSED.because(&error),
+            T::Immutable(_) => Self::REFUSED.because(&error),
+            _ => match error.class() {
+                Class::Invalid => Self::REFUSED.because(&error),
+                class => Self::of_class(class, &error),
+            },
         }
     }
 }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use cmq_service::claims::FalseClaim;
 use cmq_service::filter::FilterError;
 use cmq_service::topics::TopicError;
-use cmq_service::types::ServiceError;
+use cmq_service::types::{Class, ServiceError};
 use hyper::StatusCode;
 
 use crate::sqs;
@@ -139,15 +139,19 @@ impl From<TopicError> for Error {
             T::SubscriptionMissing => Self::new(Code::NotFound, "Subscription does not exist"),
             T::TooManyTopics => Self::new(Code::TopicLimitExceeded, error),
             T::TooManySubscriptions => Self::new(Code::SubscriptionLimitExceeded, error),
-            T::Forbidden(_) => Self::new(Code::AuthorizationError, error),
-            // Terraform would retry `InvalidParameter` for minutes.
-            T::EngineWaits | T::Declared(_) | T::Immutable(_) | T::TopicInUse(_) => {
-                Self::new(Code::InvalidState, error)
-            }
-            T::TopicExists(_) | T::Invalid(_) => Self::invalid(error),
             T::Endpoint(_) => Self::invalid(format_args!("Endpoint Reason: {error}")),
             T::TokenInvalid => Self::invalid(format_args!("Token Reason: {error}")),
             T::MessageTooLarge { .. } => Self::invalid(format_args!("Message too long: {error}")),
+            _ => match error.class() {
+                Class::Missing => Self::new(Code::NotFound, error),
+                Class::Exists | Class::Invalid => Self::invalid(error),
+                Class::Denied => Self::new(Code::AuthorizationError, error),
+                // Terraform would retry `InvalidParameter` for minutes.
+                Class::Conflict => Self::new(Code::InvalidState, error),
+                Class::OverLimit | Class::Throttled => Self::new(Code::Throttling, error),
+                Class::Unavailable | Class::Unknown => Self::new(Code::ServiceUnavailable, error),
+                Class::Internal => sqs::Error::internal().into(),
+            },
         }
     }
 }

@@ -7,8 +7,7 @@ use std::fmt::{Debug, Display};
 use cmq_access::Repeated;
 use cmq_net::http::body;
 use cmq_service::claims::FalseClaim;
-use cmq_service::quotas::QuotaExceeded;
-use cmq_service::types::ServiceError;
+use cmq_service::types::{Class, ServiceError};
 use hyper::{Method, StatusCode};
 
 use super::signature::Refused;
@@ -268,49 +267,25 @@ impl From<ServiceError> for Error {
                 let text = format!("One or more parameters are invalid. Reason: {reason}");
                 return Self::invalid_parameter(text);
             }
-            R::Internal(_) => return Self::internal(),
-            R::OutOfScope(_) | R::AccessDenied(_) => Kind::AccessDenied,
-            R::QueueExists(_) => Kind::QueueNameExists,
-            R::RecreatedTooSoon(_) => Kind::QueueDeletedRecently,
             R::PurgedTooSoon(queue, seconds) => {
                 let text =
                     format!("Only one PurgeQueue operation on {queue} is allowed every {seconds} seconds.");
                 return Self::new(Kind::PurgeQueueInProgress, text);
             }
-            R::TooManyQueues(_) | R::LabelsTooLarge(_) | R::HeapFull | R::TooManyInFlightOrDelayed => {
-                Kind::OverLimit
-            }
-            R::QueueRate | R::ManageRate | R::Quota(QuotaExceeded::Rate(..)) => Kind::RequestThrottled,
-            R::Quota(_) => Kind::OverLimit,
-            R::QueuesAreDeclared(_)
-            | R::Declared(..)
-            | R::GrantsNeedUpgrade
-            | R::QueueClosed(_)
-            | R::InUseAsDeadLetterQueue(_)
-            | R::KindIsFixed(_) => Kind::UnsupportedOperation,
-            R::DeadLetterQueueMissing(_)
-            | R::DeadLetterNesting(_)
-            | R::DeadLetterTooManySources(_)
-            | R::DeadLetterKind(_)
-            | R::RewindOff(_)
-            | R::RewindTime { .. }
-            | R::RewindFifo(_)
-            | R::RewindAboveRetention(_)
-            | R::TimeToLiveNotBelowRetention(_)
-            | R::RedriveTargetMissing(_)
-            | R::RedriveKind(_)
-            | R::RedriveOfSource(_)
-            | R::MembersWrong
-            | R::NoMemberStays
-            | R::NoMajorityStays
-            | R::DelayTooLong(_)
-            | R::HandleStale
-            | R::MessageGone
-            | R::HiddenTooLong => Kind::InvalidParameterValue,
+            R::RecreatedTooSoon(_) => Kind::QueueDeletedRecently,
             R::HandleInvalid => Kind::ReceiptHandleIsInvalid,
-            R::QueueChanged(_) | R::Busy(_) | R::BacklogFull(_) | R::Unknown | R::DiskFull | R::Stopping => {
-                Kind::ServiceUnavailable
-            }
+            R::QueueChanged(_) => Kind::ServiceUnavailable,
+            other => match other.class() {
+                Class::Missing => Kind::ResourceNotFound,
+                Class::Exists => Kind::QueueNameExists,
+                Class::Invalid => Kind::InvalidParameterValue,
+                Class::Denied => Kind::AccessDenied,
+                Class::Conflict => Kind::UnsupportedOperation,
+                Class::OverLimit => Kind::OverLimit,
+                Class::Throttled => Kind::RequestThrottled,
+                Class::Unavailable | Class::Unknown => Kind::ServiceUnavailable,
+                Class::Internal => return Self::internal(),
+            },
         };
         Self::new(kind, refusal.to_string())
     }

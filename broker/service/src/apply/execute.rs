@@ -16,7 +16,7 @@ use crate::Service;
 use crate::declare::{self, Leaving};
 use crate::topics::Subscription;
 use crate::topics::declare::{Declaration, ITEMS_AT_ONCE, Withdrawn};
-use crate::types::{BusyCause, ServiceError};
+use crate::types::ServiceError;
 
 /// How often a prune checks whether all shards have learned that an empty queue is closed.
 const CLOSING_CHECKS: usize = 100;
@@ -221,8 +221,7 @@ impl Run<'_> {
 
     fn fail_queues(&mut self, steps: &HashMap<Box<str>, StepId>, problems: Vec<declare::Problem>) {
         for declare::Problem { queue, error, .. } in problems {
-            let is_busy = error.busy_cause().is_some_and(|cause| cause != BusyCause::NeedsUpgrade);
-            self.fail(steps[&queue], error.to_string(), is_busy);
+            self.fail(steps[&queue], error.to_string(), matches!(error, ServiceError::Busy(_)));
         }
     }
 

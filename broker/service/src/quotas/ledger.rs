@@ -8,7 +8,8 @@ use cmq_engine::shard::Counts;
 use cmq_metrics::quotas::{QuotaStats, Resource};
 use tokio::time::Instant;
 
-use super::{Policy, QuotaExceeded};
+use super::Policy;
+use crate::types::QuotaExceeded;
 
 /// A token bucket holds the messages of this period.
 const BURST: Duration = Duration::from_secs(1);

@@ -3,11 +3,10 @@
 use cmq_admin::names::Naming;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, TopicPut};
 
-use super::QuotaExceeded;
 use super::holdings::{Charge, Reservation, Resource};
 use crate::Core;
 use crate::topics::{TopicError, subscriber_namespace};
-use crate::types::ServiceError;
+use crate::types::{QuotaExceeded, ServiceError};
 
 impl Core {
     /// Whether namespaces are held to shares. They are opt-in, because they refuse what a broker without them accepts.
@@ -69,7 +68,7 @@ impl Core {
             Ok(reservation) => Ok(Some(reservation)),
             Err((Resource::Topics, _)) => Err(TopicError::TooManyTopics),
             Err((Resource::Subscriptions, _)) => Err(TopicError::TooManySubscriptions),
-            Err(_) => Err(TopicError::SETTINGS_SHARE_USED),
+            Err(_) => Err(TopicError::SettingsShareUsed),
         }
     }
 

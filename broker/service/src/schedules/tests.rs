@@ -9,7 +9,7 @@ use cmq_replication::driver::Config;
 use tempfile::TempDir;
 
 use super::*;
-use crate::declare::{Extras, Leaving, NEEDS_UPGRADE, Takeover, WantedQueue};
+use crate::declare::{Extras, Leaving, Takeover, WantedQueue};
 use crate::quotas::Policy;
 use crate::testing::TestNode;
 use crate::types::{Outgoing, ReceivedMessage, ServiceError};
@@ -251,7 +251,7 @@ async fn schedules_wait_for_engine_3_and_the_rest_of_the_spec_does_not() {
     let mut old = Stage::start_in(TempDir::new().unwrap(), 2).await;
     for max_in_flight in [5, 6] {
         old.queue.attributes.max_in_flight = max_in_flight;
-        assert_eq!(old.declare(|_| ()).await, Err(ServiceError::Busy(NEEDS_UPGRADE)));
+        assert_eq!(old.declare(|_| ()).await, Err(ServiceError::NeedsUpgrade));
         assert_eq!(old.node.service.find("q").await.unwrap().attributes, old.queue.attributes);
         assert!(old.after(5).await.is_empty());
     }

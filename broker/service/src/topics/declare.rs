@@ -21,7 +21,7 @@ use super::labels::{ADOPTED, BY_ADMIN_API, DELETION, DRAINING, SHORT_TOPIC_NAME,
 use super::manage::{CONTENDED, Commit};
 use super::{DeduplicationScope, Subscription, Topic, TopicError, validate};
 use crate::trail::Object;
-use crate::types::ServiceError;
+use crate::types::{Class, ServiceError};
 use crate::{Service, grants};
 
 pub(crate) use adopt::declared_settings;
@@ -336,15 +336,18 @@ fn committed(commit: Commit) -> Result<(), Problem> {
 
 impl From<TopicError> for Problem {
     fn from(error: TopicError) -> Self {
-        let code = match error {
-            TopicError::EngineWaits => ProblemCode::EngineWaits,
-            TopicError::Immutable(_) => ProblemCode::Immutable,
-            TopicError::Endpoint(_) => ProblemCode::EndpointNotAllowed,
-            TopicError::TooManyTopics | TopicError::TooManySubscriptions => ProblemCode::Limit,
-            TopicError::Service(ServiceError::Internal(_)) => ProblemCode::Internal,
-            TopicError::Service(_) => ProblemCode::Busy,
-            _ if error.is_share_used() => ProblemCode::Limit,
-            _ => ProblemCode::Invalid,
+        let code = match (&error, error.class()) {
+            (_, Class::Internal) => ProblemCode::Internal,
+            (TopicError::Service(_), _) | (_, Class::Throttled | Class::Unavailable | Class::Unknown) => {
+                ProblemCode::Busy
+            }
+            (TopicError::EngineWaits, _) => ProblemCode::EngineWaits,
+            (TopicError::Immutable(_), _) => ProblemCode::Immutable,
+            (TopicError::Endpoint(_), _) => ProblemCode::EndpointNotAllowed,
+            (TopicError::SettingsShareUsed, _) | (_, Class::OverLimit) => ProblemCode::Limit,
+            (_, Class::Missing | Class::Exists | Class::Invalid | Class::Denied | Class::Conflict) => {
+                ProblemCode::Invalid
+            }
         };
         Self { code, message: error.to_string() }
     }

@@ -13,7 +13,7 @@ use super::copy::{MessageCopy, Source};
 use super::faults::Fault;
 use super::traced::{CopyNote, CopyNotes};
 use super::{FailureCause, Subscription, Target};
-use crate::types::{BusyCause, Outgoing, ServiceError};
+use crate::types::{Outgoing, ServiceError};
 use crate::{Core, failure, send};
 
 /// What a publisher gets where a copy has no place. SDKs retry it.
@@ -125,10 +125,11 @@ impl CopySender {
                 activity.failed(FailureCause::QueueMissing, &queue_missing(subscription), now_ms);
                 Err(Rejection::Missing)
             }
-            Err(error)
-                if matches!(error, ServiceError::HeapFull | ServiceError::TooManyInFlightOrDelayed)
-                    || error.busy_cause() == Some(BusyCause::MemoryFull) =>
-            {
+            Err(
+                error @ (ServiceError::HeapFull
+                | ServiceError::TooManyInFlightOrDelayed
+                | ServiceError::MemoryFull),
+            ) => {
                 activity.failed(FailureCause::QueueFull, &format!("queue {name}: {error}"), now_ms);
                 Err(Rejection::Full)
             }

@@ -6,9 +6,9 @@ use cmq_engine::limits::{
 };
 
 use crate::filter::FilterError;
-use crate::types::ServiceError;
+use crate::types::{Class, ServiceError};
 
-/// Why a call about topics was refused. Every protocol maps each of these to its own code and text.
+/// Why a call about topics was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TopicError {
     /// For a reason that calls about queues can have too.
@@ -45,7 +45,28 @@ pub enum TopicError {
     /// An object owns it; the text names that object.
     #[error("it is declared by {0}; change that object, or its file, instead")]
     Declared(String),
-    /// The caller's key, or the broker's flags, do not allow it.
+    /// Calls may not create topics or subscriptions (`--api-queues deny`), whatever their key.
+    #[error("this broker takes only declared topics and subscriptions (--api-queues deny)")]
+    OnlyDeclared,
+    /// The caller's key may not create topics or subscriptions.
+    #[error(
+        "this access key may not create topics or subscriptions; declare them, or allow it by mayCreate: true in the key's entry, or \
+         for a token by spec.access.mayCreate of the Broker"
+    )]
+    NoCreation,
+    /// The namespace may store no more settings.
+    #[error(
+        "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some"
+    )]
+    SettingsShareUsed,
+    /// The labels of the topic or subscription, or of all of them, would have more bytes than allowed.
+    #[error(
+        "filter, tags and other texts are too long: a topic or subscription may have {own} KiB of them, and a broker {all} MiB",
+        own = LABELS_BYTES_MAX >> 10,
+        all = LABELS_ALL_BYTES_MAX >> 20
+    )]
+    TextsTooLong,
+    /// The caller may not do it for another reason.
     #[error("{0}")]
     Forbidden(&'static str),
     /// A change of this setting, which is fixed at creation.
@@ -74,34 +95,25 @@ pub enum TopicError {
 }
 
 impl TopicError {
-    /// The refusal by `--api-queues deny`, which no key could overcome. It is no variant because the enum is released.
-    pub const ONLY_DECLARED: Self =
-        Self::Forbidden("this broker takes only declared topics and subscriptions (--api-queues deny)");
-
-    pub(super) const NO_CREATION: Self = Self::Forbidden(
-        "this access key may not create topics or subscriptions; declare them, or allow it by mayCreate: true in the key's entry, or \
-         for a token by spec.access.mayCreate of the Broker",
-    );
-
-    pub(crate) const SETTINGS_SHARE_USED: Self = Self::Forbidden(
-        "the namespace has used up its share of this broker's room for filters, grants and other settings; shorten or delete some",
-    );
-
-    pub(super) fn texts_too_long() -> Self {
-        Self::Invalid(format!(
-            "filter, tags and other texts are too long: a topic or subscription may have {} KiB of them, and a broker {} MiB",
-            LABELS_BYTES_MAX >> 10,
-            LABELS_ALL_BYTES_MAX >> 20
-        ))
-    }
-
-    /// Whether a namespace has used up its share of the room for settings.
-    pub(super) fn is_share_used(&self) -> bool {
-        *self == Self::SETTINGS_SHARE_USED
-    }
-
-    /// Whether shorter settings could be stored.
-    pub(super) fn is_lack_of_room(&self) -> bool {
-        self.is_share_used() || *self == Self::texts_too_long()
+    /// Its kind.
+    pub fn class(&self) -> Class {
+        match self {
+            Self::Service(error) => error.class(),
+            Self::TopicMissing(_) | Self::SubscriptionMissing => Class::Missing,
+            Self::TopicExists(_) => Class::Exists,
+            Self::TextsTooLong
+            | Self::Invalid(_)
+            | Self::Filter(_)
+            | Self::Endpoint(_)
+            | Self::TokenInvalid
+            | Self::MessageTooLarge { .. } => Class::Invalid,
+            Self::OnlyDeclared | Self::NoCreation | Self::SettingsShareUsed | Self::Forbidden(_) => {
+                Class::Denied
+            }
+            Self::EngineWaits | Self::TopicInUse(_) | Self::Declared(_) | Self::Immutable(_) => {
+                Class::Conflict
+            }
+            Self::TooManyTopics | Self::TooManySubscriptions => Class::OverLimit,
+        }
     }
 }

@@ -174,7 +174,7 @@ impl Service {
 
     /// Returns the creator that a new topic records, if the caller has a scope.
     pub(super) fn check_may_create(&self) -> Result<Option<Creator<'_>>, TopicError> {
-        let creator = self.directory.scope().map(|scope| scope.creator().ok_or(TopicError::NO_CREATION));
+        let creator = self.directory.scope().map(|scope| scope.creator().ok_or(TopicError::NoCreation));
         let creator = creator.transpose()?;
         self.core.check_calls_may_create().map(|()| creator)
     }
@@ -189,7 +189,7 @@ impl Core {
 
     pub(super) fn check_calls_may_create(&self) -> Result<(), TopicError> {
         if !self.rules.creates_queues {
-            return Err(TopicError::ONLY_DECLARED);
+            return Err(TopicError::OnlyDeclared);
         }
         Ok(())
     }
@@ -245,7 +245,7 @@ impl Core {
     ) -> Result<Commit, TopicError> {
         // The catalogue would refuse it too, but only after it has been in the log.
         if command.label_bytes() > LABELS_BYTES_MAX {
-            return Err(TopicError::texts_too_long());
+            return Err(TopicError::TextsTooLong);
         }
         let node = self.node.clone();
         let change = async move {
@@ -295,7 +295,7 @@ fn refused(refusal: &CatalogueRefusal, name: &str) -> TopicError {
         CatalogueRefusal::KindIsFixed => {
             TopicError::Immutable("the deduplication scope of a topic on several shards")
         }
-        CatalogueRefusal::LabelsTooLarge => TopicError::texts_too_long(),
+        CatalogueRefusal::LabelsTooLarge => TopicError::TextsTooLong,
         other => ServiceError::internal(format!("unexpected refusal of a topic command, {other:?}")).into(),
     }
 }

@@ -31,7 +31,7 @@ impl Core {
         topic: &Topic,
         wanted: &Draft<TopicSettings>,
     ) -> Result<(), TopicError> {
-        if refusal.is_some_and(TopicError::is_lack_of_room) {
+        if let Some(TopicError::SettingsShareUsed | TopicError::TextsTooLong) = refusal {
             let mut draft = topic.draft();
             draft.labels = draft
                 .labels

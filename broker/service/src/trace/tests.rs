@@ -154,7 +154,7 @@ async fn under_engine_2_a_declaration_changes_all_but_the_switch() {
     let mut extras = crate::declare::Extras::default();
     extras.set(object, true, &[]);
     let declared = service.declare_with(Realm::Cluster, &[wanted], &extras, Leaving::Others).await;
-    assert_eq!(declared.problems[0].error, ServiceError::Busy(crate::declare::NEEDS_UPGRADE));
+    assert_eq!(declared.problems[0].error, ServiceError::NeedsUpgrade);
     assert!(service.find("q").await.unwrap().attributes.paused);
     let switched = Tracer::new(service, true).switch(Object::Queue("q"), true).await;
     assert!(matches!(switched, Err(TopicError::Service(ServiceError::Declared(..)))));

@@ -7,7 +7,7 @@ use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::ObjectRef;
 use cmq_manifests::field::FieldError;
 use cmq_service::declare::{self, Declared, QueueDeclaration, State};
-use cmq_service::types::{BusyCause, ServiceError};
+use cmq_service::types::{Class, ServiceError};
 
 use super::Declaration;
 use crate::admin::error::shortened_to;
@@ -122,16 +122,22 @@ pub(crate) fn problem(dead_letter_queue: Option<&str>, problem: declare::Problem
             Some("a FIFO queue for a FIFO queue, a standard queue for a standard queue".into()),
         ),
         E::KindIsFixed(_) => (P::Immutable, Some("fifo as it was when the queue was created".into())),
-        E::GrantsNeedUpgrade => (P::EngineWaits, None),
-        error if error.busy_cause() == Some(BusyCause::NeedsUpgrade) => (P::EngineWaits, None),
+        E::GrantsNeedUpgrade | E::NeedsUpgrade => (P::EngineWaits, None),
         E::RecreatedTooSoon(_) => (P::Wait, None),
         E::TooManyQueues(_) => (P::TooManyQueues, None),
-        E::Quota(_) | E::LabelsTooLarge(_) => (P::QuotaExceeded, None),
+        E::Quota(_) => (P::QuotaExceeded, None),
         E::RewindAboveRetention(_) | E::RewindFifo(_) | E::TimeToLiveNotBelowRetention(_) => {
             (P::Invalid, None)
         }
-        E::Busy(_) | E::Unknown | E::DiskFull | E::Stopping | E::QueueChanged(_) => (P::Busy, None),
-        _ => (P::Internal, None),
+        E::QueueChanged(_) => (P::Busy, None),
+        other => match other.class() {
+            Class::Exists => (P::Exists, None),
+            Class::OverLimit => (P::QuotaExceeded, None),
+            Class::Throttled | Class::Unavailable | Class::Unknown => (P::Busy, None),
+            Class::Missing | Class::Invalid | Class::Denied | Class::Conflict | Class::Internal => {
+                (P::Internal, None)
+            }
+        },
     };
     let message = match (&problem.error, dead_letter_queue) {
         (E::DeadLetterQueueMissing(_), Some(name)) => {
@@ -172,7 +178,7 @@ mod tests {
             (E::TooManyQueues(10_000), P::TooManyQueues),
             (E::RewindAboveRetention(name()), P::Invalid),
             (E::Busy("x"), P::Busy),
-            (E::Busy(declare::NEEDS_UPGRADE), P::EngineWaits),
+            (E::NeedsUpgrade, P::EngineWaits),
             (E::DiskFull, P::Busy),
             (E::Unknown, P::Busy),
             (E::Stopping, P::Busy),

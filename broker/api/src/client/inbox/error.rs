@@ -3,9 +3,8 @@
 use std::fmt::Display;
 
 use cmq_net::http::{Response, body, text};
-use cmq_service::quotas::QuotaExceeded;
 use cmq_service::topics::TopicError;
-use cmq_service::types::ServiceError;
+use cmq_service::types::{Class, ServiceError};
 use hyper::StatusCode;
 use hyper::header::{ALLOW, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 
@@ -62,6 +61,23 @@ impl Error {
         Self { kind, message: message.to_string() }
     }
 
+    fn of_class(class: Class, error: impl Display) -> Self {
+        match class {
+            Class::Missing => {
+                Self::new(Kind::Missing, format_args!("{error}, or the key has no right there"))
+            }
+            Class::Denied => Self::new(Kind::Denied, error),
+            Class::OverLimit => Self::new(Kind::OverLimit, error),
+            Class::Throttled => Self::new(Kind::Throttled, error),
+            Class::Exists | Class::Invalid | Class::Conflict | Class::Unavailable | Class::Unknown => {
+                Self::new(Kind::Unavailable, error)
+            }
+            Class::Internal => {
+                Self::new(Kind::Internal, "the broker met an error of its own; its log says more")
+            }
+        }
+    }
+
     pub(crate) fn kind(&self) -> Kind {
         self.kind
     }
@@ -90,19 +106,11 @@ impl From<body::Error> for Error {
 
 impl From<ServiceError> for Error {
     fn from(error: ServiceError) -> Self {
-        use ServiceError as E;
-        let kind = match error {
-            E::QueueMissing(_) => return missing(error),
-            E::AccessDenied(_) | E::OutOfScope(_) => Kind::Denied,
-            E::MessageTooLarge { .. } => Kind::TooLarge,
-            E::QueueRate | E::Quota(QuotaExceeded::Rate(..)) => Kind::Throttled,
-            E::Quota(_) | E::HeapFull | E::TooManyInFlightOrDelayed | E::QueueClosed(_) => Kind::OverLimit,
-            E::Internal(_) => {
-                return Self::new(Kind::Internal, "the broker met an error of its own; its log says more");
-            }
-            _ => Kind::Unavailable,
-        };
-        Self::new(kind, error)
+        match error {
+            ServiceError::MessageTooLarge { .. } => Self::new(Kind::TooLarge, error),
+            ServiceError::QueueClosed(_) => Self::new(Kind::OverLimit, error),
+            _ => Self::of_class(error.class(), error),
+        }
     }
 }
 
@@ -110,14 +118,11 @@ impl From<TopicError> for Error {
     fn from(error: TopicError) -> Self {
         match error {
             TopicError::Service(error) => error.into(),
-            TopicError::TopicMissing(_) => missing(error),
-            TopicError::Forbidden(_) => Self::new(Kind::Denied, error),
             TopicError::MessageTooLarge { .. } => Self::new(Kind::TooLarge, error),
-            _ => Self::new(Kind::Invalid, error),
+            _ => match error.class() {
+                Class::Invalid => Self::new(Kind::Invalid, error),
+                class => Self::of_class(class, error),
+            },
         }
     }
-}
-
-fn missing(error: impl Display) -> Error {
-    Error::new(Kind::Missing, format_args!("{error}, or the key has no right there"))
 }

@@ -9,7 +9,7 @@ use cmq_engine::attributes::{
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, QueueEntry};
 
 use crate::declare::{Change, Changed, DeclaredLabels, Problem};
-use crate::types::ServiceError;
+use crate::types::{Class, ServiceError};
 
 /// A dead-letter queue by its name on the wire, and when messages move there.
 pub(super) type Bound = (Box<str>, DeadLetterRule);
@@ -59,10 +59,7 @@ impl Step {
     pub(in super::super) fn lacks(&self, failed: &HashMap<Box<str>, ServiceError>) -> Option<ServiceError> {
         let Self::Put { bound: Some((target, _)), .. } = self else { return None };
         Some(match failed.get(target)? {
-            busy @ (ServiceError::Busy(_)
-            | ServiceError::Unknown
-            | ServiceError::DiskFull
-            | ServiceError::Stopping) => busy.clone(),
+            busy if matches!(busy.class(), Class::Unavailable | Class::Unknown) => busy.clone(),
             _ => ServiceError::DeadLetterQueueMissing(target.to_string()),
         })
     }

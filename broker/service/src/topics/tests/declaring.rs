@@ -106,13 +106,13 @@ async fn a_team_does_what_the_topic_lists_it_for() {
     let create =
         async |team: &Service| team.create_topic("orders", Default::default(), Default::default()).await;
     assert!(matches!(create(&web).await, Err(TopicError::TopicExists(_))));
-    assert!(matches!(create(&rival).await, Err(TopicError::Forbidden(_))));
+    assert!(matches!(create(&rival).await, Err(TopicError::NoCreation)));
     let settings =
         SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Queue("q".into()));
     assert!(!billing.subscribe("orders", None, settings.clone(), Labels::default()).await.unwrap().is_new);
     assert!(matches!(
         web.subscribe("orders", None, settings, Labels::default()).await,
-        Err(TopicError::Forbidden(_))
+        Err(TopicError::NoCreation)
     ));
     assert!(matches!(
         web.delete_topic("orders", IfSubscribed::Unsubscribe).await,
