@@ -14,7 +14,7 @@ use std::time::Duration;
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
-use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::limits::CHUNK_MESSAGES;
 use cmq_engine::message::{BodyRef, DeliveryId};
 use cmq_engine::outcome::{Delivery, Effects, Outcome};
@@ -120,9 +120,8 @@ fn message(number: u64, groups: u64) -> NewMessage {
         bytes: 100,
         delay_ms: None,
         group: (groups > 0).then(|| format!("group-{}", number % groups).into()),
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     }
 }
 
@@ -211,7 +210,10 @@ fn measure_capture() {
     for batch in 0..900 {
         let hidden = |at: u128| NewMessage {
             delay_ms: Some(900_000),
-            deduplication: Some(at.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)),
+            origin: Origin::Client {
+                priority: 0,
+                deduplication: Some(at.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)),
+            },
             ..message(0, 0)
         };
         bench.send(QueueId(batch as u32 % 10), (1_000 * batch..1_000 * (batch + 1)).map(hidden).collect());

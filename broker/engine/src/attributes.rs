@@ -186,7 +186,15 @@ pub struct QueueAttributes {
     pub paused: bool,
     /// Sends are refused: nobody declares the queue any more, and it goes when it is empty. Set by the catalogue alone.
     pub closed: bool,
+    /// Whether this is a hidden queue of engine version 3, which has no `group_max_in_flight`. Set by the catalogue alone.
+    ///
+    /// A relay ignores message groups, so its backlog takes no state memory, and a FIFO relay hands out the messages of a shard in the
+    /// order of their addresses. Lanes that an upgrade or a repair left in a FIFO relay go first, and have no place in that order.
+    pub is_relay: bool,
 }
+
+/// By this limit, which no other queue may have, stored attributes tell a relay.
+const RELAY_GROUP_LIMIT: u32 = u32::MAX;
 
 impl Default for QueueAttributes {
     /// The defaults of CMQ with the larger message size of manifests, and without its limit on delayed messages.
@@ -208,6 +216,7 @@ impl Default for QueueAttributes {
             dead_letter: None,
             paused: false,
             closed: false,
+            is_relay: false,
         }
     }
 }
@@ -219,6 +228,11 @@ impl QueueAttributes {
             QueueKind::Standard => u64::from(self.rewind_seconds.min(self.retention_seconds)) * 1_000,
             QueueKind::Fifo { .. } => 0,
         }
+    }
+
+    /// The limit of messages in flight by which lanes and shards treat a group. A relay has one that no group reaches.
+    pub fn group_limit(&self) -> Option<u32> {
+        if self.is_relay { Some(RELAY_GROUP_LIMIT) } else { self.group_max_in_flight }
     }
 
     pub(crate) fn encode(&self, out: &mut Writer) {
@@ -240,7 +254,7 @@ impl QueueAttributes {
             out.int(u64::from(value));
         }
         out.int(self.max_messages).int(u64::from(self.max_in_flight)).int(u64::from(self.max_delayed));
-        out.int_option(self.group_max_in_flight.map(u64::from));
+        out.int_option(self.group_limit().map(u64::from));
         out.int_option(self.retry_backoff.map(|backoff| u64::from(backoff.min_seconds)));
         out.int(self.retry_backoff.map_or(0, |backoff| u64::from(backoff.max_seconds)));
         match self.dead_letter {
@@ -257,10 +271,11 @@ impl QueueAttributes {
             _ => return Err(from.error()),
         };
         let (content_based_deduplication, closed) = (from.flag()?, from.flag()?);
-        Ok(Self {
+        let mut attributes = Self {
             kind,
             content_based_deduplication,
             closed,
+            is_relay: false,
             paused: from.flag()?,
             delay_seconds: from.int32()?,
             visibility_timeout_seconds: from.int32()?,
@@ -284,6 +299,9 @@ impl QueueAttributes {
                 }
                 _ => return Err(from.error()),
             },
-        })
+        };
+        attributes.is_relay =
+            attributes.group_max_in_flight.take_if(|limit| *limit == RELAY_GROUP_LIMIT).is_some();
+        Ok(attributes)
     }
 }

@@ -10,7 +10,6 @@ mod keys;
 mod labels;
 mod members;
 mod notes;
-mod operation;
 mod owner;
 mod patch;
 mod placement;
@@ -31,18 +30,16 @@ use crate::attributes::{
 };
 use crate::faults::{self, Fault};
 use crate::limits::{HOME_SLOTS, LABELS_ALL_BYTES_MAX, LABELS_BYTES_MAX, QUEUES_MAX};
-use crate::meaning::split_note;
 use crate::message::QueueEpoch;
 use crate::outcome::Digest;
 use crate::row::{Dirty, RowKey};
 use crate::version::{DECLARERS_SINCE, EngineVersion, GRANTS_SINCE};
 
 pub use change::{Change, PastRedrive, Redrive, Rewind};
-pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, PutMode};
+pub use command::{CatalogueCommand, CatalogueOutcome, CatalogueRefusal, OPERATIONS_SINCE, PutMode};
 pub use dead_copies::DEAD_COPIES_LEASE_MS;
 pub use labels::{LabelChange, Labels};
 pub use members::{MEMBERS_MAX, Member, REPLICATION_FACTORS, Seat, ZONE_BYTES_MAX};
-pub use operation::{CatalogueOperation, OPERATIONS_SINCE};
 pub use owner::{Creator, Declarer, DeletionPolicy, ObjectRef, Owner, Realm};
 pub use role::{DeliveryFailure, Health, Role, Settings};
 pub use salvage::OrderNumbers;
@@ -142,7 +139,7 @@ impl QueueEntry {
         let slot = match self.attributes.kind {
             QueueKind::Standard => {
                 // The same for all queues of as many shards, so that dead letters, which stay on their shard, find their group there.
-                self.attributes.group_max_in_flight?;
+                self.attributes.group_limit()?;
                 group? % HOME_SLOTS
             }
             QueueKind::Fifo { .. } if self.spreads_groups() => {
@@ -242,7 +239,7 @@ pub struct Catalogue {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Reach<'a> {
     Any,
-    /// Only those of some namespaces. It may give a [note](CatalogueCommand::with_note).
+    /// Only those of some namespaces. It may give a [note](CatalogueCommand::IfOwned).
     Owner(Option<&'a str>),
 }
 
@@ -253,23 +250,14 @@ impl<'a> Reach<'a> {
 }
 
 impl Catalogue {
-    /// Does a command at a stamp. Answers what readers must know.
+    /// Does a command at a stamp, and adds its outcome to the hash. Answers what readers must know.
     pub fn apply(
         &mut self,
         command: &CatalogueCommand,
         stamp_ms: u64,
     ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
-        self.step(stamp_ms, |catalogue| catalogue.carry_out(command, Reach::Any))
-    }
-
-    /// Makes a change at a stamp, and adds its outcome to the hash.
-    fn step(
-        &mut self,
-        stamp_ms: u64,
-        change: impl FnOnce(&mut Self) -> Applied,
-    ) -> (CatalogueOutcome, Option<CatalogueEvent>) {
         self.stamp_ms = self.stamp_ms.max(stamp_ms);
-        let (outcome, event) = match change(self) {
+        let (outcome, event) = match self.carry_out(command, Reach::Any) {
             Ok((id, event)) => (Ok(id), event),
             Err(refusal) => (Err(refusal), None),
         };
@@ -286,6 +274,12 @@ impl Catalogue {
             return Err(CatalogueRefusal::Missing);
         }
         match command {
+            _ if command.is_operation() && self.engine.number < OPERATIONS_SINCE => {
+                Err(CatalogueRefusal::Missing)
+            }
+            CatalogueCommand::Trash(command) => self.apply_trash(command),
+            CatalogueCommand::KeepDeadCopies(queue) => self.keep_dead_copies(*queue),
+            CatalogueCommand::EndDeadCopies(queue) => self.end_dead_copies(*queue),
             CatalogueCommand::Topic(command) => self.apply_topic(command),
             CatalogueCommand::Found { cluster_id, handle_key, members } => {
                 if self.cluster_id == 0 {
@@ -320,13 +314,15 @@ impl Catalogue {
             CatalogueCommand::Withdraw { name, owner, revision } => self.withdraw(name, owner, *revision),
             CatalogueCommand::Raise(version) => self.raise(version),
             CatalogueCommand::DeleteClosed { name, revision } => self.delete_closed(name, *revision),
-            CatalogueCommand::IfOwned { owners, command } => {
-                let (owners, note) = split_note(owners, &self.engine);
+            CatalogueCommand::IfOwned { note: Some(_), .. } if !self.engine.has_tenants() => {
+                Err(CatalogueRefusal::Missing)
+            }
+            CatalogueCommand::IfOwned { owners, note, command } => {
                 let holds = owners.iter().all(|(name, namespace)| {
                     self.queues.get(name).is_some_and(|entry| entry.namespace() == Some(namespace))
                 });
                 if holds {
-                    self.carry_out(command, Reach::Owner(note))
+                    self.carry_out(command, Reach::Owner(note.as_deref()))
                 } else {
                     Err(CatalogueRefusal::Missing)
                 }

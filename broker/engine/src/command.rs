@@ -1,11 +1,15 @@
 //! Commands: what a log entry asks of a shard, and how it is written. Time comes in with the entry.
 
+mod new_message;
+
 use crate::attributes::QueueId;
 use crate::catalogue::Change;
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::limits::{CHANGES_MAX, ENTRY_BODIES_MAX, PRIORITY_MAX};
+use crate::limits::{CHANGES_MAX, ENTRY_BODIES_MAX};
 use crate::message::{DeliveryId, LaneId, QueueEpoch};
 use crate::version::EngineVersion;
+
+pub use new_message::{NewMessage, Origin};
 
 /// What a stale receipt handle does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,7 +17,7 @@ pub enum StaleHandle {
     /// It is refused (CMQ, SQS FIFO).
     Refuse,
     /// It still works (SQS standard), unless very many leases ended at once. From engine version 2 on it also deletes or hides a message
-    /// of a standard queue that was received again; [`Command::Follow`] always needs the latest handle.
+    /// of a standard queue that was received again; [`Command::CompleteAndSend`] always needs the latest handle.
     Accept,
 }
 
@@ -25,24 +29,6 @@ impl StaleHandle {
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(if from.flag()? { Self::Accept } else { Self::Refuse })
     }
-}
-
-/// One message of a send. Its body is the next one of the entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NewMessage {
-    /// Bytes of the body, as the limits of the queue count them.
-    pub bytes: u32,
-    /// Hidden for so long; None means the queue's own delay.
-    pub delay_ms: Option<u64>,
-    /// Message group, 1 to 128 characters.
-    pub group: Option<Box<str>>,
-    /// Hash of the deduplication id.
-    pub deduplication: Option<u128>,
-    /// Whether the body begins with a [`crate::head::MessageHead`].
-    pub has_head: bool,
-    /// Up to [`PRIORITY_MAX`]; of a standard queue, higher ones are handed out first. It means nothing in a message group.
-    /// Larger values mark a [transfer](crate::transfer) or a [tick](crate::tick).
-    pub priority: u8,
 }
 
 /// One operation on a shard.
@@ -93,7 +79,7 @@ pub enum Command {
     /// content, it answers as the first time, for as long as a deduplication id is remembered.
     ///
     /// From engine version 6 on, the new message is no duplicate of the finished one, nor of those that this has followed.
-    Follow {
+    CompleteAndSend {
         /// Which delivery is finished.
         finished: DeliveryId,
         /// What a handle does whose lease has ended.
@@ -147,7 +133,7 @@ impl Command {
     pub fn messages(&self) -> &[NewMessage] {
         match self {
             Self::Send { messages, .. } => messages,
-            Self::Follow { message, .. } => std::slice::from_ref(message),
+            Self::CompleteAndSend { message, .. } => std::slice::from_ref(message),
             _ => &[],
         }
     }
@@ -155,7 +141,7 @@ impl Command {
     /// The queue that it is for; None: for none, or for whatever is due.
     pub fn queue(&self) -> Option<QueueId> {
         match self {
-            Self::Send { queue, .. } | Self::Receive { queue, .. } | Self::Follow { queue, .. } => {
+            Self::Send { queue, .. } | Self::Receive { queue, .. } | Self::CompleteAndSend { queue, .. } => {
                 Some(*queue)
             }
             Self::Delete { deliveries, .. } => deliveries.first().map(|first| first.queue.queue),
@@ -193,7 +179,7 @@ impl Command {
                     out.int(*visibility_ms);
                 });
             }
-            Self::Follow { finished, stale, queue, message, content } => {
+            Self::CompleteAndSend { finished, stale, queue, message, content } => {
                 finished.encode(stale.encode(out.u8(11)).int(u64::from(queue.0)).int(*content));
                 message.encode(out);
             }
@@ -249,47 +235,10 @@ impl Command {
             11 => {
                 let (stale, queue) = (StaleHandle::decode(from)?, QueueId(from.int32()?));
                 let (content, finished) = (from.int()?, DeliveryId::decode(from)?);
-                Self::Follow { finished, stale, queue, message: NewMessage::decode(from)?, content }
+                Self::CompleteAndSend { finished, stale, queue, message: NewMessage::decode(from)?, content }
             }
             _ => return Err(from.error()),
         })
-    }
-}
-
-impl NewMessage {
-    fn encode(&self, out: &mut Writer) {
-        let flags = u8::from(self.delay_ms.is_some())
-            | u8::from(self.group.is_some()) << 1
-            | u8::from(self.deduplication.is_some()) << 2
-            | u8::from(self.has_head) << 3
-            | u8::from(self.priority > 0) << 4;
-        out.u8(flags).int(u64::from(self.bytes));
-        if let Some(delay_ms) = self.delay_ms {
-            out.int(delay_ms);
-        }
-        if let Some(group) = &self.group {
-            out.blob(group.as_bytes());
-        }
-        if let Some(hash) = self.deduplication {
-            out.bytes.extend_from_slice(&hash.to_be_bytes());
-        }
-        if self.priority > 0 {
-            out.u8(self.priority);
-        }
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let flags = from.u8()?;
-        if flags > 0b1_1111 {
-            return Err(from.error());
-        }
-        let bytes = from.int32()?;
-        let delay_ms = if flags & 1 != 0 { Some(from.int()?) } else { None };
-        let group = if flags & 2 != 0 { Some(from.text()?.into()) } else { None };
-        let deduplication = if flags & 4 != 0 { Some(u128::from_be_bytes(from.array()?)) } else { None };
-        let priority = if flags & 16 != 0 { from.u8()? } else { 0 };
-        let message = Self { bytes, delay_ms, group, deduplication, has_head: flags & 8 != 0, priority };
-        if message.lane_priority() > PRIORITY_MAX { Err(from.error()) } else { Ok(message) }
     }
 }
 

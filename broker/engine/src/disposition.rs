@@ -1,7 +1,7 @@
 //! What became of a delivery: its response was written, or it reached nobody.
 //!
 //! Only the broker that had the caller's connection knows that. It puts a [`Disposition`] into the log, and may do so several times.
-//! [`Command`](crate::command::Command) is a released type, so dispositions stand beside the commands of an entry.
+//! Dispositions are stored in the extension of an entry, beside its commands.
 //!
 //! A release may come after the lease has ended. So the last receive that a dead-letter rule allows has to be confirmed. The next receive
 //! *holds* an unconfirmed message instead of moving it. A release makes it ready again; a confirmation or the end of the hold completes

@@ -66,5 +66,6 @@ fn attributes() -> QueueAttributes {
         }),
         paused: false,
         closed: false,
+        is_relay: false,
     }
 }

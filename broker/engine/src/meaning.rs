@@ -1,32 +1,25 @@
-//! What commands mean. Only this module and its children know the spare values below.
+//! What commands mean, where that depends on the engine version or on the state, so that their decoding cannot say it.
 //!
-//! Released types get no new member, so some meanings are stored as values that a field otherwise never has. The list is closed: a new
-//! command is an extension of its log entry, as a [disposition](crate::disposition) is.
+//! Logs hold these meanings as values that a field otherwise never has. Only this module knows them, and the list is closed.
 //!
 //! | Stored as | Means | From engine version |
 //! |---|---|--:|
-//! | a send of one message with priority `0x40` | [`Action::Tick`], packed into the deduplication hash | 3 |
-//! | a message whose priority has the bit `0x80` | [`Origin::Transfer`], perhaps with a sequence in that hash | 3 |
-//! | a limit of `u32::MAX` groups in flight | the queue is [a relay](crate::attributes::QueueAttributes::is_relay) | 3 |
 //! | a delete of one delivery with generation 0 | [`Action::FinishMove`] | 4 |
 //! | a removal with generation `u32::MAX` | [`Action::RemoveIfReady`] | 3 |
 //! | a removal of a place behind all messages of a segment | [`Action::RemoveSegment`] | 4 |
 //! | further puts of a queue before its own change | its [`TrashedEpoch`]s; the target of a redrive is where one returns | 4 |
-//! | a last owner without a name | [a note](crate::catalogue::CatalogueCommand::with_note) | 3 |
 //! | a patch of certain labels alone | [a relabelling](crate::catalogue::CatalogueCommand::is_relabelling), which owners allow | 2 |
 
 mod catalogue;
-mod origin;
 
 use crate::attributes::QueueId;
 use crate::catalogue::Change;
-use crate::command::{Command, NewMessage, StaleHandle};
+use crate::command::{Command, NewMessage, Origin, StaleHandle};
 use crate::message::{DeliveryId, LaneId, QueueEpoch};
 use crate::tick::Tick;
 use crate::version::EngineVersion;
 
-pub(crate) use catalogue::{QueueUpdate, TrashedEpoch, split_note};
-pub(crate) use origin::Origin;
+pub(crate) use catalogue::{QueueUpdate, TrashedEpoch};
 
 /// No delivery has this generation.
 const UNLEASED: u32 = 0;
@@ -86,9 +79,7 @@ impl Command {
             }
             Self::Raise(ref version) => Action::Raise(version),
             Self::Send { queue, ref messages } => match &messages[..] {
-                [message] if let Origin::Tick(tick) = message.origin() => {
-                    Action::Tick { queue, tick, message }
-                }
+                [message] if let Origin::Tick(tick) = message.origin => Action::Tick { queue, tick, message },
                 _ => Action::Send { queue, messages },
             },
             Self::Receive { queue, max, max_bytes, visibility_ms, attempt } => {
@@ -100,7 +91,7 @@ impl Command {
                 }
                 _ => Action::Delete { deliveries, stale },
             },
-            Self::Follow { ref finished, stale, queue, ref message, content } => {
+            Self::CompleteAndSend { ref finished, stale, queue, ref message, content } => {
                 Action::CompleteAndSend { finished, stale, queue, message, content }
             }
             Self::ChangeVisibility { ref deliveries, stale } => {

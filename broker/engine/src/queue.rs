@@ -373,7 +373,7 @@ impl Queue {
     pub(crate) fn available(&self, receives: u64) -> u64 {
         let active = (self.stored - self.in_flight - self.delayed).min(self.room());
         let lanes = self.ready.len() as u64;
-        match self.attributes.group_max_in_flight {
+        match self.attributes.group_limit() {
             _ if self.is_fifo() && lanes <= receives => 0,
             Some(limit) if !self.has_ready_without_group() => active.min(lanes.saturating_mul(limit.into())),
             _ => active,
@@ -412,18 +412,18 @@ impl Queue {
 
     /// Whether the message group of a lane has fewer messages out than it may.
     fn may_lease(&self, lane: &Lane) -> bool {
-        let limit = self.attributes.group_max_in_flight.filter(|_| lane.group.is_some());
+        let limit = self.attributes.group_limit().filter(|_| lane.group.is_some());
         limit.is_none_or(|limit| lane.records.leased() < limit) || faults::is_active(Fault::GroupUnlimited)
     }
 
     /// Whether the default lane of a FIFO relay waits for other lanes, whose messages are older.
     fn holds_default_lane(&self) -> bool {
-        self.attributes.is_relay() && self.is_fifo() && self.lanes.groups() > 0
+        self.attributes.is_relay && self.is_fifo() && self.lanes.groups() > 0
     }
 
     /// Whether others may be handed out because a message is not out any more.
     fn locks_groups(&self) -> bool {
-        self.is_fifo() || self.attributes.group_max_in_flight.is_some()
+        self.is_fifo() || self.attributes.group_limit().is_some()
     }
 
     /// See [`crate::shard::Counts::oldest_ms`].

@@ -3,7 +3,7 @@
 //! Any broker may propose a tick any number of times. The queue keeps a watermark for each schedule, and takes only a tick that is above
 //! it, due, and within its deadline by the entry's stamp. The engine knows neither cron nor time zones.
 //!
-//! A tick is a send of [one message](crate::command::NewMessage::set_tick). One that stores nothing succeeds with no address.
+//! A tick is a send of [one message](crate::command::Origin::Tick). One that stores nothing succeeds with no address.
 
 /// The unit of the times of ticks.
 pub const MINUTE_MS: u64 = 60_000;

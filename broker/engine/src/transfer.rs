@@ -32,4 +32,12 @@ impl Sequence {
     pub fn new(source: QueueId, stream: u32, number: u64) -> Self {
         Self { source, stream, number }
     }
+
+    pub(crate) fn pack(self) -> u128 {
+        u128::from(self.source.0) << 96 | u128::from(self.stream) << 64 | u128::from(self.number)
+    }
+
+    pub(crate) fn unpack(packed: u128) -> Self {
+        Self::new(QueueId((packed >> 96) as u32), (packed >> 64) as u32, packed as u64)
+    }
 }

@@ -10,7 +10,7 @@ use cmq_engine::catalogue::{
 };
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::codec::{Reader, Writer};
-use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, AttributeValue, MessageHead, TAGS_MAX};
 use cmq_engine::limits::{ENTRY_BODIES_MAX, LOG_INDEX_MAX, PRIORITY_MAX, REWINDS_MAX};
 use cmq_engine::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
@@ -46,7 +46,8 @@ fn attributes() -> impl Strategy<Value = QueueAttributes> {
             dead_letter: dead_letter.map(|(queue, rule)| DeadLetterPolicy { queue: QueueId(queue), rule }),
             closed,
             paused: numbers[3] > numbers[4],
-            group_max_in_flight: closed.then_some(numbers[2]),
+            group_max_in_flight: closed.then_some(numbers[2]).filter(|limit| *limit < u32::MAX),
+            is_relay: !closed && numbers[5] > numbers[6],
             retry_backoff: closed
                 .then_some(RetryBackoff { min_seconds: numbers[0], max_seconds: numbers[1] }),
         },
@@ -64,9 +65,8 @@ fn message() -> impl Strategy<Value = NewMessage> {
             bytes,
             delay_ms,
             group,
-            deduplication,
             has_head,
-            priority,
+            origin: Origin::Client { priority, deduplication },
         },
     )
 }
@@ -121,7 +121,7 @@ fn command() -> impl Strategy<Value = Command> {
             .prop_map(|(deliveries, stale)| Command::ChangeVisibility { deliveries, stale }),
         (delivery(), stale_handle(), any::<u32>(), message(), any::<u64>()).prop_map(
             |(finished, stale, queue, message, content)| {
-                Command::Follow { finished, stale, queue: QueueId(queue), message, content }
+                Command::CompleteAndSend { finished, stale, queue: QueueId(queue), message, content }
             }
         ),
         Just(Command::Expire),
@@ -327,9 +327,11 @@ fn busy_shard() -> Vec<(RowKey, Vec<u8>)> {
         bytes: at,
         delay_ms: at.is_multiple_of(3).then_some(u64::from(at % 2) * 1_000),
         group: (at % 5 > 1).then(|| format!("group {}", at % 4).into()),
-        deduplication: at.is_multiple_of(7).then_some(u128::from(at)),
         has_head: at.is_multiple_of(11),
-        priority: (at % 10) as u8,
+        origin: Origin::Client {
+            priority: (at % 10) as u8,
+            deduplication: at.is_multiple_of(7).then_some(u128::from(at)),
+        },
     };
     let send = |queue| Command::Send { queue: QueueId(queue), messages: (0..900).map(message).collect() };
     let receive = |queue| Command::Receive {
@@ -500,9 +502,8 @@ fn counts_are_not_trusted_with_memory() {
         bytes: 0,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     for (count, is_taken) in [(ENTRY_BODIES_MAX, true), (ENTRY_BODIES_MAX + 1, false)] {
         let mut out = Writer::default();

@@ -11,7 +11,7 @@ use cmq_engine::attributes::{
 };
 use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, Pages};
-use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::limits::{
     ATTEMPTS_MAX, DEDUPLICATION_IDS_MAX, DEDUPLICATION_WINDOW_MS, HIDDEN_MAX, IN_FLIGHT_RESERVE, LANES_MAX,
     OUT_MAX, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RECORDS_CROWDED, RETURNED_MAX, STEPS_MAX,
@@ -28,8 +28,13 @@ const QUEUES: usize = 2;
 const BATCH: usize = 1_000;
 const RETENTION_MS: u64 = 3_600_000;
 
-const PLAIN: NewMessage =
-    NewMessage { bytes: 0, delay_ms: None, group: None, deduplication: None, has_head: false, priority: 0 };
+const PLAIN: NewMessage = NewMessage {
+    bytes: 0,
+    delay_ms: None,
+    group: None,
+    has_head: false,
+    origin: Origin::Client { priority: 0, deduplication: None },
+};
 
 #[derive(Default)]
 struct Bench {
@@ -163,7 +168,10 @@ fn groups_of_dead_letters_count_for_their_source() {
 
 #[test]
 fn deduplication_ids() {
-    let id = |number: usize| NewMessage { deduplication: Some(number as u128), ..PLAIN };
+    let id = |number: usize| NewMessage {
+        origin: Origin::Client { priority: 0, deduplication: Some(number as u128) },
+        ..PLAIN
+    };
     let mut bench = Bench::new();
     // One queue alone takes half. Its duplicates are answered, and other queues get on.
     bench.fill(FIFO, DEDUPLICATION_IDS_MAX / 2, id);
@@ -209,12 +217,15 @@ fn receives_that_can_be_repeated() {
 
 #[test]
 fn followers_leave_room_for_deduplication_ids() {
-    let id = |number: usize| NewMessage { deduplication: Some(number as u128), ..PLAIN };
+    let id = |number: usize| NewMessage {
+        origin: Origin::Client { priority: 0, deduplication: Some(number as u128) },
+        ..PLAIN
+    };
     let mut bench = Bench::new();
     let follow = |bench: &mut Bench, content| {
         let finished = bench.deliveries.last().copied().expect("a message was received");
         let stale = StaleHandle::Accept;
-        bench.apply(&Command::Follow { finished, stale, queue: STANDARD, message: PLAIN, content }).0
+        bench.apply(&Command::CompleteAndSend { finished, stale, queue: STANDARD, message: PLAIN, content }).0
     };
     bench.send(STANDARD, vec![PLAIN; 2]);
     assert_eq!(bench.receive(STANDARD, 1), 1);
@@ -391,14 +402,15 @@ fn a_message_that_takes_the_place_of_another_needs_no_room() {
     bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
     bench.receive(STANDARD, 1);
     let (finished, stale) = (bench.deliveries[0], StaleHandle::Refuse);
-    let follow = Command::Follow { finished, stale, queue: STANDARD, message: PLAIN, content: 0 };
+    let follow = Command::CompleteAndSend { finished, stale, queue: STANDARD, message: PLAIN, content: 0 };
     assert!(matches!(bench.apply(&follow).0, Outcome::Sent(_)));
     assert_eq!(bench.send(STANDARD, vec![PLAIN]), Outcome::Refused(Refusal::HeapFull));
 }
 
 #[test]
 fn a_repeated_send_is_answered_by_a_queue_that_has_closed() {
-    let message = |id| vec![NewMessage { deduplication: Some(id), ..PLAIN }];
+    let message =
+        |id| vec![NewMessage { origin: Origin::Client { priority: 0, deduplication: Some(id) }, ..PLAIN }];
     let mut bench = Bench::new();
     let first = bench.send(FIFO, message(1));
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
@@ -413,7 +425,8 @@ fn a_repeated_send_is_answered_by_a_queue_that_has_closed() {
 fn a_repeated_send_needs_no_room() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
     let fifo = QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() };
-    let message = |id| NewMessage { deduplication: Some(id), ..PLAIN };
+    let message =
+        |id| NewMessage { origin: Origin::Client { priority: 0, deduplication: Some(id) }, ..PLAIN };
     for (attributes, refusal) in [
         (QueueAttributes { max_messages: 2, ..fifo.clone() }, Refusal::HeapFull),
         (QueueAttributes { max_delayed: 2, ..fifo.clone() }, Refusal::TooManyDelayed),

@@ -195,6 +195,7 @@ impl Queue {
             paused: settings.paused,
             dead_letter: None,
             closed: false,
+            is_relay: false,
         }
     }
 

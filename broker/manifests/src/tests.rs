@@ -150,6 +150,7 @@ fn attributes_arrive() {
             dead_letter: None,
             paused: true,
             closed: false,
+            is_relay: false,
         }
     );
     assert_eq!((queue.name.as_str(), queue.deletion_policy), ("O_1.fifo", DeletionPolicy::Delete));

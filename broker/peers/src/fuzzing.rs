@@ -3,7 +3,7 @@
 use cmq_base::checksum;
 use cmq_base::fuzzing::Target;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::command::{Command, NewMessage};
+use cmq_engine::command::{Command, NewMessage, Origin};
 use cmq_engine::message::BodyRef;
 use cmq_replication::bodies::fetch::{BodyFetch, Page, Range};
 use cmq_replication::copy::relay::{Relay, Word};
@@ -41,9 +41,8 @@ pub(super) fn messages() -> Vec<PeerBody> {
         bytes: 2,
         delay_ms: None,
         group: None,
-        deduplication: Some(5),
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: Some(5) },
     };
     let send = Command::Send { queue: QueueId(4), messages: vec![new; 2] };
     let call = |work| {

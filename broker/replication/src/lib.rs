@@ -194,7 +194,7 @@ pub enum Request {
         stale: StaleHandle,
     },
     /// Finish a message that was handed out, and store the one that follows it.
-    Follow {
+    CompleteAndSend {
         /// The shard that has it.
         shard: GroupId,
         /// Which delivery of which message.
@@ -274,11 +274,11 @@ pub struct Received {
 pub enum Reply {
     /// To [`Request::Catalogue`].
     Catalogue(CatalogueOutcome),
-    /// To [`Request::Send`] and [`Request::Follow`]: the shard and the addresses.
+    /// To [`Request::Send`] and [`Request::CompleteAndSend`]: the shard and the addresses.
     Sent(GroupId, Vec<BodyRef>),
     /// To [`Request::Receive`]; empty after the wait.
     Received(Vec<Received>),
-    /// To [`Request::Delete`]: one verdict a delivery. To [`Request::Follow`]: why nothing was done.
+    /// To [`Request::Delete`]: one verdict a delivery. To [`Request::CompleteAndSend`]: why nothing was done.
     Deleted(Vec<Deleted>),
     /// To [`Request::ChangeVisibility`]: one verdict a delivery.
     VisibilityChanged(Vec<VisibilityChange>),

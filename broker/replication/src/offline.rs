@@ -277,10 +277,9 @@ impl GroupImage {
         let mut first = BodyRef { index, position: 0 };
         match (&entry.commands, &mut self.machine) {
             (Commands::Catalogue(commands), Machine::Catalogue(catalogue)) => {
-                for command in commands {
+                for command in commands.iter().chain(operations.iter().map(|(_, operation)| operation)) {
                     _ = catalogue.apply(command, entry.stamp_ms);
                 }
-                operations.iter().for_each(|(_, operation)| _ = catalogue.operate(operation, entry.stamp_ms));
             }
             (Commands::Shard(commands), Machine::Shard(shard)) => {
                 for command in commands {

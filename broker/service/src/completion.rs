@@ -96,7 +96,8 @@ impl Service {
             .map_err(ServiceError::Quota)?;
         // Where the queue is gone, the call may still be one that was done before.
         let stale = source.map_or(StaleHandle::Refuse, |source| stale_handle(&source, StaleHandle::Accept));
-        let request = Request::Follow { shard, finished, stale, queue: entry.id, message, content, body };
+        let request =
+            Request::CompleteAndSend { shard, finished, stale, queue: entry.id, message, content, body };
         match self.core.node.request(request).await {
             Reply::Sent(shard, bodies) => {
                 settled(Ok(()));

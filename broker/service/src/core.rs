@@ -9,9 +9,10 @@ use std::sync::{Arc, OnceLock};
 
 use cmq_admin::names::Naming;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueOperation, CatalogueOutcome};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueOutcome};
 use cmq_replication::runtime::{NodeHandle, QueryError};
 use cmq_replication::{Reply, Request};
+use futures_util::future::join_all;
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
 use crate::claims::Protections;
@@ -123,31 +124,30 @@ impl Core {
         tokio::try_join!(self.refresh(), shards).map(drop)
     }
 
-    /// Has an operation applied to the catalogue.
-    pub(crate) async fn apply_operation(
+    /// Has a command applied to the catalogue.
+    pub(crate) async fn apply_command(
         &self,
-        operation: CatalogueOperation,
+        command: CatalogueCommand,
     ) -> Result<CatalogueOutcome, ServiceError> {
-        Ok(self.apply_operations(vec![operation]).await?.swap_remove(0))
-    }
-
-    /// Returns an outcome for each operation. After an error, any of them may have been applied.
-    pub(crate) async fn apply_operations(
-        &self,
-        operations: Vec<CatalogueOperation>,
-    ) -> Result<Vec<CatalogueOutcome>, ServiceError> {
-        let outcome = |reply| match reply {
+        match self.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(outcome) => Ok(outcome),
             other => Err(failure(other)),
-        };
-        self.node.operate(operations).await?.into_iter().map(outcome).collect()
+        }
+    }
+
+    /// Returns an outcome for each command. After an error, any of them may have been applied.
+    pub(crate) async fn apply_commands(
+        &self,
+        commands: Vec<CatalogueCommand>,
+    ) -> Result<Vec<CatalogueOutcome>, ServiceError> {
+        join_all(commands.into_iter().map(|command| self.apply_command(command))).await.into_iter().collect()
     }
 
     /// Makes the catalogue keep what the next purge or deletion removes for as long as this broker is set to.
     pub(crate) async fn pass_on_undo_time(&self) -> Result<(), ServiceError> {
         if let Some(command) = self.undo_time.pending(&self.replica).await? {
             // Only an older engine version refuses it.
-            _ = self.apply_operation(command.into()).await?;
+            _ = self.apply_command(command.into()).await?;
         }
         Ok(())
     }

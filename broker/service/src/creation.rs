@@ -189,7 +189,11 @@ impl Service {
         self.core.check_engine_has_creators().await?;
         let Some(target) = put.target() else { return Ok(put) };
         self.check_dead_letter_target(Some(namespace), target).await?;
-        Ok(CatalogueCommand::IfOwned { owners: vec![(target.into(), namespace.into())], command: put.into() })
+        Ok(CatalogueCommand::IfOwned {
+            owners: vec![(target.into(), namespace.into())],
+            note: None,
+            command: put.into(),
+        })
     }
 
     /// Adds the grants to a command that sets or removes their tag on a queue with a creator.
@@ -206,7 +210,11 @@ impl Service {
             return command;
         }
         // No scope confines this caller, and the name may pass to a queue on which the tag has no effect.
-        CatalogueCommand::IfOwned { owners: vec![(name.clone(), namespace.into())], command: command.into() }
+        CatalogueCommand::IfOwned {
+            owners: vec![(name.clone(), namespace.into())],
+            note: None,
+            command: command.into(),
+        }
     }
 }
 

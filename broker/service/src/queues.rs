@@ -344,6 +344,7 @@ pub(crate) fn redeclaration(queue: &QueueEntry, queues: &[Arc<QueueEntry>]) -> C
     // A late command must neither recreate the queue, nor take another team's queue of this name.
     CatalogueCommand::IfOwned {
         owners: vec![(queue.name.clone(), queue.namespace().unwrap_or_default().into())],
+        note: None,
         command: put.into(),
     }
 }

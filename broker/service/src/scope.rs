@@ -181,9 +181,11 @@ impl Service {
         if let Some(target) = target {
             owners.push((target.clone(), self.needing(Right::Send).namespace_of(target).await?));
         }
-        let is_redrive = matches!(command, C::Redrive { .. });
-        let command = C::IfOwned { owners, command: Box::new(command) };
-        if is_redrive { self.core.with_note(command, &scope.starter()).await } else { Ok(command) }
+        let note = match command {
+            C::Redrive { .. } => self.core.redrive_note(&scope.starter()).await?,
+            _ => None,
+        };
+        Ok(C::IfOwned { owners, note, command: Box::new(command) })
     }
 
     async fn namespace_of(&self, name: &str) -> Result<Box<str>, ServiceError> {

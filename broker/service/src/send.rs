@@ -6,7 +6,7 @@ use bytes::Bytes;
 use cmq_base::hex;
 use cmq_engine::attributes::{QueueKind, check_delay};
 use cmq_engine::catalogue::QueueEntry;
-use cmq_engine::command::NewMessage;
+use cmq_engine::command::{NewMessage, Origin};
 use cmq_engine::head::BESIDE_BYTES_MAX;
 use cmq_replication::body::Message;
 pub use cmq_replication::deduplication::in_scope;
@@ -142,9 +142,8 @@ pub(super) fn parts(entry: &QueueEntry, message: Outgoing) -> (NewMessage, Bytes
         bytes: body.len() as u32,
         delay_ms: delay.map(|delay| delay.as_millis() as u64),
         has_head: head.is_some(),
-        priority,
         group: head.and_then(|head| head.group),
-        deduplication,
+        origin: Origin::Client { priority, deduplication },
     };
     (new, body)
 }

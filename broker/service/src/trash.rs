@@ -118,7 +118,7 @@ impl Service {
             let mut erased = Erased::default();
             for some in held.chunks(COMMANDS_AT_ONCE) {
                 let commands = some.iter().map(|it| TrashCommand::Erase { id: it.entry.id }.into());
-                let outcomes = core.apply_operations(commands.collect()).await?;
+                let outcomes = core.apply_commands(commands.collect()).await?;
                 for (held, _) in
                     some.iter().zip(outcomes).filter(|(it, done)| done.is_ok() && it.messages > 0)
                 {

@@ -125,7 +125,7 @@ pub struct Outgoing {
     pub body: Bytes,
     /// None: the queue's own delay.
     pub delay: Option<Duration>,
-    /// See [`cmq_engine::command::NewMessage::priority`].
+    /// See [`cmq_engine::command::Origin::Client`].
     pub priority: u8,
     /// What it carries beside its text; None: nothing.
     pub head: Option<Box<MessageHead>>,

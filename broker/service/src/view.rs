@@ -98,7 +98,7 @@ pub fn attributes(attributes: &QueueAttributes) -> admin::QueueAttributes {
         max_message_bytes: attributes.max_message_bytes,
         max_messages: attributes.max_messages,
         max_in_flight: attributes.max_in_flight,
-        groups: attributes.group_max_in_flight.map(|max_in_flight| GroupLimits { max_in_flight }),
+        groups: attributes.group_limit().map(|max_in_flight| GroupLimits { max_in_flight }),
         max_delayed: attributes.max_delayed,
         paused: attributes.paused,
     };

@@ -12,7 +12,7 @@ use cmq_engine::catalogue::{
 };
 use cmq_engine::chunk::{Chunk, Pages};
 use cmq_engine::codec::{Reader, Writer};
-use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use cmq_engine::row::RowKey;
 use cmq_engine::shard::{RedriveProgress, Shard};
@@ -168,12 +168,18 @@ fn commands() -> Vec<Command> {
         bytes: at,
         delay_ms: at.is_multiple_of(3).then_some(60_000),
         group: (at % 5 > 1).then(|| format!("group {}", at % 4).into()),
-        deduplication: at.is_multiple_of(7).then_some(u128::from(at) << 80),
         has_head: at.is_multiple_of(11),
-        priority: (at % 10) as u8,
+        origin: Origin::Client {
+            priority: (at % 10) as u8,
+            deduplication: at.is_multiple_of(7).then_some(u128::from(at) << 80),
+        },
     };
     let undelayed = |at| NewMessage { delay_ms: None, ..message(at) };
-    let plain = |at| NewMessage { group: None, deduplication: None, priority: 0, ..undelayed(at) };
+    let plain = |at| NewMessage {
+        group: None,
+        origin: Origin::Client { priority: 0, deduplication: None },
+        ..undelayed(at)
+    };
     let delivery = |sequence| DeliveryId {
         queue: QueueEpoch { queue: QueueId(1), epoch: 0 },
         lane: LaneId(0),
@@ -229,9 +235,8 @@ pub fn sends(bodies: u32) -> Vec<Command> {
         bytes,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     vec![Command::Send { queue: QueueId(1), messages: (0..bodies).map(message).collect() }, Command::Expire]
 }

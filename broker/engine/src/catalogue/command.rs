@@ -1,14 +1,18 @@
 //! What a log entry asks of the catalogue, and how it is written.
 
 use super::labels::{self, LabelChange, Labels};
-use super::{Growth, Member, ObjectRef, Owner, TopicCommand, TopicRefusal};
+use super::{Growth, Member, ObjectRef, Owner, TopicCommand, TopicRefusal, TrashCommand};
 use crate::attributes::{AttributesPatch, DeadLetterChange, DelayError, QueueAttributes, QueueId};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::queue::RedriveProgress;
 use crate::version::EngineVersion;
 
+/// The first engine version whose log may hold an [operation](CatalogueCommand::is_operation).
+pub const OPERATIONS_SINCE: u32 = 4;
 /// Queues that one command names at most.
 const NAMED_MAX: usize = 2;
+/// A note is stored as a last owner with this name, which no queue has.
+const NOTE: &str = "";
 
 /// What a [`CatalogueCommand::Put`] takes for granted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +25,7 @@ pub enum PutMode {
     Declare,
 }
 
-/// One operation on the catalogue.
+/// One change of the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CatalogueCommand {
     /// The first entry of a cluster: its identity and its secrets. Later ones change nothing.
@@ -145,16 +149,25 @@ pub enum CatalogueCommand {
     },
     /// From here on, commands mean what a newer engine version says. The shards follow.
     Raise(EngineVersion),
-    /// An operation on a topic or a subscription, from engine version 2 on.
+    /// A change of a topic or a subscription, from engine version 2 on.
     Topic(TopicCommand),
     /// Another command, if its queues still belong to whom the caller saw; else they are missing. Commands name queues, and a name
     /// may pass to another team while one is on its way. A redrive without a target leaves out former sources, which may be anybody's.
     IfOwned {
-        /// One or two queues: the name on the wire, and its [namespace](super::QueueEntry::namespace). A [note](Self::with_note) may follow.
+        /// One or two queues: the name on the wire, and its [namespace](super::QueueEntry::namespace).
         owners: Vec<(Box<str>, Box<str>)>,
-        /// Of any other kind.
+        /// A text to store in the same step: [who starts a redrive](Labels::redrive_starter), or
+        /// [why it is stopped](Labels::redrive_stop_cause). It may be sent from [`TENANTS_SINCE`](crate::version::TENANTS_SINCE) on.
+        note: Option<Box<str>>,
+        /// About one of these queues, by name.
         command: Box<Self>,
     },
+    /// Changes the trash. It is an [operation](Self::is_operation), as the next two are.
+    Trash(TrashCommand),
+    /// Makes a queue keep its messages for as long as an outbox does. A declared queue allows that too.
+    KeepDeadCopies(QueueId),
+    /// Ends that, unless it was asked for within the last [`DEAD_COPIES_LEASE_MS`](super::DEAD_COPIES_LEASE_MS). From engine version 5 on.
+    EndDeadCopies(QueueId),
 }
 
 /// Why a command changed nothing.
@@ -222,7 +235,19 @@ pub enum CatalogueRefusal {
 /// What a command answers: the number of the queue, where there is one.
 pub type CatalogueOutcome = Result<Option<QueueId>, CatalogueRefusal>;
 
+impl From<TrashCommand> for CatalogueCommand {
+    fn from(command: TrashCommand) -> Self {
+        Self::Trash(command)
+    }
+}
+
 impl CatalogueCommand {
+    /// Whether it is stored in the extension of an entry, and may be applied more than once. So an operation names its subject by an id
+    /// that is never used again. Engine versions before [`OPERATIONS_SINCE`] refuse each as `Missing`.
+    pub fn is_operation(&self) -> bool {
+        matches!(self, Self::Trash(_) | Self::KeepDeadCopies(_) | Self::EndDeadCopies(_))
+    }
+
     /// The command without its condition.
     pub fn unconditional(&self) -> &Self {
         match self {
@@ -259,7 +284,7 @@ impl CatalogueCommand {
         }
     }
 
-    /// Appends the command to an entry.
+    /// Appends the command to an entry. Operations are numbered on their own, so only [`Self::decode_operation`] reads them.
     pub fn encode(&self, out: &mut Writer) {
         match self {
             Self::Found { cluster_id, handle_key, members } => {
@@ -275,8 +300,10 @@ impl CatalogueCommand {
             Self::Topic(command) => command.encode(out.u8(19)),
             Self::Grow(growth) => growth.encode(out.u8(16)),
             Self::Raise(version) => _ = version.encode(out.u8(13)),
-            Self::IfOwned { owners, command } => {
-                out.u8(15).list(owners, |(name, namespace), out| {
+            Self::IfOwned { owners, note, command } => {
+                let owners = owners.iter().map(|(name, namespace)| (&**name, &**namespace));
+                let all = Vec::from_iter(owners.chain(note.as_deref().map(|note| (NOTE, note))));
+                out.u8(15).list(&all, |(name, namespace), out| {
                     out.blob(name.as_bytes()).blob(namespace.as_bytes());
                 });
                 command.encode(out);
@@ -329,19 +356,40 @@ impl CatalogueCommand {
             Self::DeleteClosed { name, revision } => {
                 out.u8(8).blob(name.as_bytes()).int(*revision);
             }
+            Self::Trash(command) => command.encode(out.u8(1)),
+            Self::KeepDeadCopies(queue) => _ = out.u8(2).int(queue.0.into()),
+            Self::EndDeadCopies(queue) => _ = out.u8(3).int(queue.0.into()),
         }
     }
 
-    /// Takes a command from an entry.
+    /// Takes an operation from the extension of an entry.
+    ///
+    /// # Errors
+    /// When the bytes are damaged or from a newer version.
+    pub fn decode_operation(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        match from.u8()? {
+            1 => TrashCommand::decode(from).map(Self::Trash),
+            2 => Ok(Self::KeepDeadCopies(QueueId(from.int32()?))),
+            3 => Ok(Self::EndDeadCopies(QueueId(from.int32()?))),
+            _ => Err(from.error()),
+        }
+    }
+
+    /// Takes any other command from an entry.
     ///
     /// # Errors
     /// When the bytes are damaged or from a newer version.
     pub fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         match from.u8()? {
             15 => {
-                let owners =
+                let mut owners: Vec<(Box<str>, _)> =
                     from.list(NAMED_MAX + 1, |from| Ok((from.text()?.into(), from.text()?.into())))?;
-                Ok(Self::IfOwned { owners, command: Box::new(Self::decode_unconditional(from.u8()?, from)?) })
+                let note = owners.pop_if(|(name, _)| **name == *NOTE).map(|(_, note)| note);
+                Ok(Self::IfOwned {
+                    owners,
+                    note,
+                    command: Box::new(Self::decode_unconditional(from.u8()?, from)?),
+                })
             }
             kind => Self::decode_unconditional(kind, from),
         }

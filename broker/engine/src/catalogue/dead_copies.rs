@@ -20,12 +20,12 @@ impl Labels {
 }
 
 impl QueueEntry {
-    /// Whether [`KeepDeadCopies`](super::CatalogueOperation::KeepDeadCopies) is in force.
+    /// Whether [`KeepDeadCopies`](super::CatalogueCommand::KeepDeadCopies) is in force.
     pub fn keeps_dead_copies(&self) -> bool {
         self.labels.get(DEAD_COPIES).is_some()
     }
 
-    /// The stamp of the latest [`KeepDeadCopies`](super::CatalogueOperation::KeepDeadCopies). Engine version 4 notes none.
+    /// The stamp of the latest [`KeepDeadCopies`](super::CatalogueCommand::KeepDeadCopies). Engine version 4 notes none.
     pub fn dead_copies_marked_ms(&self) -> Option<u64> {
         self.labels.get(DEAD_COPIES)?.parse().ok()
     }

@@ -57,8 +57,7 @@ impl Catalogue {
             name.push('_');
         }
         let entry = old.as_deref().cloned().unwrap_or_else(|| {
-            let group_max_in_flight = attributes.group_max_in_flight.filter(|_| !attributes.is_relay());
-            let attributes = QueueAttributes { closed: false, group_max_in_flight, ..attributes.clone() };
+            let attributes = QueueAttributes { closed: false, is_relay: false, ..attributes.clone() };
             QueueEntry::new(id, &name, attributes, shards, self.stamp_ms)
         });
         old.iter().for_each(|old| self.unlist(old));

@@ -4,8 +4,8 @@ use super::file::cases;
 use super::{Cases, attributes, check, version, within};
 use crate::attributes::{AttributesPatch, DeadLetterChange, DeadLetterRule, DeduplicationScope, QueueId};
 use crate::catalogue::{
-    CatalogueCommand, CatalogueOperation, DeletionPolicy, DeliveryFailure, Growth, Health, LabelChange,
-    Labels, Member, Owner, PutMode, Realm, Settings, TopicCommand, TopicPut, TrashCommand,
+    CatalogueCommand, DeletionPolicy, DeliveryFailure, Growth, Health, LabelChange, Labels, Member, Owner,
+    PutMode, Realm, Settings, TopicCommand, TopicPut, TrashCommand,
 };
 use crate::shard::RedriveProgress;
 
@@ -39,9 +39,10 @@ pub(super) fn patch(
     CatalogueCommand::Patch { name: name(), patch, labels, sources_max: 301, revision }
 }
 
-pub(super) fn if_owned() -> CatalogueCommand {
+pub(super) fn if_owned(note: Option<&str>) -> CatalogueCommand {
     CatalogueCommand::IfOwned {
         owners: vec![(name(), "shop".into()), ("target".into(), "depot".into())],
+        note: note.map(Into::into),
         command: Box::new(CatalogueCommand::StopRedrive { name: name(), number: 302 }),
     }
 }
@@ -73,7 +74,7 @@ fn commands() -> Cases<CatalogueCommand> {
     let ended =
         RedriveProgress { number: 408, total: 409, moved: 410, kept: 411, is_running: true, shards: 412 };
     cases! {
-        by std::convert::identity, besides C::Topic(_),
+        by std::convert::identity, besides C::Topic(_) | C::Trash(_) | C::KeepDeadCopies(_) | C::EndDeadCopies(_),
         "found": C::Found { .. } => C::Found { cluster_id: CLUSTER, handle_key, members: members() },
         "set-members": C::SetMembers { .. } => C::SetMembers { members: members() },
         "replace-volume": C::ReplaceVolume { .. } => C::ReplaceVolume { node: 413, volume: VOLUME },
@@ -94,7 +95,7 @@ fn commands() -> Cases<CatalogueCommand> {
         "withdraw": C::Withdraw { .. } => withdraw(declarer()),
         "delete-closed": C::DeleteClosed { .. } => C::DeleteClosed { name: name(), revision: 419 },
         "raise": C::Raise(_) => C::Raise(version()),
-        "if-owned": C::IfOwned { .. } => if_owned(),
+        "if-owned": C::IfOwned { .. } => if_owned(None),
     }
 }
 
@@ -191,9 +192,10 @@ fn commands_keep_their_bytes() {
 
 #[test]
 fn operations_keep_their_bytes() {
-    use CatalogueOperation::{EndDeadCopies, KeepDeadCopies, Trash};
+    use CatalogueCommand::{EndDeadCopies, KeepDeadCopies, Trash};
     use TrashCommand as T;
     let all = cases! {
+        by std::convert::identity, besides _,
         "trash.keep-for": Trash(T::KeepFor { .. }) => Trash(T::KeepFor { seconds: 801 }),
         "trash.restore": Trash(T::Restore { .. }) => Trash(T::Restore { id: 802, name: name() }),
         "trash.return": Trash(T::Return { .. }) => Trash(T::Return { id: 803, target: QueueId(804) }),
@@ -203,5 +205,5 @@ fn operations_keep_their_bytes() {
         "keep-dead-copies": KeepDeadCopies(_) => KeepDeadCopies(QueueId(809)),
         "end-dead-copies": EndDeadCopies(_) => EndDeadCopies(QueueId(810)),
     };
-    check("catalogue-operations", &all, CatalogueOperation::encode, CatalogueOperation::decode);
+    check("catalogue-operations", &all, CatalogueCommand::encode, CatalogueCommand::decode_operation);
 }

@@ -4,7 +4,7 @@ use super::file::cases;
 use super::{Cases, attributes, check, version, within};
 use crate::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use crate::catalogue::{Change, Redrive, Rewind};
-use crate::command::{Command, NewMessage, StaleHandle};
+use crate::command::{Command, NewMessage, Origin, StaleHandle};
 use crate::disposition::{Disposition, Fate};
 use crate::message::{DeliveryId, LaneId, QueueEpoch};
 
@@ -22,9 +22,8 @@ pub(super) fn message() -> NewMessage {
         bytes: 401,
         delay_ms: Some(402),
         group: Some("group".into()),
-        deduplication: Some(HASH),
         has_head: true,
-        priority: 7,
+        origin: Origin::Client { priority: 7, deduplication: Some(HASH) },
     }
 }
 
@@ -48,7 +47,8 @@ fn commands() -> Cases<Command> {
         |visibility_ms, attempt| C::Receive { queue, max: 602, max_bytes: 603, visibility_ms, attempt };
     let delete = |stale| C::Delete { deliveries: vec![DELIVERY, other], stale };
     let hide = |stale| C::ChangeVisibility { deliveries: vec![(DELIVERY, 604), (other, 605)], stale };
-    let follow = |stale| C::Follow { finished: DELIVERY, stale, queue, message: message(), content: 606 };
+    let follow =
+        |stale| C::CompleteAndSend { finished: DELIVERY, stale, queue, message: message(), content: 606 };
     let changes = vec![put(attributes()), Change::Remove { queue }];
     let messages = vec![message(), NewMessage { bytes: 607, ..message() }];
     cases! {
@@ -59,8 +59,8 @@ fn commands() -> Cases<Command> {
         "receive.attempt": C::Receive { .. } => receive(Some(609), Some(HASH)),
         "delete.refuse-stale": C::Delete { stale: Refuse, .. } => delete(Refuse),
         "delete.accept-stale": C::Delete { stale: Accept, .. } => delete(Accept),
-        "complete-and-send.refuse-stale": C::Follow { stale: Refuse, .. } => follow(Refuse),
-        "complete-and-send.accept-stale": C::Follow { stale: Accept, .. } => follow(Accept),
+        "complete-and-send.refuse-stale": C::CompleteAndSend { stale: Refuse, .. } => follow(Refuse),
+        "complete-and-send.accept-stale": C::CompleteAndSend { stale: Accept, .. } => follow(Accept),
         "change-visibility.refuse-stale": C::ChangeVisibility { stale: Refuse, .. } => hide(Refuse),
         "change-visibility.accept-stale": C::ChangeVisibility { stale: Accept, .. } => hide(Accept),
         "expire": C::Expire => C::Expire,
@@ -74,22 +74,27 @@ fn commands() -> Cases<Command> {
 
 /// Each optional field alone, so that its flag shows.
 fn messages() -> Cases<NewMessage> {
-    let NewMessage { bytes, delay_ms, group, deduplication, has_head, priority } = message();
+    let NewMessage { bytes, delay_ms, group, has_head, .. } = message();
     let bare = || NewMessage {
         bytes,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     vec![
         ("send.bare", bare()),
         ("send.delay", NewMessage { delay_ms, ..bare() }),
         ("send.group", NewMessage { group, ..bare() }),
-        ("send.deduplication", NewMessage { deduplication, ..bare() }),
+        (
+            "send.deduplication",
+            NewMessage { origin: Origin::Client { priority: 0, deduplication: Some(HASH) }, ..bare() },
+        ),
         ("send.head", NewMessage { has_head, ..bare() }),
-        ("send.priority", NewMessage { priority, ..bare() }),
+        (
+            "send.priority",
+            NewMessage { origin: Origin::Client { priority: 7, deduplication: None }, ..bare() },
+        ),
     ]
 }
 

@@ -1,4 +1,4 @@
-//! The meanings that `meaning.rs` lists. Equal commands prove nothing about what is packed into them, so each case is also unpacked.
+//! What is stored as a value that its field otherwise never has: origins, relays, notes, and the meanings that `meaning.rs` lists.
 
 use super::catalogue::{if_owned, patch};
 use super::file::cases;
@@ -6,8 +6,8 @@ use super::shard::{DELIVERY, message, put, send, update};
 use super::{Cases, attributes, check, version, within};
 use crate::attributes::{AttributesPatch, FORMER_MAX_DELAYED, QueueAttributes, QueueId};
 use crate::catalogue::CatalogueCommand;
-use crate::command::{Command, NewMessage, StaleHandle};
-use crate::meaning::{Action, Origin, QueueUpdate, TrashedEpoch, split_note};
+use crate::command::{Command, NewMessage, Origin, StaleHandle};
+use crate::meaning::{Action, QueueUpdate, TrashedEpoch};
 use crate::message::{DeliveryId, QueueEpoch};
 use crate::tick::{Progress, Tick};
 use crate::transfer::{Sequence, Transfer};
@@ -16,36 +16,27 @@ fn tick() -> Tick {
     Tick::new(0x5152_5354, 1_700_000_040_000, 70_901)
 }
 
-fn of_tick(tick: Tick) -> NewMessage {
-    let mut message = message();
-    message.set_tick(tick);
-    assert!(matches!(message.origin(), Origin::Tick(read) if read == tick));
-    message
-}
-
-fn of_transfer(kind: Transfer, sequence: Option<Sequence>) -> NewMessage {
-    let mut message = message();
-    let hash = if sequence.is_some() { None } else { message.deduplication };
-    message.set_transfer(kind, sequence);
-    assert_eq!((message.sequence(), message.deduplication_hash()), (sequence, hash));
-    message
+fn from(origin: Origin) -> NewMessage {
+    NewMessage { origin, ..message() }
 }
 
 fn origins() -> Cases<NewMessage> {
+    use Origin as O;
     use Transfer::{FanOut, Move};
-    let sequence = Some(Sequence::new(QueueId(0x6162_6364), 0x6566_6768, 0x7172_7374_7576_7778));
+    let sequence = Sequence::new(QueueId(0x6162_6364), 0x6566_6768, 0x7172_7374_7576_7778);
+    let deduplication = message().deduplication();
     let progress = Progress { watermark_ms: 1_600_000_020_000, ..Progress::default() };
-    cases! {
-        by NewMessage::origin,
-        "client": Origin::Client { .. } => message(),
-        "tick.ahead": Origin::Tick(_) => of_tick(tick().with_drift(902_000)),
-        "tick.behind": Origin::Tick(_) => of_tick(tick().with_drift(-903_000)),
-        "tick.missed": Origin::Tick(_) => of_tick(tick().missed(904, &progress)),
-        "move": Origin::Transfer { kind: Move, .. } => of_transfer(Move, None),
-        "move.sequence": Origin::Transfer { kind: Move, .. } => of_transfer(Move, sequence),
-        "fan-out": Origin::Transfer { kind: FanOut, .. } => of_transfer(FanOut, None),
-        "fan-out.sequence": Origin::Transfer { kind: FanOut, .. } => of_transfer(FanOut, sequence),
-    }
+    let all = cases! {
+        "client": O::Client { .. } => message().origin,
+        "tick.ahead": O::Tick(_) => O::Tick(tick().with_drift(902_000)),
+        "tick.behind": O::Tick(_) => O::Tick(tick().with_drift(-903_000)),
+        "tick.missed": O::Tick(_) => O::Tick(tick().missed(904, &progress)),
+        "move": O::Transfer { kind: Move, .. } => O::Transfer { kind: Move, deduplication },
+        "move.sequence": O::SequencedTransfer { kind: Move, .. } => O::SequencedTransfer { kind: Move, sequence },
+        "fan-out": O::Transfer { kind: FanOut, .. } => O::Transfer { kind: FanOut, deduplication },
+        "fan-out.sequence": O::SequencedTransfer { kind: FanOut, .. } => O::SequencedTransfer { kind: FanOut, sequence },
+    };
+    within(all, from)
 }
 
 fn segment() -> DeliveryId {
@@ -57,10 +48,7 @@ fn action(command: &Command) -> Action<'_> {
 }
 
 fn relay() -> Command {
-    let mut relay = attributes();
-    relay.make_relay();
-    assert!(relay.is_relay());
-    update(vec![put(relay)])
+    update(vec![put(QueueAttributes { is_relay: true, group_max_in_flight: None, ..attributes() })])
 }
 
 fn trashed(returns_to: Option<QueueId>) -> Command {
@@ -84,7 +72,7 @@ fn actions() -> Cases<Command> {
         by action,
         besides A::Raise(_) | A::Send { .. } | A::Receive { .. } | A::Delete { .. } | A::Expire | A::Remove(_)
             | A::CompleteAndSend { .. } | A::ChangeVisibility { .. } | A::Redrive { .. } | A::Return(_),
-        "tick": A::Tick { .. } => send(of_tick(tick())),
+        "tick": A::Tick { .. } => send(from(Origin::Tick(tick()))),
         "finish-move": A::FinishMove(_) => finish,
         "remove-if-ready": A::RemoveIfReady(_) => Command::Remove { message: DELIVERY.if_ready() },
         "remove-segment": A::RemoveSegment { .. } => Command::Remove { message: segment() },
@@ -93,13 +81,6 @@ fn actions() -> Cases<Command> {
         "trashed-epoch": A::Catalogue { .. } => trashed(None),
         "trashed-epoch.returning": A::Catalogue { .. } => trashed(Some(QueueId(908))),
     }
-}
-
-fn noted() -> CatalogueCommand {
-    let command = if_owned().with_note("note");
-    let CatalogueCommand::IfOwned { owners, .. } = &command else { panic!("a note keeps the command") };
-    assert_eq!(split_note(owners, &version()), (&owners[..2], Some("note")));
-    command
 }
 
 fn relabelling(labels: &[(&str, Option<&str>)]) -> CatalogueCommand {
@@ -123,7 +104,7 @@ fn those_of_the_catalogue_keep_their_bytes() {
         ("SqsManagedSseEnabled", None),
     ];
     let all = [
-        ("note", noted()),
+        ("note", if_owned(Some("note"))),
         ("relabelling.policy", relabelling(&[("Policy", Some("{}")), ("statement", None)])),
         ("relabelling.tags", relabelling(&[("tag:team", Some("blue")), ("tag:old", None)])),
         ("relabelling.encryption", relabelling(&encryption)),

@@ -5,8 +5,6 @@ use crate::catalogue::{CatalogueCommand, Change, Redrive, TOPICS_ENGINE_VERSION}
 use crate::message::QueueEpoch;
 use crate::version::EngineVersion;
 
-/// Stands in place of a queue's name before the note of a command. No queue has this name.
-const NOTE: &str = "";
 /// The label that holds the access policy of SQS, which has no effect.
 const POLICY_LABEL: &str = "Policy";
 /// The labels that hold the encryption attributes of SQS, which have no effect.
@@ -64,35 +62,7 @@ impl<'a> TrashedEpoch<'a> {
     }
 }
 
-/// The name of a queue, and the namespace that must declare it.
-type Condition = (Box<str>, Box<str>);
-
-/// Separates the conditions of a [`CatalogueCommand::IfOwned`] from its note.
-pub(crate) fn split_note<'a>(
-    owners: &'a [Condition],
-    engine: &EngineVersion,
-) -> (&'a [Condition], Option<&'a str>) {
-    match owners {
-        [conditions @ .., (name, note)] if **name == *NOTE && engine.has_tenants() => {
-            (conditions, Some(note))
-        }
-        _ => (owners, None),
-    }
-}
-
 impl CatalogueCommand {
-    /// An [`IfOwned`](Self::IfOwned) that stores a text in the step that it takes: [who starts a redrive](crate::catalogue::Labels::redrive_starter), or
-    /// [why it is stopped](crate::catalogue::Labels::redrive_stop_cause). It may be sent from [`TENANTS_SINCE`](crate::version::TENANTS_SINCE) on.
-    ///
-    /// Other commands stay as they are.
-    #[must_use]
-    pub fn with_note(mut self, note: &str) -> Self {
-        if let Self::IfOwned { owners, .. } = &mut self {
-            owners.push((NOTE.into(), note.into()));
-        }
-        self
-    }
-
     /// Whether it only changes labels that no declaration has, and so is allowed for a declared queue.
     pub(crate) fn is_relabelling(&self, engine: &EngineVersion) -> bool {
         engine.number >= TOPICS_ENGINE_VERSION && self.only_replaces_policy()

@@ -22,7 +22,7 @@ impl Queue {
     pub(crate) fn demand(&self, lanes_max: usize) -> Demand {
         let active = self.stored - self.in_flight - self.delayed;
         let examined = self.ready.iter().take(lanes_max).map(|(.., id)| &self.lanes[id]);
-        let runnable = match self.attributes.group_max_in_flight {
+        let runnable = match self.attributes.group_limit() {
             _ if self.is_fifo() => self.ready.len() as u64,
             Some(limit) => {
                 let unexamined = self.ready.len().saturating_sub(lanes_max) as u64;

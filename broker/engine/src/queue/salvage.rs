@@ -77,7 +77,7 @@ impl Queue {
         let shared = self.shared_lane_for(stray.group.as_deref(), context.engine);
         let group = shared.as_deref().or(stray.group.as_deref());
         // The default lane of a relay must stay in the order of addresses, or a watermark would take the stray for a duplicate.
-        let group = group.or(self.attributes.is_relay().then_some("strays"));
+        let group = group.or(self.attributes.is_relay.then_some("strays"));
         let id = self.store(stray.slot, (group, stray.priority), left_ms, context);
         self.settle(id, context);
     }

@@ -36,10 +36,7 @@ impl Queue {
         for message in messages {
             let delay_ms = self.delay_ms(message);
             load.longest_delay_ms = load.longest_delay_ms.max(delay_ms);
-            if message
-                .deduplication_hash()
-                .is_some_and(|hash| self.deduplication.find(hash, stamp_ms).is_some())
-            {
+            if message.deduplication().is_some_and(|hash| self.deduplication.find(hash, stamp_ms).is_some()) {
                 continue;
             }
             load.messages += 1;
@@ -49,9 +46,8 @@ impl Queue {
                 load.groups += usize::from(is_new);
                 load.memory_bytes += SLOT_BYTES + if is_new { GROUP_BYTES + group.len() } else { 0 };
             }
-            load.deduplication_ids += usize::from(
-                message.deduplication_hash().is_some_and(|hash| !self.deduplication.table.has(hash)),
-            );
+            load.deduplication_ids +=
+                usize::from(message.deduplication().is_some_and(|hash| !self.deduplication.table.has(hash)));
         }
         load.memory_bytes += load.delayed as usize * DELAY_BYTES + load.deduplication_ids * ID_BYTES;
         load
@@ -79,7 +75,7 @@ impl Queue {
     }
 
     fn group_of<'a>(&self, message: &'a NewMessage) -> Option<&'a str> {
-        message.group.as_deref().filter(|_| !self.attributes.is_relay())
+        message.group.as_deref().filter(|_| !self.attributes.is_relay)
     }
 
     fn delay_ms(&self, message: &NewMessage) -> u64 {
@@ -98,7 +94,7 @@ impl Queue {
         let mut unsettled = None;
         for (offset, message) in messages.iter().enumerate() {
             let body = first.later(offset);
-            if let Some(hash) = message.deduplication_hash() {
+            if let Some(hash) = message.deduplication() {
                 if let Some(original) = self.deduplication.find(hash, context.stamp_ms) {
                     context.effects.dead_bodies.push(body);
                     self.totals.deduplicated += 1;
@@ -113,7 +109,7 @@ impl Queue {
             let shared = self.shared_lane_for(group, context.engine);
             let id = self.store(
                 slot,
-                (shared.as_deref().or(group), message.lane_priority()),
+                (shared.as_deref().or(group), message.priority()),
                 self.delay_ms(message),
                 context,
             );

@@ -111,7 +111,7 @@ impl Queue {
     /// on how old messages may grow is set anew, which walks the records and lanes.
     pub(crate) fn set_attributes(&mut self, attributes: QueueAttributes, context: &mut Context<'_>) {
         let before = self.ages();
-        let has_other_groups = self.attributes.group_max_in_flight != attributes.group_max_in_flight;
+        let has_other_groups = self.attributes.group_limit() != attributes.group_limit();
         let has_other_backoff = self.attributes.retry_backoff != attributes.retry_backoff;
         if context.engine.has_bounded_floors() {
             self.note_retention(attributes.retention_seconds);

@@ -68,7 +68,9 @@ impl Shard {
             input => input.ok().filter(|_| self.engine.has_lineages()),
         };
         let mut message = message.clone();
-        message.deduplication.take_if(|id| input.is_some_and(|input| self.has_id_from(to, input, *id)));
+        if input.zip(message.deduplication()).is_some_and(|(input, id)| self.has_id_from(to, input, id)) {
+            message.set_deduplication(None);
+        }
         let target = &self.queues[&to];
         match self.refusal_of(target, &target.load_of_successor(&message, finished, self.stamp_ms)) {
             Some(refusal) => Err(Outcome::Refused(refusal)),
@@ -90,7 +92,7 @@ impl Shard {
             self.queues.get(&finished.queue.queue).is_some_and(|source| !source.is_fifo())
                 && self.input(finished).is_some_and(|input| input.lineage.is_some())
         };
-        (message.deduplication.is_some() || hands_on()).then(|| finished.successor_id(content))
+        (message.deduplication().is_some() || hands_on()).then(|| finished.successor_id(content))
     }
 
     /// What a raise to engine version 6 does.

@@ -35,7 +35,7 @@ impl Stray {
             epoch: 0,
             slot: Slot::new(BodyRef { index, position }, message.bytes, stamp_ms),
             group: message.group.clone(),
-            priority: message.lane_priority(),
+            priority: message.priority(),
             delay_ms: message.delay_ms,
         });
         strays.collect()

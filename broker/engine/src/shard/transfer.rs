@@ -2,8 +2,7 @@
 
 use super::Shard;
 use crate::attributes::QueueId;
-use crate::command::NewMessage;
-use crate::meaning::Origin;
+use crate::command::{NewMessage, Origin};
 use crate::row::RowKey;
 use crate::transfer::Sequence;
 
@@ -21,7 +20,7 @@ impl Shard {
         messages: &'a [NewMessage],
     ) -> Option<&'a [NewMessage]> {
         if let [message] = messages
-            && matches!(message.origin(), Origin::Tick(tick) if !self.may_store_tick(target, tick))
+            && matches!(message.origin, Origin::Tick(tick) if !self.may_store_tick(target, tick))
         {
             return Some(&[]);
         }

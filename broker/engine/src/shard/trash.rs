@@ -183,7 +183,7 @@ impl Shard {
     /// The queue in which a message can be read and deleted. That may be a relay in the trash, whose copies the service sends anew.
     pub(super) fn holder(&self, id: QueueId) -> Option<&Queue> {
         let trashed = || self.trash.queues.get(&self.trash.epochs_of(id).next()?);
-        self.queues.get(&id).or_else(|| trashed().filter(|queue| queue.attributes.is_relay()))
+        self.queues.get(&id).or_else(|| trashed().filter(|queue| queue.attributes.is_relay))
     }
 
     /// Runs an operation on the [`Shard::holder`].

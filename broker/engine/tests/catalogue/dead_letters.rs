@@ -36,11 +36,11 @@ fn shards_keep_the_dead_letters_of_subscriptions_for_28_days_until_a_purge() {
     _ = catalogue.apply(&CatalogueCommand::Raise(EngineVersion { number: 4, program: "test".into() }), 0);
     let declare = || Put { mode: PutMode::Declare, ..create("dead") }.into();
     let purge = CatalogueCommand::Purge { name: "dead".into(), wait_ms: 0 };
-    let keep = cmq_engine::catalogue::CatalogueOperation::KeepDeadCopies(QueueId(0));
+    let keep = CatalogueCommand::KeepDeadCopies(QueueId(0));
     for (command, days) in [(Some(declare()), 4), (None, 28), (Some(declare()), 28), (Some(purge), 4)] {
         match &command {
             Some(command) => catalogue.apply(command, 0).0.unwrap(),
-            None => catalogue.operate(&keep, 0).0.unwrap(),
+            None => catalogue.apply(&keep, 0).0.unwrap(),
         };
         let (_, _, changes) = catalogue.changes_since(0, usize::MAX);
         let [Change::Put { attributes, .. }] = &changes[..] else { panic!("{changes:?}") };

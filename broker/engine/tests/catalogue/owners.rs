@@ -74,7 +74,7 @@ fn a_closed_queue_gets_no_new_sources() {
 
 fn if_owned(owners: &[(&str, &str)], command: CatalogueCommand) -> CatalogueCommand {
     let owners = owners.iter().map(|&(name, namespace)| (name.into(), namespace.into())).collect();
-    CatalogueCommand::IfOwned { owners, command: Box::new(command) }
+    CatalogueCommand::IfOwned { owners, note: None, command: Box::new(command) }
 }
 
 #[test]

@@ -169,12 +169,12 @@ fn a_declared_queue_takes_a_policy_from_version_2_on_and_other_annotations_from_
 fn version_3_makes_relays_and_parked_copies_go_with_their_subscription() {
     let mut catalogue = subscribed();
     assert_eq!(apply(&mut catalogue, new("parked:s", Some(1))), Err(TopicRefusal::EngineTooOld.into()));
-    assert!(!catalogue.queues().any(|entry| entry.attributes.is_relay()));
+    assert!(!catalogue.queues().any(|entry| entry.attributes.is_relay));
     _ = catalogue.apply(&CatalogueCommand::Raise(EngineVersion { number: 3, program: "test".into() }), 0);
     assert_eq!(apply(&mut catalogue, new("parked:t", Some(0))), Err(CatalogueRefusal::Missing));
     assert_eq!(apply(&mut catalogue, new("parked:s", Some(1))), queue(2));
     catalogue.mend();
-    assert_eq!(catalogue.queues().filter(|entry| entry.attributes.is_relay()).count(), 3);
+    assert_eq!(catalogue.queues().filter(|entry| entry.attributes.is_relay).count(), 3);
     assert_eq!(
         apply(&mut catalogue, TopicCommand::Delete { id: QueueId(0), revision: 4, cascades: true }),
         queue(0)
@@ -186,5 +186,5 @@ fn version_3_makes_relays_and_parked_copies_go_with_their_subscription() {
 fn a_repair_that_raises_the_version_makes_relays_too() {
     let mut catalogue = subscribed();
     catalogue.keep_founding(1, EngineVersion { number: 3, program: "test".into() });
-    assert!(catalogue.queues().all(|entry| entry.attributes.is_relay()));
+    assert!(catalogue.queues().all(|entry| entry.attributes.is_relay));
 }

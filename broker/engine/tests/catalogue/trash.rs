@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
 use cmq_engine::catalogue::TrashCommand::{self, Erase, Evict, Expire, KeepFor, Restore, Return};
-use cmq_engine::catalogue::{CatalogueOperation, DEAD_COPIES_LEASE_MS, QueueEntry, TrashEntry};
+use cmq_engine::catalogue::{DEAD_COPIES_LEASE_MS, QueueEntry, TrashEntry};
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::TRASH_ENTRIES_MAX;
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion, TRASH_SINCE};
@@ -25,7 +25,7 @@ impl Site {
     }
 
     fn operate(&mut self, command: TrashCommand) -> CatalogueOutcome {
-        self.0.operate(&command.into(), 1_000).0
+        self.0.apply(&command.into(), 1_000).0
     }
 
     #[track_caller]
@@ -66,13 +66,13 @@ fn commands_are_read_as_they_were_written() {
         Evict { id, messages: 3 },
     ];
     for operation in all
-        .map(CatalogueOperation::Trash)
+        .map(CatalogueCommand::Trash)
         .into_iter()
-        .chain([CatalogueOperation::KeepDeadCopies(target), CatalogueOperation::EndDeadCopies(target)])
+        .chain([CatalogueCommand::KeepDeadCopies(target), CatalogueCommand::EndDeadCopies(target)])
     {
         let mut out = Writer::default();
         operation.encode(&mut out);
-        let read = |bytes| CatalogueOperation::decode(&mut Reader::new(bytes, "an operation"));
+        let read = |bytes| CatalogueCommand::decode_operation(&mut Reader::new(bytes, "an operation"));
         assert_eq!(read(&out.bytes), Ok(operation));
         assert!((0..out.bytes.len()).all(|end| read(&out.bytes[..end]).is_err()));
     }
@@ -87,8 +87,8 @@ fn an_entry_keeps_the_time_that_it_was_made_with() {
     let mut restored = Catalogue::default();
     site.0.export().iter().for_each(|(key, row)| restored.restore(key, row).unwrap());
     let expire = Expire { id: site.latest().id }.into();
-    assert_eq!(restored.operate(&expire, 60_999).0, Err(CatalogueRefusal::Changed));
-    restored.operate(&expire, 61_000).0.unwrap();
+    assert_eq!(restored.apply(&expire, 60_999).0, Err(CatalogueRefusal::Changed));
+    restored.apply(&expire, 61_000).0.unwrap();
     assert_eq!(restored.trash().count(), 0);
 }
 
@@ -168,7 +168,7 @@ fn a_return_does_not_give_way_and_ends_when_its_queue_is_purged_or_changes_hands
         site.ok(purge("q", 0));
         let id = site.latest().id;
         site.operate(Return { id, target }).unwrap();
-        assert_eq!(site.0.operate(&Expire { id }.into(), 99_000).0, Err(CatalogueRefusal::Changed));
+        assert_eq!(site.0.apply(&Expire { id }.into(), 99_000).0, Err(CatalogueRefusal::Changed));
         assert_eq!(site.operate(Evict { id, messages: 5 }), Err(CatalogueRefusal::Changed));
         end(&mut site);
         site.operate(Evict { id, messages: 5 }).unwrap();
@@ -222,22 +222,22 @@ fn a_return_goes_on_into_a_queue_that_is_closed() {
 #[test]
 fn the_retention_of_dead_copies_ends_after_its_lease_or_with_a_lowered_retention() {
     let (keep, end) =
-        (CatalogueOperation::KeepDeadCopies(QueueId(0)), CatalogueOperation::EndDeadCopies(QueueId(0)));
+        (CatalogueCommand::KeepDeadCopies(QueueId(0)), CatalogueCommand::EndDeadCopies(QueueId(0)));
     let retention =
         |days: u32| patch("dead", AttributesPatch { retention_seconds: Some(days * 86_400), ..no_change() });
     let mut site = Site::new(*ENGINE_VERSIONS.end());
     site.ok(create("dead"));
-    site.0.operate(&keep, 1_000).0.unwrap();
+    site.0.apply(&keep, 1_000).0.unwrap();
     site.ok(retention(5));
     assert!(site.queue("dead").keeps_dead_copies());
     site.ok(retention(1));
     assert!(!site.queue("dead").keeps_dead_copies());
 
     for stamp_ms in [1_000, 5_000] {
-        site.0.operate(&keep, stamp_ms).0.unwrap();
+        site.0.apply(&keep, stamp_ms).0.unwrap();
     }
-    assert_eq!(site.0.operate(&end, 4_999 + DEAD_COPIES_LEASE_MS).0, Err(CatalogueRefusal::Changed));
-    site.0.operate(&end, 5_000 + DEAD_COPIES_LEASE_MS).0.unwrap();
+    assert_eq!(site.0.apply(&end, 4_999 + DEAD_COPIES_LEASE_MS).0, Err(CatalogueRefusal::Changed));
+    site.0.apply(&end, 5_000 + DEAD_COPIES_LEASE_MS).0.unwrap();
     assert!(!site.queue("dead").keeps_dead_copies());
 }
 

@@ -9,8 +9,7 @@ use super::*;
 impl Bench {
     /// Applies a tick through the codec of the log. Returns whether its message is stored.
     fn tick(&mut self, tick: Tick) -> Result<bool, Refusal> {
-        let (mut message, mut out) = (PLAIN, Writer::default());
-        message.set_tick(tick);
+        let (message, mut out) = (NewMessage { origin: Origin::Tick(tick), ..PLAIN }, Writer::default());
         Command::Send { queue: STANDARD, messages: vec![message] }.encode(&mut out);
         let command = Command::decode(&mut Reader::new(&out.bytes, "a tick")).expect("it was just written");
         let (outcome, effects) = self.apply(&command);

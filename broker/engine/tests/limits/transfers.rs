@@ -11,9 +11,8 @@ impl Bench {
     /// Moves messages from the FIFO queue to the standard one, through the codec of the log. Returns how many are stored.
     fn transfer(&mut self, stream: u32, numbers: &[u64]) -> Result<usize, Refusal> {
         let message = |number: &u64| {
-            let mut message = PLAIN;
-            message.set_transfer(Transfer::Move, Some(Sequence::new(FIFO, stream, *number)));
-            message
+            let sequence = Sequence::new(FIFO, stream, *number);
+            NewMessage { origin: Origin::SequencedTransfer { kind: Transfer::Move, sequence }, ..PLAIN }
         };
         let mut out = Writer::default();
         Command::Send { queue: STANDARD, messages: numbers.iter().map(message).collect() }.encode(&mut out);
@@ -76,11 +75,7 @@ fn a_relay_hands_out_its_former_groups_first_and_then_one_ordered_lane() {
     };
     bench.apply(&send(&[("a", 1)]));
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
-    bench.redefine(
-        FIFO,
-        0,
-        QueueAttributes { kind, group_max_in_flight: Some(u32::MAX), ..QueueAttributes::default() },
-    );
+    bench.redefine(FIFO, 0, QueueAttributes { kind, is_relay: true, ..QueueAttributes::default() });
     bench.apply(&send(&[("a", 2), ("b", 3), ("a", 4)]));
     bench.reopen();
     for expected in [&[1][..], &[2, 3, 4]] {
@@ -101,8 +96,8 @@ fn transfers_leave_a_quarter_of_the_memory_budget_to_clients() {
     let mut bench = Bench::new();
     bench.apply(&Command::Raise(EngineVersion { number: 3, program: "test".into() }));
     for group in 0_u32.. {
-        let mut messages = vec![NewMessage { group: Some(group.to_string().into()), ..PLAIN }];
-        messages[0].set_transfer(Transfer::Move, None);
+        let origin = Origin::Transfer { kind: Transfer::Move, deduplication: None };
+        let messages = vec![NewMessage { group: Some(group.to_string().into()), origin, ..PLAIN }];
         if bench.shard.admission(FIFO, &messages, [&bench.shard].into_iter(), 0, BUDGET) == Admission::Refused
         {
             break;

@@ -25,7 +25,10 @@ fn grouped(number: usize) -> NewMessage {
 }
 
 fn ordered(number: usize, group: usize) -> NewMessage {
-    NewMessage { deduplication: Some(number as u128), ..grouped(group) }
+    NewMessage {
+        origin: Origin::Client { priority: 0, deduplication: Some(number as u128) },
+        ..grouped(group)
+    }
 }
 
 impl Bench {

@@ -3,7 +3,7 @@
 use cmq_engine::attributes::{
     DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
 };
-use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::limits::{CHUNK_MESSAGES, RETURNED_MAX, STEPS_MAX};
 use cmq_engine::message::{DEFAULT_LANE, DeliveryId};
 use cmq_engine::outcome::{Deleted, Delivery, Handled, Outcome, Refusal, VisibilityChange};
@@ -124,9 +124,8 @@ fn plain(count: u64) -> Vec<NewMessage> {
             bytes: at as u32,
             delay_ms: None,
             group: None,
-            deduplication: None,
             has_head: false,
-            priority: 0,
+            origin: Origin::Client { priority: 0, deduplication: None },
         })
         .collect()
 }
@@ -528,7 +527,7 @@ fn one_message_ends_and_the_next_begins() {
     let taken: Vec<DeliveryId> = world.receive(PLAIN, 2).0.iter().map(|delivery| delivery.id).collect();
     let follow_by = |world: &mut World, finished: DeliveryId, slot: usize, content: u64| {
         let (stale, queue) = (StaleHandle::Accept, world.queue(slot));
-        world.apply(Command::Follow { finished, stale, queue, message: new(3), content }).0
+        world.apply(Command::CompleteAndSend { finished, stale, queue, message: new(3), content }).0
     };
     let follow = |world: &mut World, finished, slot| follow_by(world, finished, slot, 1);
     // A full queue takes what comes in the place of another.
@@ -559,7 +558,13 @@ fn a_follower_that_comes_too_late_counts_for_the_advice() {
     world.receive(PLAIN, 3);
     for Delivery { id: finished, .. } in late {
         let (queue, message) = (world.queue(PLAIN), plain(1).remove(0));
-        world.apply(Command::Follow { finished, stale: StaleHandle::Accept, queue, message, content: 0 });
+        world.apply(Command::CompleteAndSend {
+            finished,
+            stale: StaleHandle::Accept,
+            queue,
+            message,
+            content: 0,
+        });
     }
     assert_eq!(world.counts(PLAIN).late_work_s, Some(45));
     world.finish();

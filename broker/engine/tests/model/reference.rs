@@ -256,7 +256,7 @@ impl Queue {
 
     /// The message of which a new one is a duplicate.
     fn original(&self, new: &NewMessage, now: u64) -> Option<BodyRef> {
-        let hash = new.deduplication?;
+        let hash = new.deduplication()?;
         self.seen.iter().find(|(seen, until, _)| *seen == hash && *until > now).map(|(.., body)| *body)
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Labels, PutMode, TrashCommand, TrashEntry};
-use cmq_engine::command::{Command, NewMessage, StaleHandle};
+use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::ledger::RemovalCause;
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Deleted, Outcome, VisibilityChange};
@@ -133,7 +133,7 @@ impl World {
     }
 
     fn operate(&mut self, command: TrashCommand) {
-        _ = self.catalogue.operate(&command.into(), self.now_ms);
+        _ = self.catalogue.apply(&command.into(), self.now_ms);
     }
 
     fn step(&mut self, step: &Step) -> Outcome {
@@ -231,9 +231,8 @@ impl World {
             bytes: 10,
             delay_ms: Some(delay_ms),
             group: has_group.then(|| group.to_string().into()),
-            deduplication: None,
             has_head: false,
-            priority: 0,
+            origin: Origin::Client { priority: 0, deduplication: None },
         };
         let outcome = self.apply(Command::Send { queue: epoch.queue, messages: vec![message; count] });
         let Outcome::Sent(bodies) = outcome else { panic!("{outcome:?}") };
@@ -560,12 +559,16 @@ fn a_handle_from_before_an_undo_deletes_and_sends_in_one_step() {
         bytes: 1,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
-    let follow =
-        Command::Follow { finished, stale: StaleHandle::Refuse, queue: epoch.queue, message, content: 1 };
+    let follow = Command::CompleteAndSend {
+        finished,
+        stale: StaleHandle::Refuse,
+        queue: epoch.queue,
+        message,
+        content: 1,
+    };
     assert!(matches!(world.apply(follow), Outcome::Sent(_)));
     let counts = world.replica.shard.counts(epoch.queue).unwrap();
     assert_eq!((counts.active, counts.delayed), (1, 0));

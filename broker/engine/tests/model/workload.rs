@@ -3,7 +3,7 @@
 use cmq_engine::attributes::{
     DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
 };
-use cmq_engine::command::{NewMessage, StaleHandle};
+use cmq_engine::command::{NewMessage, Origin, StaleHandle};
 use proptest::prelude::*;
 
 /// Places of queues; each holds a queue of its kind, or none.
@@ -305,9 +305,11 @@ fn messages(is_large: bool) -> impl Strategy<Value = Vec<NewMessage>> {
                     .filter(|_| at.is_multiple_of(delay_every) == is_rare)
                     .map(|ms| if is_scattered { ms / (1 + (at * 5 + salt) as u64 % 23) } else { ms }),
                 group: (groups > 0).then(|| format!("group {}", (at * 7 + salt) % groups).into()),
-                deduplication: ids.map(|ids| (at as u128 * 31 + salt as u128) % ids),
                 has_head: false,
-                priority: if is_urgent { (at * 7 + salt) as u8 % 4 } else { 0 },
+                origin: Origin::Client {
+                    priority: if is_urgent { (at * 7 + salt) as u8 % 4 } else { 0 },
+                    deduplication: ids.map(|ids| (at as u128 * 31 + salt as u128) % ids),
+                },
             };
             (0..count).map(message).collect()
         },

@@ -107,7 +107,7 @@ impl World {
                 let deliveries = Vec::from_iter(deliveries.iter().map(|id| self.model.acts_on(id, *stale)));
                 self.model.delete(&deliveries, *stale, now, &outcome, &effects);
             }
-            Command::Follow { finished, stale, queue, message, content } => {
+            Command::CompleteAndSend { finished, stale, queue, message, content } => {
                 let next = (*queue, message, *content, first_body);
                 self.model.follow((finished, *stale), next, now, &outcome, &effects);
             }
@@ -260,7 +260,7 @@ impl World {
             Op::Follow { slot, back, message, content, stale, twice } => {
                 let (queue, message, content, stale) = (self.queue(*slot), message.clone(), *content, *stale);
                 if let Some(finished) = self.handles(*back, 1, 1).pop() {
-                    let follow = Command::Follow { finished, stale, queue, message, content };
+                    let follow = Command::CompleteAndSend { finished, stale, queue, message, content };
                     (0..=u8::from(*twice)).for_each(|_| _ = self.apply(follow.clone()));
                 }
             }

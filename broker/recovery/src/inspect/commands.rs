@@ -1,16 +1,14 @@
 //! The commands of a log entry, as JSON: what each one is, and what it is about.
 
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueOperation, TopicCommand};
+use cmq_engine::catalogue::{CatalogueCommand, TopicCommand};
 use cmq_engine::command::Command;
 use cmq_replication::entry::Commands;
 use serde_json::{Value, json};
 
-pub(super) fn shown(commands: &Commands, operations: &[CatalogueOperation]) -> Vec<Value> {
+pub(super) fn shown(commands: &Commands, operations: &[CatalogueCommand]) -> Vec<Value> {
     match commands {
         Commands::Shard(commands) => commands.iter().map(of_shard).collect(),
-        Commands::Catalogue(commands) => {
-            commands.iter().map(of_catalogue).chain(operations.iter().map(of_operation)).collect()
-        }
+        Commands::Catalogue(commands) => commands.iter().chain(operations).map(of_catalogue).collect(),
     }
 }
 
@@ -21,7 +19,7 @@ fn of_shard(command: &Command) -> Value {
         Command::Receive { max, .. } => about("receive", usize::from(*max)),
         Command::Delete { deliveries, .. } => about("delete", deliveries.len()),
         Command::ChangeVisibility { deliveries, .. } => about("changeVisibility", deliveries.len()),
-        Command::Follow { .. } => about("deleteAndSend", 1),
+        Command::CompleteAndSend { .. } => about("deleteAndSend", 1),
         Command::Remove { .. } => about("remove", 1),
         Command::Return { .. } => about("return", 1),
         Command::Redrive { .. } => about("redrive", 1),
@@ -29,10 +27,6 @@ fn of_shard(command: &Command) -> Value {
         Command::Catalogue { revision, .. } => json!({"command": "followCatalogue", "revision": revision}),
         Command::Raise(version) => json!({"command": "raiseEngine", "version": version.number}),
     }
-}
-
-fn of_operation(operation: &CatalogueOperation) -> Value {
-    json!({"command": "operate", "operation": format!("{operation:?}")})
 }
 
 fn of_catalogue(command: &CatalogueCommand) -> Value {
@@ -66,6 +60,11 @@ fn of_catalogue(command: &CatalogueCommand) -> Value {
             json!({"command": "reportHealth", "queue": id.0})
         }
         CatalogueCommand::IfOwned { command, .. } => of_catalogue(command),
+        CatalogueCommand::Trash(_)
+        | CatalogueCommand::KeepDeadCopies(_)
+        | CatalogueCommand::EndDeadCopies(_) => {
+            json!({"command": "operate", "operation": format!("{command:?}")})
+        }
     }
 }
 
@@ -79,7 +78,7 @@ mod tests {
     fn commands_have_fields_and_show_no_secret() {
         let found = CatalogueCommand::Found { cluster_id: 1, handle_key: [7; 32], members: Vec::new() };
         let purge = CatalogueCommand::Purge { name: "orders".into(), wait_ms: 0 };
-        let owned = CatalogueCommand::IfOwned { owners: Vec::new(), command: purge.into() };
+        let owned = CatalogueCommand::IfOwned { owners: Vec::new(), note: None, command: purge.into() };
         assert_eq!(
             shown(&Commands::Catalogue(vec![found, owned]), &[]),
             [json!({"command": "found", "members": 0}), json!({"command": "purge", "queue": "orders"})]

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cmq_base::testing::share;
 use cmq_engine::attributes::{QueueAttributes, QueueId};
 use cmq_engine::catalogue::{CatalogueCommand, PutMode};
-use cmq_engine::command::NewMessage;
+use cmq_engine::command::{NewMessage, Origin};
 use cmq_engine::message::{BodyRef, DEFAULT_LANE, QueueEpoch};
 use cmq_engine::row::RowKey;
 use cmq_replication::copy::{CopyError, GroupCopy};
@@ -115,9 +115,8 @@ fn send(node: &Node, numbers: Range<usize>) -> Vec<BodyRef> {
             bytes: 3,
             delay_ms: None,
             group: None,
-            deduplication: None,
             has_head: false,
-            priority: 0,
+            origin: Origin::Client { priority: 0, deduplication: None },
         };
         let messages = vec![message; BATCH];
         let send = Request::Send { queue: QUEUE, messages, bodies: texts, home: None };

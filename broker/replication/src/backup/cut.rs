@@ -24,7 +24,7 @@ const _: () = assert!(HOLD_MS_MAX < CALL_WITHIN_MS);
 /// Whether a command may end a message because its result or its copy is stored elsewhere. Dead letters and redrives stay on their shard.
 pub(crate) fn is_removal(command: &Command) -> bool {
     match command {
-        Command::Delete { .. } | Command::Follow { .. } | Command::Remove { .. } => true,
+        Command::Delete { .. } | Command::CompleteAndSend { .. } | Command::Remove { .. } => true,
         Command::Catalogue { .. }
         | Command::Send { .. }
         | Command::Receive { .. }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueOperation, CatalogueRefusal, OPERATIONS_SINCE};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, OPERATIONS_SINCE};
 use cmq_engine::command::{Command, NewMessage};
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::outcome::{Deleted, Handled, VisibilityChange};
@@ -22,6 +22,7 @@ impl<T: Token> Driver<T> {
             return;
         }
         match request {
+            Request::Catalogue(command) if command.is_operation() => self.operate(token, command),
             Request::Catalogue(mut command) => {
                 self.adopt_new_volumes(&mut command);
                 if self.leaves_majority(&command) {
@@ -65,17 +66,18 @@ impl<T: Token> Driver<T> {
                 let unknown = Reply::VisibilityChanged(vec![VisibilityChange::Missing; deliveries.len()]);
                 self.command(token, shard, Command::ChangeVisibility { deliveries, stale }, unknown);
             }
-            Request::Follow { shard, finished, stale, queue, mut message, content, body } => {
+            Request::CompleteAndSend { shard, finished, stale, queue, mut message, content, body } => {
                 let replica = self.groups.get(usize::from(shard.0)).and_then(|group| group.machine().shard());
                 let may_propose =
                     |id: &u128| replica.is_some_and(|it| it.may_propose_id(&finished, queue, *id));
-                let deduplication = message.deduplication.filter(may_propose);
-                message.deduplication = replica.and_then(|it| it.id_to_admit(&finished, &message, content));
+                let deduplication = message.deduplication().filter(may_propose);
+                message
+                    .set_deduplication(replica.and_then(|it| it.id_to_admit(&finished, &message, content)));
                 if let Err(refusal) = self.charge_budget(shard, queue, std::slice::from_mut(&mut message)) {
                     return self.shared.reply(token, Reply::Refused(refusal));
                 }
-                message.deduplication = deduplication;
-                let command = Command::Follow { finished, stale, queue, message, content };
+                message.set_deduplication(deduplication);
+                let command = Command::CompleteAndSend { finished, stale, queue, message, content };
                 let work = Work::Shard(command, vec![body]);
                 self.work(token, shard, work, Reply::Deleted(vec![Deleted::Unknown]));
             }
@@ -108,15 +110,12 @@ impl<T: Token> Driver<T> {
         }
     }
 
-    /// Takes an operation on the catalogue between two turns.
-    pub(crate) fn operate(&mut self, token: T, operation: CatalogueOperation) {
-        if self.shared.is_stopping {
-            self.shared.reply(token, Reply::Stopping);
-        } else if self.groups[0].machine().engine().number < OPERATIONS_SINCE {
+    fn operate(&mut self, token: T, operation: CatalogueCommand) {
+        if self.groups[0].machine().engine().number < OPERATIONS_SINCE {
             // An older member could not read the entry.
             self.shared.reply(token, Reply::Catalogue(Err(CatalogueRefusal::Missing)));
         } else if self.shared.operations.has_room() {
-            self.shared.operations.add(token, operation);
+            self.shared.operations.add(token, operation, self.shared.now_ms());
         } else {
             self.shared.reply(token, Reply::FORWARDER_FULL);
         }

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use bytes::Bytes;
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
-use cmq_engine::command::{NewMessage, StaleHandle};
+use cmq_engine::command::{NewMessage, Origin, StaleHandle};
 use cmq_storage::committer::SyncSpeed;
 use cmq_storage::{Batch, ScanLimit, StoreError, Tree, Write};
 use parking_lot::Mutex;
@@ -99,8 +99,13 @@ impl Store for Memory {
     }
 }
 
-const MESSAGE: NewMessage =
-    NewMessage { bytes: 1, delay_ms: None, group: None, deduplication: None, has_head: false, priority: 0 };
+const MESSAGE: NewMessage = NewMessage {
+    bytes: 1,
+    delay_ms: None,
+    group: None,
+    has_head: false,
+    origin: Origin::Client { priority: 0, deduplication: None },
+};
 
 fn creation(name: &str) -> CatalogueCommand {
     CatalogueCommand::Put {
@@ -526,7 +531,11 @@ fn a_message_of_a_quiet_group_or_a_high_priority_does_not_wait_for_other_shards(
 
     let queue = bench.create("urgent");
     (0..30).for_each(|_| bench.send(queue, 1, 0));
-    bench.send_like(queue, 1, NewMessage { priority: 1, bytes: 2, ..MESSAGE });
+    bench.send_like(
+        queue,
+        1,
+        NewMessage { bytes: 2, origin: Origin::Client { priority: 1, deduplication: None }, ..MESSAGE },
+    );
     assert_eq!(bench.receive(queue).delivery.bytes, 2);
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, CatalogueOutcome};
+use cmq_engine::catalogue::{CatalogueCommand, CatalogueEvent, CatalogueOutcome, TrashCommand};
 use cmq_engine::chunk::Pages;
 use cmq_engine::command::Command;
 use cmq_engine::faults::{self, Fault};
@@ -33,6 +33,21 @@ use crate::{Fatal, Reply, Token};
 /// A body row that keeps no more of its entry in memory than twice its size.
 fn detached(row: Bytes, entry_bytes: usize) -> Bytes {
     if 2 * row.len() < entry_bytes { Bytes::copy_from_slice(&row) } else { row }
+}
+
+/// Whether the caller's next request depends on the change, so that every shard must have it before the response.
+fn waits_for_shards(command: &CatalogueCommand, event: Option<&CatalogueEvent>) -> bool {
+    match command.unconditional() {
+        // A send to the old queue must not be taken once there may be a new one of its name.
+        CatalogueCommand::Delete { .. } => true,
+        CatalogueCommand::Withdraw { .. } => matches!(event, Some(CatalogueEvent::Removed(_))),
+        CatalogueCommand::Trash(command) => !matches!(command, TrashCommand::KeepFor { .. }),
+        CatalogueCommand::Purge { .. }
+        | CatalogueCommand::Rewind { .. }
+        | CatalogueCommand::Redrive { .. }
+        | CatalogueCommand::StopRedrive { .. } => true,
+        _ => false,
+    }
 }
 
 /// Responds to a change of the catalogue. A success may have to wait until all shards have a revision.
@@ -133,19 +148,10 @@ impl<T: Token> Group<T> {
             if matches!(command, CatalogueCommand::Found { .. }) {
                 shared.announce_handle_key(catalogue);
             }
-            let waits_for_shards = match command.unconditional() {
-                // A send to the old queue must not be taken once there may be a new one of its name.
-                CatalogueCommand::Delete { .. } => true,
-                CatalogueCommand::Withdraw { .. } => matches!(event, Some(CatalogueEvent::Removed(_))),
-                CatalogueCommand::Purge { .. }
-                | CatalogueCommand::Rewind { .. }
-                | CatalogueCommand::Redrive { .. }
-                | CatalogueCommand::StopRedrive { .. } => true,
-                _ => false,
-            };
+            let revision = waits_for_shards(command, event.as_ref()).then(|| catalogue.revision());
             shared.on_catalogue_event(catalogue, event);
             if let Some(ReplyTo::Client(token)) = callers.next() {
-                respond(token, outcome, waits_for_shards.then(|| catalogue.revision()), shared);
+                respond(token, outcome, revision, shared);
             }
         }
     }
@@ -153,10 +159,11 @@ impl<T: Token> Group<T> {
     fn apply_operations(&mut self, operations: &[Proposed], stamp_ms: u64, shared: &mut Shared<T>) {
         let Machine::Catalogue(catalogue) = &mut self.machine else { return };
         for (call, operation) in operations {
-            let (outcome, event) = catalogue.operate(operation, stamp_ms);
+            let (outcome, event) = catalogue.apply(operation, stamp_ms);
+            let revision = waits_for_shards(operation, event.as_ref()).then(|| catalogue.revision());
             shared.on_catalogue_event(catalogue, event);
             if let Some(token) = shared.operations.settle(*call) {
-                respond(token, outcome, operation.awaits_shards().then(|| catalogue.revision()), shared);
+                respond(token, outcome, revision, shared);
             }
         }
     }
@@ -184,7 +191,7 @@ impl<T: Token> Group<T> {
             let (outcome, effects) = self.apply_command(command, stamp_ms, first, &mut pages, shared)?;
             shared.removals.applied(command);
             let rows = bodies.by_ref().take(command.bodies());
-            if let Command::Send { queue, .. } | Command::Follow { queue, .. } = command
+            if let Command::Send { queue, .. } | Command::CompleteAndSend { queue, .. } = command
                 && matches!(outcome, Outcome::Sent(_))
                 && self.is_worth_caching(*queue, shared)
             {

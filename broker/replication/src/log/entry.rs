@@ -12,7 +12,7 @@
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cmq_base::checksum;
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueOperation};
+use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
 use cmq_engine::disposition::Disposition;
@@ -237,7 +237,7 @@ fn decode_header(head: &[u8], at: At) -> Result<(Entry, Extension), StoreError> 
 
 fn decode_extension(from: &mut Reader<'_>, group: GroupId) -> Result<Extension, DecodeError> {
     let proposed = |from: &mut Reader<'_>| {
-        Ok((CallId { node: from.int()?, number: from.int()? }, CatalogueOperation::decode(from)?))
+        Ok((CallId { node: from.int()?, number: from.int()? }, CatalogueCommand::decode_operation(from)?))
     };
     let mut extension = Extension::default();
     match group {
@@ -426,7 +426,7 @@ pub fn from_rows(
 #[cfg(test)]
 mod tests {
     use cmq_engine::attributes::QueueId;
-    use cmq_engine::command::NewMessage;
+    use cmq_engine::command::{NewMessage, Origin};
 
     use super::*;
 
@@ -438,9 +438,8 @@ mod tests {
             bytes: 3,
             delay_ms: None,
             group: None,
-            deduplication: None,
             has_head: false,
-            priority: 0,
+            origin: Origin::Client { priority: 0, deduplication: None },
         };
         let command = Command::Send { queue: QueueId(7), messages: vec![message; count] };
         let bodies = (0..count).map(|n| Bytes::from(format!("m{n}"))).collect();

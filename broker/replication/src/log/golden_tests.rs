@@ -5,8 +5,8 @@ mod file;
 
 use bytes::Bytes;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::{CatalogueCommand, CatalogueOperation, TrashCommand};
-use cmq_engine::command::{Command, NewMessage};
+use cmq_engine::catalogue::{CatalogueCommand, TrashCommand};
+use cmq_engine::command::{Command, NewMessage, Origin};
 use cmq_engine::disposition::Disposition;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
 use cmq_engine::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
@@ -84,9 +84,8 @@ fn sends() -> Whole {
         bytes,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     let send = Command::Send { queue: QueueId(301), messages: vec![message(5, false), message(6, true)] };
     let bodies = vec![Bytes::from_static(b"plain"), Message::with_head(&head, b"headed")];
@@ -117,8 +116,8 @@ fn changes() -> Whole {
 
 fn operations() -> Whole {
     let operations = vec![
-        (CALLS[0], CatalogueOperation::Trash(TrashCommand::Erase { id: 601 })),
-        (CALLS[1], CatalogueOperation::KeepDeadCopies(QueueId(602))),
+        (CALLS[0], CatalogueCommand::Trash(TrashCommand::Erase { id: 601 })),
+        (CALLS[1], CatalogueCommand::KeepDeadCopies(QueueId(602))),
     ];
     Whole { operations, ..Whole::of(Commands::Catalogue(Vec::new())) }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cmq_engine::catalogue::{Catalogue, CatalogueOperation, QueueEntry};
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, QueueEntry};
 use cmq_engine::message::BodyRef;
 use cmq_engine::shard::Shard;
 use cmq_storage::offline::Image;
@@ -66,7 +66,7 @@ impl GroupImage {
     }
 
     /// The operations of an entry of the catalogue, which [`Self::entries`] cannot list. None where the entry is unreadable.
-    pub fn operations(&self, image: &Image, index: u64) -> Vec<CatalogueOperation> {
+    pub fn operations(&self, image: &Image, index: u64) -> Vec<CatalogueCommand> {
         let read = || {
             let row = image.get(Tree::Log, &self.prefix().header(index)).ok()??;
             let read =

@@ -56,7 +56,7 @@ impl Work {
 
     /// Whether it stores messages.
     pub(crate) fn is_send(&self) -> bool {
-        matches!(self, Self::Shard(Command::Send { .. } | Command::Follow { .. }, _))
+        matches!(self, Self::Shard(Command::Send { .. } | Command::CompleteAndSend { .. }, _))
     }
 
     /// Bytes of what a client may make large.

@@ -1,11 +1,11 @@
-//! This node's [operations on the catalogue](CatalogueOperation), until it has seen them in the log.
+//! This node's [operations on the catalogue](CatalogueCommand::is_operation), until it has seen them in the log.
 //!
-//! A forwarded call carries only the released commands. So an operation goes to the leader as a Raft proposal, like a
+//! A leader of 0.5.0 cannot read an operation in a forwarded call. So it goes to the leader as a Raft proposal, like a
 //! [disposition](super::dispositions), and is repeated until it is applied here or its time is over.
 
 use std::collections::BTreeMap;
 
-use cmq_engine::catalogue::CatalogueOperation;
+use cmq_engine::catalogue::CatalogueCommand;
 
 use super::dispositions::REPEAT_MS;
 use super::forwarder::{CALL_WITHIN_MS, CallId};
@@ -17,14 +17,13 @@ use crate::NodeId;
 pub(crate) const OPERATIONS_MAX: usize = 1_024;
 
 /// An operation in the log, with the call that waits for its outcome.
-pub(crate) type Proposed = (CallId, CatalogueOperation);
+pub(crate) type Proposed = (CallId, CatalogueCommand);
 
 #[derive(Debug)]
 struct Waiting<T> {
     token: T,
-    operation: CatalogueOperation,
-    /// Set at the first tick, because an operation arrives between two turns, when the driver does not know the time.
-    until_ms: Option<u64>,
+    operation: CatalogueCommand,
+    until_ms: u64,
     proposed_ms: Option<u64>,
 }
 
@@ -49,8 +48,9 @@ impl<T> Operations<T> {
         self.waiting.len() < OPERATIONS_MAX
     }
 
-    pub(crate) fn add(&mut self, token: T, operation: CatalogueOperation) {
-        self.waiting.insert(self.next, Waiting { token, operation, until_ms: None, proposed_ms: None });
+    pub(crate) fn add(&mut self, token: T, operation: CatalogueCommand, now_ms: u64) {
+        let until_ms = now_ms + CALL_WITHIN_MS;
+        self.waiting.insert(self.next, Waiting { token, operation, until_ms, proposed_ms: None });
         self.next += 1;
     }
 
@@ -76,10 +76,7 @@ impl<T> Operations<T> {
 
     /// Takes the callers whose time is over, each with whether its operation may still be applied.
     pub(crate) fn take_overdue(&mut self, now_ms: u64) -> Vec<(T, bool)> {
-        let is_overdue = |_: &u64, waiting: &mut Waiting<T>| {
-            *waiting.until_ms.get_or_insert(now_ms + CALL_WITHIN_MS) <= now_ms
-        };
-        let overdue = self.waiting.extract_if(.., is_overdue);
+        let overdue = self.waiting.extract_if(.., |_, waiting| waiting.until_ms <= now_ms);
         overdue.map(|(_, waiting)| (waiting.token, waiting.proposed_ms.is_some())).collect()
     }
 }

@@ -229,7 +229,7 @@ impl<T> Pending<T> {
     }
 
     fn line_up(&mut self, queue: QueueId, operation: Operation<T>) {
-        let is_send = matches!(operation.command, Command::Send { .. } | Command::Follow { .. });
+        let is_send = matches!(operation.command, Command::Send { .. } | Command::CompleteAndSend { .. });
         let follows_send = operation.caller.speculates_until_ms().is_some();
         let line = if is_send || follows_send { &mut self.sends } else { &mut self.others };
         line.push(queue, operation);

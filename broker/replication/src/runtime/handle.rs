@@ -8,7 +8,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_base::answers::AnswerShare;
 use cmq_engine::attributes::QueueId;
-use cmq_engine::catalogue::CatalogueOperation;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -139,22 +138,6 @@ impl NodeHandle {
     /// Asks and waits for the answer. Receives go by [`NodeHandle::receive`].
     pub async fn request(&self, request: Request) -> Reply {
         self.ask(request, None).await.0
-    }
-
-    /// Has operations applied to the catalogue, and waits for the response to each, which is that to a [`Request::Catalogue`].
-    ///
-    /// # Errors
-    /// The driver took none of them.
-    pub async fn operate(&self, operations: Vec<CatalogueOperation>) -> Result<Vec<Reply>, QueryError> {
-        let (senders, answers): (Vec<_>, Vec<_>) = operations.iter().map(|_| oneshot::channel()).unzip();
-        let tokens = senders.into_iter().map(|sender| Token { sender, share: None });
-        self.order(move |driver| tokens.zip(operations).for_each(|(token, it)| driver.operate(token, it)))
-            .await?;
-        let mut replies = Vec::new();
-        for answer in answers {
-            replies.push(answer.await.map_or(Reply::Unknown, |(reply, _)| reply));
-        }
-        Ok(replies)
     }
 
     /// Asks for messages and waits for them; `share` has room for the answer then. When the future is dropped, nothing is
@@ -363,7 +346,7 @@ impl Request {
         match self {
             Self::Catalogue(_) | Self::Bodies(..) | Self::Refresh => None,
             Self::Send { queue, .. }
-            | Self::Follow { queue, .. }
+            | Self::CompleteAndSend { queue, .. }
             | Self::Receive { receive: Receive { queue, .. }, .. }
             | Self::Count(queue) => Some(*queue),
             Self::Delete { deliveries, .. } => deliveries.first().map(|delivery| delivery.queue.queue),
@@ -381,7 +364,7 @@ impl Request {
         match self {
             Self::Catalogue(command) => command.label_bytes(),
             Self::Send { bodies, .. } => bodies.iter().map(Bytes::len).sum(),
-            Self::Follow { body, .. } => body.len(),
+            Self::CompleteAndSend { body, .. } => body.len(),
             _ => 0,
         }
     }

@@ -192,9 +192,10 @@ impl<'a> Task<'a> {
         let name = &self.source.name;
         let command = CatalogueCommand::IfOwned {
             owners: vec![(name.clone(), self.namespace.into())],
+            note: service.core.redrive_note(&cause).await?,
             command: Box::new(CatalogueCommand::StopRedrive { name: name.clone(), number: self.number }),
         };
-        service.change_catalogue(service.core.with_note(command, &cause).await?).await?;
+        service.change_catalogue(command).await?;
         let starter =
             self.source.labels.redrive_starter().unwrap_or("unknown, so anybody with the grants counts");
         tracing::warn!(queue = &**name, starter, reason = cause.text(), "redrive revoked");
@@ -216,15 +217,12 @@ impl Service {
 }
 
 impl Core {
-    /// Adds a note to a command, unless a member may run a release that could not read it.
-    pub(crate) async fn with_note(
+    /// The note for a command that starts or stops a redrive. None: a member may run a release that could not read it.
+    pub(crate) async fn redrive_note(
         &self,
-        command: CatalogueCommand,
         note: &(impl Serialize + Sync),
-    ) -> Result<CatalogueCommand, ServiceError> {
-        if !self.replica.catalogue_supports(TENANTS_SINCE).await? {
-            return Ok(command);
-        }
-        Ok(command.with_note(&serde_json::to_string(note).expect("a note has only text keys")))
+    ) -> Result<Option<Box<str>>, ServiceError> {
+        let is_readable = self.replica.catalogue_supports(TENANTS_SINCE).await?;
+        Ok(is_readable.then(|| serde_json::to_string(note).expect("a note has only text keys").into()))
     }
 }

@@ -4,6 +4,7 @@ use std::slice;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
+use cmq_engine::command::Origin;
 use cmq_engine::outcome::Refusal;
 use cmq_engine::tick::Tick;
 use cmq_replication::Reply;
@@ -93,7 +94,7 @@ impl Core {
         let notes =
             self.notes(Some(&sender), queue.id).map(|notes| notes.before_send(slice::from_ref(&message)));
         let (mut message, body) = parts(queue, message);
-        message.set_tick(tick);
+        message.origin = Origin::Tick(tick);
         match self.node.send(queue.id, vec![message], vec![body], Some(state.shard)).await {
             Reply::Sent(shard, stored) => {
                 notes.inspect(|notes| notes.sent(shard, &stored));

@@ -23,7 +23,7 @@ fn record_owners(
     find: impl Fn(&str, Option<&QueueOwner>) -> Option<Arc<QueueEntry>>,
 ) -> Labels {
     // Before engine version 3 a member may run 0.2.0, which would let the record go stale.
-    if !topic.entry.attributes.is_relay() {
+    if !topic.entry.attributes.is_relay {
         return labels.clone();
     }
     let recorded = QUEUE_OWNERS.read(labels).unwrap_or_default();

@@ -2,7 +2,7 @@
 //!
 //! The catalogue's mark for that is a lease: whoever sends dead copies renews it first, so it does not end while some are on their way.
 
-use cmq_engine::catalogue::{CatalogueOperation, DEAD_COPIES_LEASE_MS, QueueEntry};
+use cmq_engine::catalogue::{CatalogueCommand, DEAD_COPIES_LEASE_MS, QueueEntry};
 use cmq_engine::version::{BOUNDED_FLOORS_SINCE, LEDGER_SINCE};
 
 use crate::Core;
@@ -24,7 +24,7 @@ impl Core {
         if !self.replica.all_groups_support(since).await? {
             return Ok(());
         }
-        let kept = self.apply_operation(CatalogueOperation::KeepDeadCopies(queue.id)).await?;
+        let kept = self.apply_command(CatalogueCommand::KeepDeadCopies(queue.id)).await?;
         kept.map(drop).map_err(|_| ServiceError::QueueMissing(queue.name.to_string()))
     }
 
@@ -43,7 +43,7 @@ impl Core {
                     if self.needs_mark(queue, age_ms).await.is_ok_and(|it| !it) =>
                 {
                     // It is refused if the mark was renewed meanwhile.
-                    _ = self.apply_operation(CatalogueOperation::EndDeadCopies(queue.id)).await?;
+                    _ = self.apply_command(CatalogueCommand::EndDeadCopies(queue.id)).await?;
                 }
                 Some(_) => {}
             }

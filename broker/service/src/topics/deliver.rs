@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::{QueueEntry, Role};
-use cmq_engine::command::NewMessage;
+use cmq_engine::command::{NewMessage, Origin};
 use cmq_engine::transfer::Transfer;
 use cmq_replication::{GroupId, Reply};
 
@@ -213,16 +213,18 @@ impl CopySender {
 /// the same copy before either deletes it, and the outbox then takes it once.
 fn mark(message: &mut NewMessage, source: Option<Source>, subscription: &Subscription, to: &QueueEntry) {
     let once = source.filter(|_| subscription.is_fifo() || to.id == subscription.id);
-    message.deduplication =
+    let deduplication =
         once.filter(|_| !Fault::CopyWithoutHash.is_active()).map(|source| source.hash(subscription));
-    if let Some(source) = source.filter(|_| subscription.has_relays()) {
-        let transfer =
-            if Some(source.queue) == subscription.fifo_topic() { Transfer::FanOut } else { Transfer::Move };
-        message.set_transfer(
-            transfer,
-            once.and_then(Source::sequence).filter(|_| !Fault::TransferWithoutWatermark.is_active()),
-        );
-    }
+    let Some(source) = source.filter(|_| subscription.has_relays()) else {
+        return message.set_deduplication(deduplication);
+    };
+    let kind =
+        if Some(source.queue) == subscription.fifo_topic() { Transfer::FanOut } else { Transfer::Move };
+    message.origin =
+        match once.and_then(Source::sequence).filter(|_| !Fault::TransferWithoutWatermark.is_active()) {
+            Some(sequence) => Origin::SequencedTransfer { kind, sequence },
+            None => Origin::Transfer { kind, deduplication },
+        };
 }
 
 /// Why a subscription's target queue is not usable, for its status.

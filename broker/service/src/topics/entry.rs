@@ -198,7 +198,7 @@ impl Subscription {
 
     /// Whether engine version 3 rules its queues, so that it can park and transfer copies.
     pub(super) fn has_relays(&self) -> bool {
-        self.entry.attributes.is_relay()
+        self.entry.attributes.is_relay
     }
 
     /// None: it has not needed one yet.

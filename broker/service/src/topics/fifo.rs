@@ -115,11 +115,7 @@ impl FifoTopic {
     }
 
     fn is_relay(&self) -> bool {
-        self.0
-            .core()
-            .index()
-            .topic_by_id(self.0.queue())
-            .is_some_and(|topic| topic.entry.attributes.is_relay())
+        self.0.core().index().topic_by_id(self.0.queue()).is_some_and(|topic| topic.entry.attributes.is_relay)
     }
 
     /// None: a message cannot be read. It stays, and holds up its group.

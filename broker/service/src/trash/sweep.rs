@@ -74,7 +74,7 @@ impl TrashKeeper {
             }
         }
         for some in commands.chunks(COMMANDS_AT_ONCE) {
-            core.apply_operations(some.iter().cloned().map(Into::into).collect()).await?;
+            core.apply_commands(some.iter().cloned().map(Into::into).collect()).await?;
         }
         Ok(())
     }

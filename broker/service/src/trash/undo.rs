@@ -55,7 +55,7 @@ impl Service {
                 None => None,
             };
             let Undone { name, messages, restored, .. } = &undone;
-            match core.apply_operation(command.into()).await? {
+            match core.apply_command(command.into()).await? {
                 Ok(_) => tracing::info!(name, messages, restored, "purge or deletion undone"),
                 Err(CatalogueRefusal::Missing) => return Err(UndoError::Missing(id)),
                 Err(refusal) => {

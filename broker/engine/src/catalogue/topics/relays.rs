@@ -33,8 +33,7 @@ impl QueueEntry {
 impl Catalogue {
     pub(in crate::catalogue) fn raise(&mut self, version: &EngineVersion) -> Applied {
         self.engine.raise(version);
-        let is_outdated =
-            |entry: &&Arc<QueueEntry>| entry.role != Role::Queue && !entry.attributes.is_relay();
+        let is_outdated = |entry: &&Arc<QueueEntry>| entry.role != Role::Queue && !entry.attributes.is_relay;
         let outdated = Vec::from_iter(self.queues.values().filter(is_outdated).cloned());
         if !self.engine.has_relays() || outdated.is_empty() {
             return Ok((None, None));
@@ -56,7 +55,7 @@ impl Catalogue {
         if !self.engine.has_relays() {
             return attributes;
         }
-        attributes.make_relay();
+        (attributes.is_relay, attributes.group_max_in_flight) = (true, None);
         let Some(parent) = parent.and_then(|id| self.find_hidden(id).ok()) else { return attributes };
         // The service bounds backlogs before a publish. A refusal here would come in the middle of a fan-out.
         (attributes.max_messages, attributes.max_in_flight) = (*MAX_MESSAGES.end(), *MAX_IN_FLIGHT.end());

@@ -106,8 +106,13 @@ fn receipt_handles_of_packed_messages_work_as_before() {
     assert_eq!(bench.delete_one(handles[199], stale), Deleted::Done);
     let hide = Command::ChangeVisibility { deliveries: vec![(handles[196], 1_000)], stale };
     assert_eq!(bench.apply(&hide).0, Outcome::VisibilityChanged(vec![VisibilityChange::Done]));
-    let follow =
-        Command::Follow { finished: handles[194], stale, queue: STANDARD, message: PLAIN, content: 0 };
+    let follow = Command::CompleteAndSend {
+        finished: handles[194],
+        stale,
+        queue: STANDARD,
+        message: PLAIN,
+        content: 0,
+    };
     assert!(matches!(bench.apply(&follow).0, Outcome::Sent(_)));
     bench.send_many(FIFO, 600, |_| grouped(96));
     assert_eq!(bench.delete_one(handles[192], stale), Deleted::Done, "its chunk has closed");

@@ -26,8 +26,10 @@ impl World {
     fn hand_on(&mut self, from: usize, to: usize, id: u128) -> bool {
         let (finished, queue, held) = (self.receive(from, 1).0[0].id, self.queue(to), self.held());
         let mut message = job(to, id).remove(0);
-        message.deduplication.take_if(|id| !self.replica.shard.may_propose_id(&finished, queue, *id));
-        let command = Command::Follow { finished, stale: StaleHandle::Refuse, queue, message, content: 0 };
+        let may_propose = |id: &u128| self.replica.shard.may_propose_id(&finished, queue, *id);
+        message.set_deduplication(message.deduplication().filter(may_propose));
+        let command =
+            Command::CompleteAndSend { finished, stale: StaleHandle::Refuse, queue, message, content: 0 };
         let sent: Vec<BodyRef> = match self.apply(command.clone()).0 {
             Outcome::Sent(sent) => sent,
             other => panic!("an atomic send answered {other:?}"),
@@ -45,7 +47,10 @@ impl World {
 
 fn job(slot: usize, id: u128) -> Vec<NewMessage> {
     if is_fifo(slot) {
-        vec![NewMessage { deduplication: Some(id), ..in_group("g", 1).remove(0) }]
+        vec![NewMessage {
+            origin: Origin::Client { priority: 0, deduplication: Some(id) },
+            ..in_group("g", 1).remove(0)
+        }]
     } else {
         plain(1)
     }
@@ -133,7 +138,7 @@ fn a_refusal_leaves_the_job_where_it_is() {
     world.send(FIFO, job(FIFO, 2));
     let (finished, queue, message) =
         (world.receive(PLAIN, 1).0[0].id, world.queue(FIFO), job(FIFO, 1).remove(0));
-    let back = Command::Follow { finished, stale: StaleHandle::Refuse, queue, message, content: 0 };
+    let back = Command::CompleteAndSend { finished, stale: StaleHandle::Refuse, queue, message, content: 0 };
     assert_eq!((world.apply(back).0, world.held()), (Outcome::Refused(Refusal::HeapFull), 2));
     world.finish();
 }
@@ -144,7 +149,13 @@ fn engine_version_5_applies_an_atomic_send_as_its_release_did() {
     world.send(FIFO, job(FIFO, 1));
     let (finished, queue, message) =
         (world.receive(FIFO, 1).0[0].id, world.queue(FIFO), job(FIFO, 1).remove(0));
-    world.apply(Command::Follow { finished, stale: StaleHandle::Refuse, queue, message, content: 0 });
+    world.apply(Command::CompleteAndSend {
+        finished,
+        stale: StaleHandle::Refuse,
+        queue,
+        message,
+        content: 0,
+    });
     assert_eq!(world.held(), 0);
     world.finish();
 }

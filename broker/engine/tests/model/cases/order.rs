@@ -183,7 +183,10 @@ fn a_delayed_message_holds_up_nothing_in_a_group_of_a_standard_queue() {
 #[test]
 fn urgent_messages_come_first() {
     let urgent = |priority, count| -> Vec<NewMessage> {
-        plain(count).into_iter().map(|message| NewMessage { priority, ..message }).collect()
+        plain(count)
+            .into_iter()
+            .map(|message| NewMessage { origin: Origin::Client { priority, deduplication: None }, ..message })
+            .collect()
     };
     let mut world = World::new();
     world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxReceiveCount(1));
@@ -297,7 +300,13 @@ fn a_redrive_takes_a_message_that_waits_behind_newer_ones() {
 fn between_shards_rewound_messages_come_before_the_highest_priority() {
     let mut world = World::new();
     world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
-    world.send(PLAIN, vec![NewMessage { priority: 9, ..plain(1).remove(0) }]);
+    world.send(
+        PLAIN,
+        vec![NewMessage {
+            origin: Origin::Client { priority: 9, deduplication: None },
+            ..plain(1).remove(0)
+        }],
+    );
     let rank = |world: &World| {
         let shard = &world.replica.shard;
         shard.queues().find_map(|queue| shard.next(queue, world.now_ms)).unwrap().rank

@@ -50,7 +50,9 @@ impl Model {
             let inherited = target.lineages.iter().find(|(body, ..)| *body == original);
             lineage == Some(inherited.map_or(Some(original), |(.., lineage)| *lineage))
         });
-        (NewMessage { deduplication: message.deduplication.filter(|_| !is_own), ..message.clone() }, lineage)
+        let mut message = message.clone();
+        message.set_deduplication(message.deduplication().filter(|_| !is_own));
+        (message, lineage)
     }
 
     pub(crate) fn follow(

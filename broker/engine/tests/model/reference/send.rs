@@ -57,7 +57,7 @@ impl Model {
                         duplicates.push(*body);
                         continue;
                     }
-                    if let Some(hash) = new.deduplication {
+                    if let Some(hash) = new.deduplication() {
                         queue.seen.retain(|(seen, ..)| *seen != hash);
                         queue.seen.push((hash, now + DEDUPLICATION_WINDOW_MS, *body));
                     }
@@ -66,7 +66,7 @@ impl Model {
                     queue.had_delays |= delay_ms > 0;
                     let line = match &new.group {
                         Some(group) => Line::Group(group.to_string()),
-                        None if new.priority > 0 && !queue.is_fifo() => Line::Urgent(new.priority),
+                        None if new.priority() > 0 && !queue.is_fifo() => Line::Urgent(new.priority()),
                         None if delay_ms > 0 && !queue.is_fifo() => Line::Delayed,
                         None => Line::Ungrouped,
                     };

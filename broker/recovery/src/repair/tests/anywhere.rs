@@ -77,9 +77,8 @@ fn send_some(node: &NodeHandle, queue: QueueId, random: &mut Rng, ledger: &mut L
         bytes: 60,
         delay_ms: (random.u8(..5) == 0).then_some(1),
         group,
-        deduplication: None,
         has_head: true,
-        priority: random.u8(..2),
+        origin: Origin::Client { priority: random.u8(..2), deduplication: None },
     };
     let home = Some(GroupId(if queue == FIFO { 1 } else { random.u16(1..=2) }));
     let send = Request::Send { queue, messages: vec![message; count], bodies: bodies.clone(), home };

@@ -439,9 +439,8 @@ fn an_older_list_that_lacks_a_growth_costs_no_shard() {
         bytes: 1,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     let send = Request::Send {
         queue: QUEUE,
@@ -491,9 +490,8 @@ fn a_message_that_seems_overdue_is_named_if_its_body_was_in_the_gap() {
         bytes: 25,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     let (messages, bodies) = (vec![message], vec![Bytes::from_static(MARK)]);
     let request = Request::Send { queue: QUEUE, messages, bodies, home: None };

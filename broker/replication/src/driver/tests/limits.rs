@@ -50,7 +50,8 @@ fn a_repeated_send_to_a_full_queue_gets_the_first_answer() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
     let mut bench = with_queue(QueueAttributes { kind, max_messages: 2, ..QueueAttributes::default() });
     let send = |id, shard| {
-        let messages = vec![NewMessage { deduplication: Some(id), ..MESSAGE }];
+        let messages =
+            vec![NewMessage { origin: Origin::Client { priority: 0, deduplication: Some(id) }, ..MESSAGE }];
         let bodies = vec![Bytes::from_static(b"x")];
         Request::Send { queue: QUEUE, messages, bodies, home: Some(GroupId(shard)) }
     };
@@ -192,7 +193,11 @@ fn receives_of_one_turn_take_the_urgent_messages_of_all_shards() {
     let mut bench = with_queue(QueueAttributes::default());
     // The size tells the priority.
     for (count, priority) in [(5, 0), (1, 5), (2, 9)] {
-        let message = NewMessage { priority, bytes: 1 + u32::from(priority), ..MESSAGE };
+        let message = NewMessage {
+            bytes: 1 + u32::from(priority),
+            origin: Origin::Client { priority, deduplication: None },
+            ..MESSAGE
+        };
         (0..3).for_each(|_| bench.send_like(QUEUE, count, message.clone()));
     }
     let receive = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
@@ -272,7 +277,7 @@ fn the_memory_budget_holds_for_all_shards_together() {
     bench.send_like(QUEUE, 1, NewMessage { group: Some("new".into()), ..MESSAGE });
     assert!(bench.driver.shard_machines().all(|shard| shard.lane_of_group(QUEUE, "new").is_none()));
     let held = bench.receive(QUEUE);
-    let follow = Request::Follow {
+    let follow = Request::CompleteAndSend {
         shard: held.shard,
         finished: held.delivery.id,
         stale: StaleHandle::Refuse,

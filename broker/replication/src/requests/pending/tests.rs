@@ -1,6 +1,6 @@
 //! Whose turn it is, and what is refused.
 
-use cmq_engine::command::{NewMessage, StaleHandle};
+use cmq_engine::command::{NewMessage, Origin, StaleHandle};
 use cmq_engine::message::{DeliveryId, LaneId, QueueEpoch};
 
 use super::*;
@@ -17,9 +17,8 @@ fn send(queue: QueueId, bytes: usize) -> Operation<u64> {
         bytes: bytes as u32,
         delay_ms: None,
         group: None,
-        deduplication: None,
         has_head: false,
-        priority: 0,
+        origin: Origin::Client { priority: 0, deduplication: None },
     };
     client(Command::Send { queue, messages: vec![message] }, vec![vec![0; bytes].into()], 0)
 }

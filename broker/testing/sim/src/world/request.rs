@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, Owner, PutMode, Realm};
-use cmq_engine::command::NewMessage;
+use cmq_engine::command::{self, NewMessage};
 use cmq_engine::shard::RedriveProgress;
 use cmq_replication::body::Message;
 use cmq_replication::deduplication::in_scope;
@@ -45,13 +45,15 @@ fn new_message(origin: Origin, message: &SentMessage, kind: QueueKind) -> (NewMe
         bytes: message.bytes,
         delay_ms: message.delay_ms,
         group: message.group.clone(),
-        deduplication: match kind {
-            QueueKind::Standard => None,
-            QueueKind::Fifo { deduplication: scope } => {
-                message.deduplication.map(|hash| in_scope(hash, scope, message.group.as_deref()))
-            }
+        origin: command::Origin::Client {
+            priority: message.priority,
+            deduplication: match kind {
+                QueueKind::Standard => None,
+                QueueKind::Fifo { deduplication: scope } => {
+                    message.deduplication.map(|hash| in_scope(hash, scope, message.group.as_deref()))
+                }
+            },
         },
-        priority: message.priority,
     };
     (new, head.map_or_else(|| text.clone(), |head| Message::with_head(&head, &text)))
 }
@@ -116,7 +118,7 @@ pub(super) fn request(
             let (message, body) =
                 new_message(Origin { operation: id, place: 0 }, message, QueueKind::Standard);
             let (shard, finished, stale, queue) = (*shard, handle.id, *stale, number(*queue));
-            Request::Follow { shard, finished, stale, queue, message, content, body }
+            Request::CompleteAndSend { shard, finished, stale, queue, message, content, body }
         }
         Action::ChangeVisibility { shard, changes, stale } => {
             Request::ChangeVisibility { shard: *shard, deliveries: changes.clone(), stale: *stale }

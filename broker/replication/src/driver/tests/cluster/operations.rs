@@ -17,8 +17,7 @@ fn with_a_purge() -> (Cluster, u64, [NodeId; 2]) {
 
 impl Cluster {
     fn begin_operation(&mut self, node: NodeId, command: TrashCommand) {
-        self.node(node).driver.operate(0, command.into());
-        self.settle(node, None);
+        self.settle(node, Some(Input::Request(0, Request::Catalogue(command.into()))));
     }
 
     fn next_reply(&mut self) -> Reply {

@@ -130,8 +130,10 @@ fn a_receive_that_others_always_beat_at_one_shard_goes_to_another() {
     let receive = Receive { queue, max: 1, wait_ms: 0, visibility_ms: None, attempt: None };
     let receive = || Request::Receive { ticket: 0, receive };
     let urgent = || {
-        let (messages, bodies) =
-            (vec![NewMessage { priority: 9, ..MESSAGE }], vec![Bytes::from_static(b"x")]);
+        let (messages, bodies) = (
+            vec![NewMessage { origin: Origin::Client { priority: 9, deduplication: None }, ..MESSAGE }],
+            vec![Bytes::from_static(b"x")],
+        );
         Request::Send { queue, messages, bodies, home: Some(SHARD) }
     };
     cluster.ask_at(leader, urgent()).unwrap();
