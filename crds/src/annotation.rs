@@ -41,31 +41,7 @@ pub struct Annotation {
 }
 
 /// Every annotation that users set.
-pub fn all() -> impl Iterator<Item = Annotation> {
-    ALL.into_iter().chain([
-        Annotation {
-            name: ALLOW_REMOVAL,
-            kinds: &["Broker", "Queue", "Topic", "Subscription"],
-            value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
-            effect: "lets a spec take effect at once that leaves out or lowers these fields; each consent counts once",
-        },
-        Annotation {
-            name: BROKER_NAME,
-            kinds: &["Queue"],
-            value: "the name of a Broker",
-            effect: "names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor",
-        },
-        Annotation {
-            name: BACKUPS_OF,
-            kinds: &["ServiceAccount"],
-            value: "names of Brokers of its namespace, such as \"orders,payments\"",
-            effect: "lets these Brokers name it in serviceAccountName of backup and restore",
-        },
-    ])
-}
-
-/// The annotations of 0.2.0. [`all`] also has the newer ones.
-pub const ALL: [Annotation; 10] = [
+pub const ALL: &[Annotation] = &[
     Annotation {
         name: PAUSED,
         kinds: &["Broker", "Queue", "Topic", "Subscription"],
@@ -128,11 +104,29 @@ pub const ALL: [Annotation; 10] = [
         value: "a volume id from the message of QuorumLost",
         effect: "founds a new cluster on that volume, once, after most volumes were lost; what only the lost ones had is gone",
     },
+    Annotation {
+        name: ALLOW_REMOVAL,
+        kinds: &["Broker", "Queue", "Topic", "Subscription"],
+        value: "fields from the message of ConsentRequired, such as \"access,tls.client\"",
+        effect: "lets a spec take effect at once that leaves out or lowers these fields; each consent counts once",
+    },
+    Annotation {
+        name: BROKER_NAME,
+        kinds: &["Queue"],
+        value: "the name of a Broker",
+        effect: "names the Queue's own Broker, so that a renamed Queue keeps the pods, volumes and address of its predecessor",
+    },
+    Annotation {
+        name: BACKUPS_OF,
+        kinds: &["ServiceAccount"],
+        value: "names of Brokers of its namespace, such as \"orders,payments\"",
+        effect: "lets these Brokers name it in serviceAccountName of backup and restore",
+    },
 ];
 
 /// The annotations of a kind as running text, for `kubectl explain`.
 pub(crate) fn text(kind: &str) -> String {
-    let of_kind = all().filter(|annotation| annotation.kinds.contains(&kind));
+    let of_kind = ALL.iter().filter(|annotation| annotation.kinds.contains(&kind));
     let lines = of_kind.map(|Annotation { name, value, effect, .. }| format!("{name} ({value}): {effect}."));
     let own = match kind {
         "Queue" => "; those about pods and volumes are for a Queue with a Broker of its own",

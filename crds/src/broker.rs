@@ -1,5 +1,8 @@
 //! `Broker`: the pods that serve queues. A Queue with pods of its own holds a [`BrokerSpec`] inline.
 
+use std::collections::BTreeMap;
+
+use cmq_admin::trash::UNDO_SECONDS_MAX;
 use kube::CustomResource;
 use kube::core::Rule;
 use schemars::JsonSchema;
@@ -18,6 +21,7 @@ use pods::{PodTemplate, Resources};
 use push::Push;
 use quota::Quota;
 use security::{Access, Audit, ServiceAccounts, Tls};
+use sharing::Sharing;
 use storage::Storage;
 
 pub mod backup;
@@ -92,7 +96,9 @@ pub use status::BrokerStatus;
         priority = 1
     ),
     validation = broker_name(),
-    validation = restore_before_data()
+    validation = restore_before_data(),
+    validation = sharing::naming_kept(),
+    validation = sharing::self_service_has_tokens()
 )]
 #[schemars(extend("x-kubernetes-validations" = [
     replicas_in_range(), shards_only_grow(), issuer_changes_while_stopped(), no_latest_image(), outside_reaches_pods(),
@@ -116,7 +122,8 @@ pub struct BrokerSpec {
     pub shards: i32,
     /// The volume of each pod.
     pub storage: Storage,
-    /// Makes backups, on a schedule or on demand. Whoever can read them can read all messages. Default: none is made.
+    /// Makes backups, on a schedule or on demand. Without `encryptTo`, whoever can read them can read all messages. Default: none
+    /// is made.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<Backup>,
     /// Begins with the messages of a backup. Can be set and changed until the first pod serves, and removed later.
@@ -187,6 +194,18 @@ pub struct BrokerSpec {
     /// Changes the pods beyond the fields above.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pod_template: Option<PodTemplate>,
+    /// Labels and annotations for all that the operator creates for this Broker, including pods, claims and Secrets. A change
+    /// restarts the pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub common_metadata: Option<CommonMetadata>,
+    /// Seconds for which `cmq undo` can bring back purged messages, deleted queues and the copies of deleted subscriptions. 0 erases
+    /// them at once. Nothing brings back deleted volumes. A change restarts the pods. Default: 86400.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = UNDO_SECONDS_MAX))]
+    pub undo_seconds: Option<i32>,
+    /// What it offers to teams.
+    #[serde(flatten)]
+    pub sharing: Sharing,
     /// While this is true, no pod runs. The volumes and the number of replicas stay.
     pub stopped: bool,
     /// Deprecated: use the annotation `cmq.dev/paused`. While this is true, the operator changes only the Broker's status.
@@ -219,12 +238,17 @@ impl BrokerSpec {
 
     /// The Secret of the static access keys, if the spec names one.
     pub fn access_keys(&self) -> Option<&SecretKeyRef> {
-        self.access.as_ref()?.keys()
+        self.access.as_ref()?.keys_secret_ref.as_ref()
     }
 
     /// The settings of the token exchange, if it is on.
     pub fn service_accounts(&self) -> Option<&ServiceAccounts> {
         self.access.as_ref()?.service_accounts.as_ref()
+    }
+
+    /// The ServiceAccounts whose tokens may create queues, topics and subscriptions.
+    pub fn may_create(&self) -> &[String] {
+        self.access.as_ref().map_or(&[], |access| &access.may_create)
     }
 
     /// The larger of `replicationFactor` and the deprecated `maxVoters`. In a stored object either may be a default of 3 that
@@ -262,6 +286,9 @@ impl Default for BrokerSpec {
             push: None,
             pod_monitor: None,
             pod_template: None,
+            common_metadata: None,
+            undo_seconds: None,
+            sharing: Sharing::default(),
             stopped: false,
             paused: false,
             max_voters: None,
@@ -269,6 +296,18 @@ impl Default for BrokerSpec {
             recreate_wait_seconds: None,
         }
     }
+}
+
+/// Labels and annotations of a Broker's objects. Those of the operator and of more specific fields take precedence.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(default)]
+pub struct CommonMetadata {
+    /// More labels. No key may begin with `cmq.dev/`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// More annotations. No key may begin with `cmq.dev/`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub annotations: BTreeMap<String, String>,
 }
 
 /// When a node pulls the image.

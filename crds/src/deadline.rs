@@ -1,16 +1,13 @@
-//! `status.deadlines` of a Broker. The released type of that status cannot grow, so the list is read and written beside it.
+//! `status.deadlines` of a Broker: when its certificates and keys end.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
-
-/// The name of the field in a status.
-pub const FIELD: &str = "deadlines";
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 
 /// The time at which a certificate or key ends.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Deadline {
     /// What ends: `InternalCertificate`, `InternalAuthority`, `ClientCertificate`, `ClientAuthority` or `SnsSigningCertificate`
     /// expires. At `ClientAuthorityChange`, a new CA begins to sign for the client port. At `FormerIssuer`, ServiceAccount tokens
@@ -27,11 +24,6 @@ pub struct Deadline {
 }
 
 impl Deadline {
-    /// A deadline that needs a person from `warning_time` on, or never.
-    pub fn new(name: Subject, time: Time, warning_time: Option<Time>) -> Self {
-        Self { name, time, warning_time }
-    }
-
     /// Whether a person has to act.
     pub fn is_near(&self, now: &Time) -> bool {
         self.warning_time.as_ref().is_some_and(|warning| warning <= now)
@@ -40,7 +32,6 @@ impl Deadline {
 
 /// What a [`Deadline`] is of.
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Subject {
     /// The first to expire of the certificates of pods, operator and backups.
     InternalCertificate,
@@ -56,4 +47,25 @@ pub enum Subject {
     SnsSigningCertificate,
     /// A former name of the issuer of ServiceAccount tokens.
     FormerIssuer,
+}
+
+/// Leaves out the subjects that only a later operator knows, so that a Broker can still be read after a rollback.
+pub(crate) fn known<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Deadline>, D::Error> {
+    let all = Vec::<Value>::deserialize(from)?;
+    Ok(all.into_iter().filter_map(|deadline| Deadline::deserialize(deadline).ok()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::broker::BrokerStatus;
+
+    #[test]
+    fn a_subject_of_a_later_operator_is_left_out() {
+        let [later, known] =
+            ["Later", "FormerIssuer"].map(|name| json!({ "name": name, "time": "2030-01-01T00:00:00Z" }));
+        let status: BrokerStatus = serde_json::from_value(json!({ "deadlines": [later, known] })).unwrap();
+        assert_eq!(json!(status), json!({ "deadlines": [known] }));
+    }
 }

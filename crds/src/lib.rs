@@ -8,7 +8,6 @@ pub mod annotation;
 pub mod bounds;
 pub mod broker;
 pub mod console;
-pub mod current;
 pub mod deadline;
 pub mod grant;
 pub mod manifest;

@@ -2,39 +2,38 @@
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
-use schemars::generate::SchemaSettings;
-use schemars::{JsonSchema, SchemaGenerator};
+use schemars::schema_for;
 use serde_json::{Map, Value, json};
 
+use crate::annotation;
 use crate::bounds::{LIST_ITEMS_MAX, MAP_ENTRIES_MAX, OBJECT_NAME_LENGTH_MAX, STRING_LENGTH_MAX};
 use crate::broker::Broker;
-use crate::deadline::{self, Deadline};
+use crate::broker::sharing::Sharing;
 use crate::queue::Queue;
 use crate::subscription::Subscription;
 use crate::topic::Topic;
-use crate::{accepted, annotation, current};
 
 /// Formats that the API server knows among those that the types produce.
 const KNOWN_FORMATS: [&str; 3] = ["int32", "int64", "date-time"];
 
 /// The definition of `Queue`.
 pub fn queue() -> CustomResourceDefinition {
-    tidied(extended(Queue::crd(), current::Queue::crd()))
+    tidied(Queue::crd())
 }
 
 /// The definition of `Broker`.
 pub fn broker() -> CustomResourceDefinition {
-    tidied(extended(Broker::crd(), current::Broker::crd()))
+    tidied(Broker::crd())
 }
 
 /// The definition of `Topic`.
 pub fn topic() -> CustomResourceDefinition {
-    tidied(extended(Topic::crd(), current::Topic::crd()))
+    tidied(Topic::crd())
 }
 
 /// The definition of `Subscription`.
 pub fn subscription() -> CustomResourceDefinition {
-    tidied(extended(Subscription::crd(), current::Subscription::crd()))
+    tidied(Subscription::crd())
 }
 
 /// The definitions of all kinds.
@@ -42,58 +41,19 @@ pub fn all() -> Vec<CustomResourceDefinition> {
     vec![broker(), queue(), topic(), subscription()]
 }
 
-/// A definition with the spec, the status and the further rules of its successor in [`current`]. The successor's columns go before the times.
-fn extended(
-    mut definition: CustomResourceDefinition,
-    successor: CustomResourceDefinition,
-) -> CustomResourceDefinition {
-    for (version, newer) in definition.spec.versions.iter_mut().zip(successor.spec.versions) {
-        let root = version.schema.get_or_insert_default().open_api_v3_schema.get_or_insert_default();
-        let newer_root = newer.schema.and_then(|schema| schema.open_api_v3_schema).unwrap_or_default();
-        root.properties = newer_root.properties;
-        for rule in newer_root.x_kubernetes_validations.into_iter().flatten() {
-            root.x_kubernetes_validations.get_or_insert_default().push(rule);
-        }
-        let columns = version.additional_printer_columns.get_or_insert_default();
-        let at = columns.iter().take_while(|column| column.type_ != "date").count();
-        columns.splice(at..at, newer.additional_printer_columns.unwrap_or_default());
-    }
-    definition
-}
-
 fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {
     let kind = definition.spec.names.kind.clone();
     let mut definition = serde_json::to_value(definition).expect("a definition is plain data");
     for version in definition["spec"]["versions"].as_array_mut().into_iter().flatten() {
         let root = &mut version["schema"]["openAPIV3Schema"];
-        root["properties"]["status"]["properties"][accepted::FIELD] = accepted_schema();
-        if kind == "Broker" {
-            root["properties"]["status"]["properties"][deadline::FIELD] = deadlines_schema();
-        }
         tidy_root(root);
         describe(root, &kind);
         if kind == "Queue" {
+            remove_sharing(&mut root["properties"]["spec"]["properties"]["broker"]);
             make_spec_optional(root);
         }
     }
     serde_json::from_value(definition).expect("tidying keeps the form of a definition")
-}
-
-/// The schema of the one status field that all kinds share, and that their Rust types lack.
-fn accepted_schema() -> Value {
-    accepted::Accepted::json_schema(&mut SchemaGenerator::default()).into()
-}
-
-/// The schema of the other status field that the Rust type of a Broker lacks.
-fn deadlines_schema() -> Value {
-    let mut generator = SchemaSettings::openapi3().with(|it| it.inline_subschemas = true).into_generator();
-    json!({
-        "description": "When each certificate and key ends. While a person has to act, the condition `CertificatesReady` has the \
-                        reason `DeadlineNear`.",
-        "type": "array",
-        "maxItems": 16,
-        "items": Deadline::json_schema(&mut generator),
-    })
 }
 
 /// Every definition with the name of its file under `crds/manifests`, ready to write.
@@ -129,6 +89,14 @@ fn tidy_root(root: &mut Value) {
         "type": "object",
         "properties": { "name": { "type": "string", "maxLength": OBJECT_NAME_LENGTH_MAX } },
     });
+}
+
+/// Takes the fields of [`Sharing`] out of the schema of a Broker's spec, so that the API server stores none of them.
+fn remove_sharing(spec: &mut Value) {
+    let sharing = schema_for!(Sharing).to_value();
+    if let Some(fields) = spec["properties"].as_object_mut() {
+        fields.retain(|name, _| sharing["properties"].get(name).is_none());
+    }
 }
 
 /// Lets an object consist of its name alone. The default spells out every field, because the API server evaluates the CEL rules

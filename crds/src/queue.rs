@@ -1,8 +1,8 @@
 //! `Queue`: one queue, and either the Broker it lives on or the pods of its own.
 
 use cmq_admin::QueueSettings;
+use cmq_admin::schedules::SCHEDULES_MAX;
 use kube::CustomResource;
-use kube::core::ObjectMeta;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,7 @@ use crate::bounds::{
 use crate::broker::BrokerSpec;
 use crate::grant::{self, GRANTS_MAX, Grant};
 use crate::reference::{BrokerRef, QueueRef};
+use schedule::Schedule;
 
 mod own_broker;
 mod rules;
@@ -213,6 +214,15 @@ pub struct QueueSpec {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = GRANTS_MAX), extend("x-kubernetes-validations" = [grant::rights_not_empty()]))]
     pub grants: Vec<Grant>,
+    /// While this is true, brokers remember what happens to each message, also in the dead-letter queue, and `cmq trace` shows it.
+    /// CMQ and SQS: no call sets it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub trace: bool,
+    /// Messages that the queue sends itself at fixed times, exactly one for each tick. If the broker refuses an expression, the
+    /// previous spec stays in force. CMQ and SQS: no call sets them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = SCHEDULES_MAX), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
+    pub schedules: Vec<Schedule>,
 }
 
 /// How programs authenticate with a binding Secret.
@@ -269,6 +279,8 @@ impl Default for QueueSpec {
             binding_secret_name: None,
             binding_credentials: None,
             grants: Vec::new(),
+            trace: false,
+            schedules: Vec::new(),
         }
     }
 }
@@ -276,13 +288,7 @@ impl Default for QueueSpec {
 impl Queue {
     /// The name by which clients call this queue: `spec.queueName`, else `metadata.name`, else nothing.
     pub fn wire_name(&self) -> &str {
-        self.spec.wire_name(&self.metadata)
-    }
-}
-
-impl QueueSpec {
-    pub(crate) fn wire_name<'a>(&'a self, metadata: &'a ObjectMeta) -> &'a str {
-        self.queue_name.as_deref().or(metadata.name.as_deref()).unwrap_or_default()
+        self.spec.queue_name.as_deref().or(self.metadata.name.as_deref()).unwrap_or_default()
     }
 }
 

@@ -55,7 +55,7 @@ pub struct SecretRef {
 }
 
 /// Names one key of a Secret in the namespace of the object that holds this reference.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretKeyRef {
     /// `metadata.name` of the Secret.
@@ -68,70 +68,19 @@ pub struct SecretKeyRef {
 
 /// Names an issuer of cert-manager.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(from = "IssuerFields", into = "IssuerFields")]
+#[schemars(extend("x-kubernetes-validations" = [external_kind_has_group()]))]
 pub struct IssuerRef {
     /// `metadata.name` of the issuer.
-    pub name: String,
-    /// Whether the issuer belongs to the namespace or to the cluster.
-    pub kind: IssuerKind,
-    /// A kind that is none of cert-manager's own. It takes the place of `kind`.
-    pub external_kind: Option<String>,
-    /// API group of an external issuer.
-    pub group: Option<String>,
-}
-
-impl IssuerRef {
-    /// The kind as a manifest spells it.
-    pub fn kind_name(&self) -> &str {
-        self.external_kind.as_deref().unwrap_or(match self.kind {
-            IssuerKind::Issuer => "Issuer",
-            IssuerKind::ClusterIssuer => "ClusterIssuer",
-        })
-    }
-}
-
-/// The two kinds of issuers of cert-manager.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum IssuerKind {
-    /// An issuer of this namespace.
-    #[default]
-    Issuer,
-    /// An issuer of the cluster.
-    ClusterIssuer,
-}
-
-/// An [`IssuerRef`] as a manifest has it, with one field for all kinds.
-#[derive(JsonSchema, Serialize, Deserialize)]
-#[schemars(extend("x-kubernetes-validations" = [external_kind_has_group()]))]
-struct IssuerFields {
-    /// `metadata.name` of the issuer.
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
-    name: String,
+    pub name: String,
     /// `Issuer`, `ClusterIssuer`, or the kind of an external issuer, such as `AWSPCAClusterIssuer`.
     #[serde(default = "default_issuer_kind")]
     #[schemars(length(min = 1, max = 63))]
-    kind: String,
+    pub kind: String,
     /// API group of an external issuer, such as `awspca.cert-manager.io`. Default: `cert-manager.io`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
-    group: Option<String>,
-}
-
-impl From<IssuerFields> for IssuerRef {
-    fn from(IssuerFields { name, kind, group }: IssuerFields) -> Self {
-        let (kind, external_kind) = match kind.as_str() {
-            "Issuer" => (IssuerKind::Issuer, None),
-            "ClusterIssuer" => (IssuerKind::ClusterIssuer, None),
-            _ => (IssuerKind::default(), Some(kind)),
-        };
-        Self { name, kind, external_kind, group }
-    }
-}
-
-impl From<IssuerRef> for IssuerFields {
-    fn from(issuer: IssuerRef) -> Self {
-        Self { kind: issuer.kind_name().into(), name: issuer.name, group: issuer.group }
-    }
+    pub group: Option<String>,
 }
 
 fn default_issuer_kind() -> String {
@@ -144,22 +93,4 @@ fn external_kind_has_group() -> Rule {
         "kind is Issuer or ClusterIssuer, unless group names the API group of an external issuer",
     )
     .field_path(".kind")
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn every_issuer_kind_reads_back_as_written() {
-        for name in ["Issuer", "ClusterIssuer", "AWSPCAClusterIssuer"] {
-            let written = json!({ "name": "ca", "kind": name, "group": "example.com" });
-            let issuer: IssuerRef = serde_json::from_value(written.clone()).unwrap();
-            let copied = issuer.kind;
-            assert_eq!(copied == IssuerKind::ClusterIssuer, name == "ClusterIssuer");
-            assert_eq!(json!(issuer), written);
-        }
-    }
 }

@@ -1,10 +1,11 @@
-//! `Subscription`: which messages of a Topic go to which queue or HTTP endpoint. [`current`](crate::current) adds the newer fields.
+//! `Subscription`: which messages of a Topic go to which queue or HTTP endpoint.
 
 #![allow(
     clippy::duplicated_attributes,
     reason = "Clippy takes the fields of different print columns for duplicates"
 )]
 
+use cmq_admin::topics::SubscriptionDeletion;
 use kube::CustomResource;
 use kube::core::Rule;
 use schemars::JsonSchema;
@@ -48,6 +49,7 @@ pub use status::SubscriptionStatus;
     ),
     printcolumn(name = "Topic", type_ = "string", json_path = ".spec.topicRef.name"),
     printcolumn(name = "Backlog", type_ = "integer", json_path = ".status.backlog"),
+    printcolumn(name = "Parked", type_ = "integer", json_path = ".status.parked"),
     printcolumn(name = "Failing", type_ = "date", json_path = ".status.failingSince"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(name = "Last error", type_ = "string", json_path = ".status.lastError"),
@@ -104,6 +106,11 @@ pub struct SubscriptionSpec {
     /// While this is true, nothing is posted to the endpoint. Messages wait for up to 14 days.
     #[serde(default)]
     pub paused: bool,
+    /// What deleting this object does. `DeleteIfEmpty`: the subscription gets no new messages, a pause ends, and the deletion
+    /// waits until no message waits or is parked. If the Broker is deleted too, they stay on its volumes instead.
+    /// `Delete`: those messages are dropped.
+    #[serde(default)]
+    pub deletion_policy: SubscriptionDeletion,
 }
 
 /// An HTTP endpoint. A 2xx response acknowledges a message.

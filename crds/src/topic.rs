@@ -1,17 +1,20 @@
-//! `Topic`: a topic on a Broker, and the namespaces that may use it. [`current`](crate::current) adds the newer fields.
+//! `Topic`: a topic on a Broker, and the namespaces that may use it.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
+use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResource;
 use kube::core::Rule;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::accepted::Accepted;
 use crate::bounds::{
-    ADDRESS_LENGTH_MAX, MAX_MESSAGE_BYTES, NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN, TOPIC_NAME_LENGTH_MAX,
-    TOPIC_NAMESPACES_MAX, WIRE_NAME_PATTERN,
+    ADDRESS_LENGTH_MAX, MAX_MESSAGE_BYTES, NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN, OBJECT_NAME_LENGTH_MAX,
+    OBJECT_NAME_PATTERN, TOPIC_NAME_LENGTH_MAX, TOPIC_NAMESPACES_MAX, WIRE_NAME_PATTERN,
 };
 use crate::grant::{self, GRANTS_MAX, Grant};
-use crate::queue::Fifo;
+use crate::queue::status::Binding;
+use crate::queue::{BindingCredentials, Fifo};
 use crate::reference::BrokerRef;
 use crate::rule::{once_declared, rule, unchanged};
 
@@ -91,29 +94,46 @@ pub struct TopicSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = GRANTS_MAX), extend("x-kubernetes-validations" = [grant::rights_not_empty()]))]
     pub grants: Vec<Grant>,
+    /// What a publish does when the backlog of a subscription is full. `Refuse`: it fails, and no subscription misses a message.
+    /// `Suspend`: that subscription misses messages until it has room. Default: a Subscription of this namespace misses nothing,
+    /// and the publish fails. So it does for any other subscription, but that is suspended if it is abandoned, or is of another
+    /// namespace on a Broker with `naming: PerNamespace`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    // With the schema of an `Option`, the description of the enum would replace this one.
+    #[schemars(with = "WhenBacklogFull")]
+    pub when_backlog_full: Option<WhenBacklogFull>,
+    /// What deleting this object does with the undelivered messages of subscriptions that have no object, such as those of SDKs,
+    /// or whose namespace is no longer listed. `DeleteIfEmpty`: the deletion waits for them. `Delete`: they are dropped.
+    #[serde(default)]
+    pub deletion_policy: SubscriptionDeletion,
+    /// Name of the Secret that the operator creates in this namespace, with all that a program needs to publish: name it in
+    /// `envFrom`. It is deleted with this object, or when the name changes. Default: `NAME-cmq-topic`, after `metadata.name`. A
+    /// broker that runs alone ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
+    pub binding_secret_name: Option<String>,
+    /// How programs authenticate with the binding Secret. `AccessKey`: it holds a key. `ServiceAccount`: it holds nothing secret,
+    /// and SDKs use the pod's token. Default: a Secret that has the token's settings keeps them while the Broker takes tokens. Any
+    /// other gets a key if one fits, and else the token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "BindingCredentials")]
+    pub binding_credentials: Option<BindingCredentials>,
+    /// While this is true, brokers remember what each subscription does with each publish, and `cmq trace` shows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub trace: bool,
 }
 
 impl Topic {
     /// The name by which clients call this topic.
     pub fn wire_name(&self) -> &str {
-        self.spec.wire_name(&self.metadata)
+        self.spec.topic_name.as_deref().or(self.metadata.name.as_deref()).unwrap_or_default()
     }
 
     /// Whether Subscriptions of a namespace may refer to this topic.
     pub fn admits_subscriber(&self, namespace: &str) -> bool {
-        self.spec.admits_subscriber(&self.metadata, namespace)
-    }
-}
-
-impl TopicSpec {
-    pub(crate) fn wire_name<'a>(&'a self, metadata: &'a ObjectMeta) -> &'a str {
-        self.topic_name.as_deref().or(metadata.name.as_deref()).unwrap_or_default()
-    }
-
-    pub(crate) fn admits_subscriber(&self, metadata: &ObjectMeta, namespace: &str) -> bool {
-        metadata.namespace.as_deref() == Some(namespace)
-            || self.subscribers.iter().any(|name| name == namespace)
-            || self.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
+        self.metadata.namespace.as_deref() == Some(namespace)
+            || self.spec.subscribers.iter().any(|name| name == namespace)
+            || self.spec.grants.iter().any(|grant| grant.admits_subscriptions_of(namespace))
     }
 }
 
@@ -148,6 +168,16 @@ pub struct TopicStatus {
     /// Number of subscriptions. Those that clients create are counted within ten minutes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subscriptions: Option<i64>,
+    /// The binding Secret, as servicebinding.io looks for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub binding: Option<Binding>,
+    /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renaming: bool,
+    /// The last spec that the operator accepted. It stays in force while a newer one waits for the annotation
+    /// `cmq.dev/allow-removal`. Left out if the spec has no field that needs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Accepted>,
 }
 
 /// The limit of SNS.

@@ -57,7 +57,7 @@ fn schema(definition: &CustomResourceDefinition) -> Value {
 
 fn annotations() -> String {
     let mut table = "| Annotation | On | Value | What it does |\n|---|---|---|---|\n".to_owned();
-    for annotation::Annotation { name, kinds, value, effect } in annotation::all() {
+    for annotation::Annotation { name, kinds, value, effect } in annotation::ALL {
         writeln!(table, "| `{name}` | {} | {value} | {effect} |", kinds.join(", ")).unwrap();
     }
     table

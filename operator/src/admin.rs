@@ -9,7 +9,6 @@ use cmq_admin::problems::ProblemList;
 use cmq_admin::schedules::SchedulePage;
 use cmq_admin::take_back::{DeclareCall, FormerDeclarer};
 use cmq_admin::{DeadLetterPolicy, DeclaredBy, GrantsRequest, HandoverRequest, HandoverResponse, topics};
-use cmq_crds::current;
 use cmq_crds::queue::QueueSpec;
 use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
@@ -33,7 +32,7 @@ mod identities;
 /// Queues to declare and to withdraw.
 pub type DeclareRequest = cmq_admin::DeclareRequest<QueueSpec>;
 /// [`DeclareRequest`] with all fields of the spec.
-pub type QueueDeclarations = cmq_admin::DeclareRequest<current::QueueSpec>;
+pub type QueueDeclarations = cmq_admin::DeclareRequest<QueueSpec>;
 
 /// One Queue object to declare.
 pub type DeclaredQueue = cmq_admin::DeclaredQueue<QueueSpec>;
@@ -87,7 +86,7 @@ pub trait BrokerConnector: Send + Sync {
     fn declare_in_namespaces<'a>(
         &'a self,
         pod: &'a PodAddress,
-        call: &'a DeclareCall<current::QueueSpec>,
+        call: &'a DeclareCall<QueueSpec>,
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let request = QueueDeclarations { queues: call.queues.clone(), withdraw: call.withdraw.clone() };
         Box::pin(async move { self.declare_queue_objects(pod, &request).await })

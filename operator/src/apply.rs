@@ -2,8 +2,6 @@
 
 use std::fmt::Debug;
 
-use cmq_crds::accepted::{self, Accepted};
-use cmq_crds::deadline;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions, PropagationPolicy};
@@ -17,9 +15,6 @@ use crate::consent::InForce;
 use crate::labels::{FIELD_MANAGER, STATUS_MANAGER};
 use crate::remembered::Remembered;
 use crate::watch::Watchable;
-pub use compat::status;
-
-mod compat;
 
 /// Why a child was not applied or removed.
 #[derive(Debug, thiserror::Error)]
@@ -104,19 +99,6 @@ pub(crate) async fn write_status<K: Watchable>(
     object: &InForce<K>,
     status: &impl Serialize,
 ) -> kube::Result<()> {
-    patch_status::<K>(client, object, object.accepted(), status).await
-}
-
-async fn patch_status<K>(
-    client: &Client,
-    object: &K,
-    record: Option<&Accepted>,
-    status: &impl Serialize,
-) -> kube::Result<()>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    K: Clone + Debug + DeserializeOwned,
-{
     let api: Api<K> = Api::namespaced(client.clone(), &object.namespace().unwrap_or_default());
     let mut body = json!({
         "apiVersion": K::api_version(&()),
@@ -124,10 +106,13 @@ where
         "metadata": { "name": object.name_any(), "uid": object.uid() },
         "status": status,
     });
-    let parameters = PatchParams::apply(STATUS_MANAGER).force();
-    if let Some(record) = record {
-        body["status"][accepted::FIELD] = json!(record);
+    // The review decides about the record, whatever a step has copied from the stored status.
+    if let Some(record) = object.accepted() {
+        body["status"]["accepted"] = json!(record);
+    } else if let Some(status) = body["status"].as_object_mut() {
+        status.remove("accepted");
     }
+    let parameters = PatchParams::apply(STATUS_MANAGER).force();
     loop {
         match api.patch_status(&object.name_any(), &parameters, &Patch::Apply(&body)).await {
             Ok(_) => return Ok(()),
@@ -144,8 +129,8 @@ where
 fn drop_undeclared(status: &mut Value, error: &kube::Error) -> Option<&'static str> {
     let (kube::Error::Api(refusal), Value::Object(fields)) = (error, status) else { return None };
     let optional = [
-        (accepted::FIELD, "no change waits for consent"),
-        (deadline::FIELD, "no deadline is shown"),
+        ("accepted", "no change waits for consent"),
+        ("deadlines", "no deadline is shown"),
         ("staysOpen", "open pods close if their StatefulSet is created again"),
     ];
     optional.into_iter().find_map(|(field, effect)| {

@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use crate::apply::{self, ApplyError};
-use crate::condition::{AnyFinding, ConditionType, State};
+use crate::condition::{ConditionType, Finding, State};
 use crate::context::Context;
 use crate::pki::store::{self, Wanted};
 use crate::reason::Reason;
@@ -88,7 +88,7 @@ impl Standing {
     }
 
     /// Adds this to the findings of its object, which begin with `Ready`. While a program waits for the Secret, the object is not ready.
-    pub(crate) fn amend(&self, kind: Kind, findings: &mut Vec<AnyFinding>) {
+    pub(crate) fn amend(&self, kind: Kind, findings: &mut Vec<Finding>) {
         let Self { missing, trouble, .. } = self;
         let ready = &mut findings[0];
         if *missing && ready.state == State::True {
@@ -98,12 +98,10 @@ impl Standing {
         let message = trouble.message();
         // What is wrong with the Broker says more than what a Secret lacks that is there.
         if *missing || ready.reason == Reason::Declared {
-            *ready = AnyFinding::new(ConditionType::Ready, ready.state, trouble.reason, message.clone());
+            *ready = Finding::new(ConditionType::Ready, ready.state, trouble.reason, message.clone());
         }
         findings.extend(
-            trouble
-                .progress()
-                .map(|condition| AnyFinding::new(condition, State::True, trouble.reason, message)),
+            trouble.progress().map(|condition| Finding::new(condition, State::True, trouble.reason, message)),
         );
     }
 }

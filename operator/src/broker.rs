@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::current::{Broker, Queue};
-use cmq_crds::deadline::{self, Deadline, Subject};
+use cmq_crds::broker::{Broker, BrokerStatus};
+use cmq_crds::deadline::Subject;
+use cmq_crds::queue::Queue;
 use futures_util::{StreamExt, future};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
@@ -20,7 +21,6 @@ use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::reflector::ObjectRef;
 use kube::runtime::watcher::Event;
 use kube::{Api, Client, ResourceExt};
-use serde_json::json;
 use tokio::time::timeout;
 
 use crate::apply::ApplyError;
@@ -31,8 +31,7 @@ use crate::neighbours::Part;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::watch::{self, Feed};
-use crate::{apply, finalizer, issuer, labels, retry};
+use crate::{apply, finalizer, issuer, labels, retry, watch};
 use observe::Observed;
 use refusal::Refusal;
 use status::Outcome;
@@ -43,8 +42,7 @@ mod advance;
 mod backup;
 mod certificates;
 mod cleanup;
-pub mod cluster;
-mod compat;
+mod cluster;
 mod console;
 mod deadlines;
 pub(crate) mod former;
@@ -57,7 +55,7 @@ mod open;
 mod pause;
 mod pods;
 mod quorum;
-pub mod refusal;
+pub(crate) mod refusal;
 pub(crate) mod render;
 mod roll;
 mod rollback_guard;
@@ -71,8 +69,6 @@ mod trial;
 pub(crate) mod turns;
 mod upgrade;
 mod volumes;
-
-pub use compat::{build, controller, model};
 
 /// Brokers looked at at once in one part of the scope.
 const CONCURRENCY: u16 = 4;
@@ -95,11 +91,11 @@ const FAILURES_UNTOLD: u32 = 3;
 /// Runs until `stop`, then ends once running looks have ended.
 pub(crate) async fn run(
     context: Arc<Context>,
-    feeds: Vec<Feed<Broker>>,
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
     let config = Config::default().concurrency(CONCURRENCY).debounce(DEBOUNCE);
-    let parts = context.settings.scope.parts().into_iter().zip(feeds).zip(&context.broker_wakes);
+    let parts =
+        context.settings.scope.parts().into_iter().zip(context.brokers.feeds()).zip(&context.broker_wakes);
     let controllers = parts.map(|((part, feed), wakes)| {
         let (store, seen) = (feed.store(), context.clone());
         let mut listed = Part::new(part);
@@ -315,11 +311,15 @@ fn seen<'a>(broker: &InForce<Broker>, observed: &'a Observed) -> Outcome<'a> {
     let before = broker.status.as_ref().and_then(|status| status.certificates.as_ref());
     let expire = before.and_then(|ends| Some(ends.internal_not_after.as_ref()?.0));
     let client_expires = before.and_then(|ends| Some(ends.client_not_after.as_ref()?.0));
-    let is_of_issuer = |deadline: &&Deadline| deadline.name == Subject::FormerIssuer;
-    let deadlines = broker.deadlines().iter().filter(|deadline| !is_of_issuer(deadline)).cloned().collect();
+    let (of_issuer, others): (Vec<_>, Vec<_>) = broker
+        .status
+        .iter()
+        .flat_map(|status| status.deadlines.clone())
+        .partition(|deadline| deadline.name == Subject::FormerIssuer);
+    let deadlines = others.into_iter().collect();
     Outcome {
         certificates: certificates::Standing { expire, client_expires, deadlines, ..Default::default() },
-        former_issuer: broker.deadlines().iter().find(is_of_issuer).cloned(),
+        former_issuer: of_issuer.into_iter().next(),
         pending_consent: Verdict::pending_consent(broker),
         pods: &observed.pods,
         claims: &observed.claims,
@@ -454,7 +454,7 @@ fn queues(broker: &Broker, context: &Context) -> usize {
         cleanup::refers(queue, &namespace, &name)
             || queue.metadata.uid.as_deref().is_some_and(|uid| owners.contains(&uid))
     };
-    context.queues().filter(of).len()
+    context.queues.filter(of).len()
 }
 
 fn api(broker: &Broker, context: &Context) -> Api<Broker> {
@@ -468,7 +468,7 @@ async fn write_status(
     outcome: &Outcome<'_>,
 ) -> kube::Result<()> {
     let status = status::status(broker, outcome, context.clock.now());
-    apply_status(broker, context, status, &outcome.deadlines()).await
+    apply_status(broker, context, status).await
 }
 
 async fn forbidden(
@@ -481,31 +481,22 @@ async fn forbidden(
     let ready =
         status.conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True");
     let ready = if ready { State::True } else { State::Unknown };
-    let found = [
+    let found = vec![
         Finding::new(ConditionType::Ready, ready, reason, message),
         Finding::new(ConditionType::Stalled, State::True, reason, message),
     ];
     let generation = broker.metadata.generation.unwrap_or(0);
-    status.conditions = merge(&status.conditions, &found, generation, context.clock.now());
+    status.conditions = merge(&status.conditions, found, generation, context.clock.now());
     status.observed_generation = Some(generation);
-    apply_status(broker, context, status, broker.deadlines()).await
+    apply_status(broker, context, status).await
 }
 
-async fn apply_status(
-    broker: &InForce<Broker>,
-    context: &Context,
-    status: cmq_crds::broker::status::BrokerStatus,
-    deadlines: &[Deadline],
-) -> kube::Result<()> {
-    if broker.status.as_ref() == Some(&status) && broker.deadlines() == deadlines && broker.is_recorded() {
+async fn apply_status(broker: &InForce<Broker>, context: &Context, status: BrokerStatus) -> kube::Result<()> {
+    if broker.status.as_ref() == Some(&status) && broker.is_recorded() {
         return Ok(());
     }
     let before = broker.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     context.events.troubles(broker, before, &status.conditions).await;
-    let mut status = json!(status);
-    if !deadlines.is_empty() {
-        status[deadline::FIELD] = json!(deadlines);
-    }
     apply::write_status(&context.client, broker, &status).await
 }
 

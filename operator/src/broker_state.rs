@@ -1,10 +1,10 @@
 //! What the spec and the status of a Broker say, for all controllers. Pure.
 
+use cmq_crds::broker::Broker;
 use cmq_crds::broker::sharing::Naming;
-use cmq_crds::current::Broker;
 
 use crate::condition::{self, ConditionType};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::wakes::Key;
 
 /// The first engine version that only brokers with qualified names can run.
@@ -58,25 +58,25 @@ pub(crate) fn stays_open(broker: &Broker) -> bool {
 
 /// Whether pods take any call, though they are to check keys or tokens.
 pub(crate) fn is_closing(broker: &Broker) -> bool {
-    ready_reason(broker) == Some(AnyReason::CallsNotChecked)
+    ready_reason(broker) == Some(Reason::CallsNotChecked)
 }
 
-pub(crate) fn ready_reason(broker: &Broker) -> Option<AnyReason> {
-    AnyReason::named(&condition::find(&broker.status.as_ref()?.conditions, ConditionType::Ready)?.reason)
+pub(crate) fn ready_reason(broker: &Broker) -> Option<Reason> {
+    Reason::named(&condition::find(&broker.status.as_ref()?.conditions, ConditionType::Ready)?.reason)
 }
 
 /// What is wrong with the volumes of a Broker that serves, if it concerns every queue on it.
-pub(crate) fn volume_trouble(broker: &Broker) -> Option<(AnyReason, &str)> {
+pub(crate) fn volume_trouble(broker: &Broker) -> Option<(Reason, &str)> {
     let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::StorageReady)?;
-    let reason = AnyReason::named(&said.reason)?;
-    matches!(reason, AnyReason::DiskFull | AnyReason::DataDamaged | AnyReason::VolumeDeleted)
+    let reason = Reason::named(&said.reason)?;
+    matches!(reason, Reason::DiskFull | Reason::DataDamaged | Reason::VolumeDeleted)
         .then_some((reason, &said.message))
 }
 
 /// What the status of a Broker says to be wrong with its backups.
-pub(crate) fn backup_trouble(broker: &Broker) -> Option<(AnyReason, &str)> {
+pub(crate) fn backup_trouble(broker: &Broker) -> Option<(Reason, &str)> {
     let said = condition::find(&broker.status.as_ref()?.conditions, ConditionType::BackupReady)?;
-    Some((AnyReason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
+    Some((Reason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
 }
 
 /// Whether the pods of a Broker can hand over. Otherwise a renamed Subscription is declared beside its predecessor, which drains.

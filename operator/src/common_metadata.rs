@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::current::{CommonMetadata, OwnBrokerSpec};
+use cmq_crds::broker::{BrokerSpec, CommonMetadata};
 use kube::core::ObjectMeta;
 
 use crate::labels;
@@ -20,7 +20,7 @@ const PREFIX_BYTES_MAX: usize = 253;
 const NAME_BYTES_MAX: usize = 63;
 
 /// Fails for an entry that is the operator's, or that the API server would refuse.
-pub(crate) fn check(spec: &OwnBrokerSpec) -> Result<(), String> {
+pub(crate) fn check(spec: &BrokerSpec) -> Result<(), String> {
     let Some(common) = &spec.common_metadata else { return Ok(()) };
     let labels = common.labels.iter().map(|(key, value)| ("labels", key, label_fault(key, value)));
     let annotations = common.annotations.keys().map(|key| ("annotations", key, key_fault(key)));
@@ -33,7 +33,7 @@ pub(crate) fn check(spec: &OwnBrokerSpec) -> Result<(), String> {
 }
 
 /// The valid entries of a spec. Certificates and keys are kept up under a spec that [`check`] refuses, and one bad label must not stop that.
-pub(crate) fn of(spec: &OwnBrokerSpec) -> CommonMetadata {
+pub(crate) fn of(spec: &BrokerSpec) -> CommonMetadata {
     let mut common = spec.common_metadata.clone().unwrap_or_default();
     common.labels.retain(|key, value| label_fault(key, value).is_none());
     common.annotations.retain(|key, _| key_fault(key).is_none());
@@ -41,7 +41,7 @@ pub(crate) fn of(spec: &OwnBrokerSpec) -> CommonMetadata {
 }
 
 /// Adds the entries whose keys an object does not have yet. It adds no empty map, which server-side apply would claim.
-pub(crate) fn add(spec: &OwnBrokerSpec, metadata: &mut ObjectMeta) {
+pub(crate) fn add(spec: &BrokerSpec, metadata: &mut ObjectMeta) {
     let common = of(spec);
     for (entries, map) in
         [(common.labels, &mut metadata.labels), (common.annotations, &mut metadata.annotations)]
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn an_invalid_entry_is_reported_and_reaches_no_object() {
-        let spec = |field: &str, key: &str, value: &str| -> OwnBrokerSpec {
+        let spec = |field: &str, key: &str, value: &str| -> BrokerSpec {
             serde_json::from_value(json!({ "commonMetadata": { field: { key: value } } })).unwrap()
         };
         for valid in [spec("labels", "example.com/Team_1", ""), spec("annotations", "owner", "a@example.com")]

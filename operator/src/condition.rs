@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 
 /// Bytes of a condition's message at most.
 pub const MESSAGE_BYTES_MAX: usize = 1_024;
@@ -108,32 +108,6 @@ impl Finding {
     }
 }
 
-/// A [`Finding`] that may have any reason.
-#[derive(Clone, Debug)]
-pub(crate) struct AnyFinding {
-    pub(crate) condition: ConditionType,
-    pub(crate) state: State,
-    pub(crate) reason: AnyReason,
-    pub(crate) message: String,
-}
-
-impl AnyFinding {
-    pub(crate) fn new(
-        condition: ConditionType,
-        state: State,
-        reason: AnyReason,
-        message: impl Into<String>,
-    ) -> Self {
-        Self { condition, state, reason, message: message.into() }
-    }
-}
-
-impl From<Finding> for AnyFinding {
-    fn from(Finding { condition, state, reason, message }: Finding) -> Self {
-        Self { condition, state, reason: reason.into(), message }
-    }
-}
-
 /// The condition of a type, if it is there.
 pub fn find(conditions: &[Condition], kind: ConditionType) -> Option<&Condition> {
     conditions.iter().find(|condition| condition.type_ == kind.as_str())
@@ -146,14 +120,9 @@ pub fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
 
 /// The conditions to write, in the order of their types. A condition that is not found is dropped; of several findings of one
 /// type the first counts. `lastTransitionTime` moves only when `status` does.
-pub fn merge(before: &[Condition], found: &[Finding], generation: i64, now: Timestamp) -> Vec<Condition> {
-    merge_any(before, found.iter().cloned().map(Into::into).collect(), generation, now)
-}
-
-/// [`merge`] for findings with any reason.
-pub(crate) fn merge_any(
+pub fn merge(
     before: &[Condition],
-    mut found: Vec<AnyFinding>,
+    mut found: Vec<Finding>,
     generation: i64,
     now: Timestamp,
 ) -> Vec<Condition> {
@@ -162,7 +131,7 @@ pub(crate) fn merge_any(
     found.iter().map(|finding| condition(before, finding, generation, now)).collect()
 }
 
-fn condition(before: &[Condition], finding: &AnyFinding, generation: i64, now: Timestamp) -> Condition {
+fn condition(before: &[Condition], finding: &Finding, generation: i64, now: Timestamp) -> Condition {
     let (type_, status) = (finding.condition.as_str(), finding.state.as_str());
     let unchanged = before.iter().find(|old| old.type_ == type_ && old.status == status);
     Condition {
@@ -204,9 +173,9 @@ mod tests {
     fn the_transition_time_moves_with_the_state_only() {
         let ready =
             |state, message: &str| Finding::new(ConditionType::Ready, state, Reason::Serving, message);
-        let first = merge(&[], &[ready(State::True, "one")], 1, at(10));
-        let second = merge(&first, &[ready(State::True, "two")], 2, at(20));
-        let third = merge(&second, &[ready(State::False, "two")], 2, at(30));
+        let first = merge(&[], vec![ready(State::True, "one")], 1, at(10));
+        let second = merge(&first, vec![ready(State::True, "two")], 2, at(20));
+        let third = merge(&second, vec![ready(State::False, "two")], 2, at(30));
         let times: Vec<_> = [&first, &second, &third].map(|all| all[0].last_transition_time.0).into();
         assert_eq!(times, [at(10), at(10), at(30)]);
         assert_eq!((second[0].message.as_str(), second[0].observed_generation), ("two", Some(2)));
@@ -217,7 +186,7 @@ mod tests {
         let finding = |condition| Finding::new(condition, State::True, Reason::Serving, "");
         let all = merge(
             &[],
-            &[
+            vec![
                 finding(ConditionType::Stalled),
                 finding(ConditionType::Ready),
                 Finding::new(ConditionType::Ready, State::False, Reason::Starting, ""),

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use clap::{Args, Command, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{Args, Parser, Subcommand, ValueEnum};
 use cmq_crds::bounds::{BROKER_NAME_LENGTH_MAX, NAMESPACE_LENGTH_MAX};
 
 use crate::uninstall::Policy;
@@ -121,21 +121,12 @@ pub struct Config {
     /// Log at this level, or at a level for each module (info,cmq_operator=debug).
     #[arg(long, env = "CMQ_OPERATOR_LOG", value_name = "FILTER", default_value = "info")]
     pub log: String,
-}
-
-/// The flags that [`Config`], which is released, cannot take.
-#[derive(Clone, Debug, Default, Args)]
-#[non_exhaustive]
-pub struct Options {
     /// Make brokers keep to the size of their claims, for storage classes that do not enforce it.
     #[arg(long, env = "CMQ_OPERATOR_CAP_VOLUMES")]
     pub cap_volumes: bool,
     /// Put new Queues and Topics that name no Broker on this one. Default: such a Queue gets a Broker of its own.
     #[arg(long, env = "CMQ_OPERATOR_DEFAULT_BROKER", value_name = "NAMESPACE/NAME", value_parser = broker_key)]
     pub default_broker: Option<Key>,
-    /// The DNS domain of the cluster, if it is not `cluster.local`. The process detects it.
-    #[arg(skip)]
-    pub(crate) cluster_domain: Option<&'static str>,
 }
 
 /// Takes only what `spec.brokerRef` can hold.
@@ -158,14 +149,6 @@ fn broker_key(text: &str) -> Result<Key, String> {
              and inner hyphens, and the name begins with a letter and has at most {BROKER_NAME_LENGTH_MAX} characters"
         )),
     }
-}
-
-/// The command line of [`Cli`] and [`Options`].
-#[must_use]
-pub fn command() -> Command {
-    // Only the flags are taken, because `augment_args` would replace the description of the command too.
-    let options = Options::augment_args(Command::new("options"));
-    Cli::command().args(options.get_arguments().cloned())
 }
 
 /// A flag's value.
@@ -200,12 +183,14 @@ pub enum PullPolicy {
 
 #[cfg(test)]
 mod tests {
+    use clap::CommandFactory;
+
     use super::*;
 
     #[test]
     fn every_flag_has_an_environment_variable_and_help() {
-        command().debug_assert();
-        let mut command = command();
+        Cli::command().debug_assert();
+        let mut command = Cli::command();
         command.build();
         for flag in command.get_opts() {
             let id = flag.get_id().as_str();
@@ -228,7 +213,7 @@ mod tests {
         let too_long = format!("a/{}", "b".repeat(46));
         for wrong in ["", "bus", "/bus", "a/", "a/b/c", "A/b", "a/b.c", "a/1b", "a-/b", "a/b ", &too_long] {
             let arguments = ["cmq-operator", "--broker-image", "b:1", "--default-broker", wrong];
-            let error = command().try_get_matches_from(arguments).unwrap_err().to_string();
+            let error = Cli::command().try_get_matches_from(arguments).unwrap_err().to_string();
             assert!(error.contains("such as messaging/shared"), "{wrong}: {error}");
         }
     }

@@ -6,9 +6,8 @@
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use cmq_crds::accepted::{self, Accepted};
+use cmq_crds::accepted::Accepted;
 use cmq_crds::annotation::{ADOPT, ALLOW_REMOVAL};
-use cmq_crds::deadline::{self, Deadline};
 use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -60,8 +59,6 @@ pub(crate) struct Review {
     written: Vec<(&'static str, Value)>,
     /// The hash of the spec in force. The rollback of a CRD prunes fields without a new generation.
     spec_hash: u64,
-    /// The stored `status.deadlines`. As for `status.accepted`, the type of a Broker has no place for it.
-    deadlines: Vec<Deadline>,
 }
 
 impl Review {
@@ -80,7 +77,7 @@ fn hash(value: impl Hash) -> u64 {
 
 /// Gives an object of our kinds the spec that is in force. Pure.
 pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> Review {
-    let recorded = Accepted::deserialize(&object["status"][accepted::FIELD]).ok();
+    let recorded = Accepted::deserialize(&object["status"]["accepted"]).ok();
     let named = named(&object["metadata"]);
     let mut used: BTreeSet<_> = recorded.iter().flat_map(|it| it.used_consents.clone()).collect();
     used.retain(|field| named.contains(field));
@@ -115,7 +112,8 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
     used.extend(named.iter().filter(is_lowered).cloned());
     let needs_record =
         !is_own_broker(kind, object) && (guards::protects(kind, &object["spec"]) || !used.is_empty());
-    let accepted = needs_record.then(|| Accepted::new(object["spec"].to_string(), Vec::from_iter(used)));
+    let accepted = needs_record
+        .then(|| Accepted { spec: object["spec"].to_string(), used_consents: Vec::from_iter(used) });
     let written =
         KEPT_AS_WRITTEN.into_iter().filter_map(|at| Some((at, object["spec"].pointer(at)?.clone())));
     let spec_hash = hash(&object["spec"]);
@@ -132,7 +130,6 @@ pub(crate) fn review(kind: &str, object: &mut Value, managed_fields: &Value) -> 
         defaulted: TIMES.into_iter().filter(is_defaulted).collect(),
         written: written.collect(),
         spec_hash,
-        deadlines: Vec::deserialize(&object["status"][deadline::FIELD]).unwrap_or_default(),
     }
 }
 

@@ -4,18 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use cmq_crds::broker::{Broker, ImagePullPolicy};
-use cmq_crds::current;
 use cmq_crds::queue::Queue;
 use jiff::Timestamp;
 use k8s_openapi::NamespaceResourceScope;
-use kube::runtime::reflector::store::Writer;
 use kube::{Api, Client, Resource};
 
 use crate::admin::{Batcher, BrokerConnector, CallError, Identities, PodAddress};
 use crate::binding;
 use crate::broker::turns::Turns;
-use crate::config::Options;
-use crate::consent::InForce;
 use crate::events::Events;
 use crate::issuer::IssuerCache;
 use crate::metrics::Metrics;
@@ -28,7 +24,7 @@ use crate::retry::Failures;
 use crate::succession::Handovers;
 use crate::topics::PubSub;
 use crate::wakes::{Key, Wakes};
-use crate::watch::{Cache, Objects, Scope, View};
+use crate::watch::{Cache, Scope};
 
 /// What the operator is configured with.
 #[derive(Clone, Debug)]
@@ -51,6 +47,12 @@ pub struct Settings {
     pub ipv6: bool,
     /// Whether the cluster assigns user and group ids to pods, and refuses fixed ones.
     pub openshift: bool,
+    /// Whether brokers keep to the size of their claims by themselves.
+    pub cap_volumes: bool,
+    /// The Broker of new Queues and Topics that name none.
+    pub default_broker: Option<Key>,
+    /// The DNS domain of the cluster, if it is not `cluster.local`.
+    pub cluster_domain: Option<&'static str>,
 }
 
 /// The wall clock, injected so that tests can move it.
@@ -75,20 +77,14 @@ pub struct Context {
     pub client: Client,
     /// What the operator is configured with.
     pub settings: Settings,
-    /// The flags that [`Settings`], which is released, cannot take.
-    pub(crate) options: Options,
     /// The time.
     pub clock: Arc<dyn Clock>,
     /// The brokers' admin API.
     pub connector: Arc<dyn BrokerConnector>,
-    /// Brokers as last seen by the watch; may be behind the API server.
-    pub brokers: View<Broker>,
-    /// Queues as last seen by the watch; may be behind the API server.
-    pub queues: View<Queue>,
-    /// The Brokers with all their fields. The operator reads them by [`Context::brokers()`], and never the public view.
-    pub(crate) broker_cache: Cache<current::Broker>,
-    /// The same for Queues, read by [`Context::queues()`].
-    pub(crate) queue_cache: Cache<current::Queue>,
+    /// Brokers as last seen by the watch.
+    pub(crate) brokers: Cache<Broker>,
+    /// Queues as last seen by the watch.
+    pub(crate) queues: Cache<Queue>,
     /// Topics and Subscriptions.
     pub(crate) pubsub: PubSub,
     /// Declares and withdraws queues, many in one call.
@@ -134,42 +130,20 @@ pub struct Context {
     pub metrics: Arc<Metrics>,
 }
 
-/// The writing ends of a [`Context`]'s views; each controller fills the view of its kind, a writer for each part of the scope.
-pub struct Writers {
-    /// Fills [`Context::brokers`](field@Context::brokers).
-    pub brokers: Vec<Writer<Broker>>,
-    /// Fills [`Context::queues`](field@Context::queues).
-    pub queues: Vec<Writer<Queue>>,
-}
-
 impl Context {
-    /// A context with empty views, and what fills them.
+    /// A context with empty caches, which [`run`](crate::run) fills.
     pub fn new(
         client: Client,
         settings: Settings,
         connector: Arc<dyn BrokerConnector>,
         clock: Arc<dyn Clock>,
         metrics: Arc<Metrics>,
-    ) -> (Arc<Self>, Writers) {
-        Self::with_options(client, settings, Options::default(), connector, clock, metrics)
-    }
-
-    /// [`Context::new`] with all flags.
-    pub fn with_options(
-        client: Client,
-        settings: Settings,
-        options: Options,
-        connector: Arc<dyn BrokerConnector>,
-        clock: Arc<dyn Clock>,
-        metrics: Arc<Metrics>,
-    ) -> (Arc<Self>, Writers) {
-        let (brokers, broker_writers) = View::new(&settings.scope);
-        let (queues, queue_writers) = View::new(&settings.scope);
+    ) -> Arc<Self> {
         let events = Events::new(client.clone());
         let wakes = || settings.scope.parts().iter().map(|_| Arc::default()).collect();
-        let context = Self {
-            broker_cache: Cache::new(&settings.scope),
-            queue_cache: Cache::new(&settings.scope),
+        Arc::new(Self {
+            brokers: Cache::new(&settings.scope),
+            queues: Cache::new(&settings.scope),
             pubsub: PubSub::new(&settings.scope),
             batcher: Batcher::new(connector.clone()),
             identities: Identities::new(client.clone(), clock.clone()),
@@ -192,25 +166,11 @@ impl Context {
             bindings: binding::Memory::default(),
             client,
             settings,
-            options,
             clock,
             connector,
-            brokers,
-            queues,
             events,
             metrics,
-        };
-        (Arc::new(context), Writers { brokers: broker_writers, queues: queue_writers })
-    }
-
-    /// The Brokers as last seen by the watch.
-    pub(crate) fn brokers(&self) -> Objects<'_, current::Broker, Broker> {
-        self.broker_cache.objects_or(&self.brokers, InForce::from_released)
-    }
-
-    /// The Queues as last seen by the watch.
-    pub(crate) fn queues(&self) -> Objects<'_, current::Queue, Queue> {
-        self.queue_cache.objects_or(&self.queues, InForce::from_released)
+        })
     }
 
     /// The API of a kind in a namespace.
@@ -226,7 +186,7 @@ impl Context {
     /// # Errors
     /// When the Broker or its certificates are not there.
     pub async fn pods(&self, broker: &Key) -> Result<Vec<PodAddress>, CallError> {
-        let known = self.brokers().get(broker);
+        let known = self.brokers.get(broker);
         let (replicas, source) =
             known.map_or((1, Source::Authority), |broker| (broker.spec.replicas, Source::of(&broker.spec)));
         let identity = self.identities.get(broker, source).await.map_err(|error| CallError::Unreachable {
@@ -246,11 +206,7 @@ impl Context {
     ///
     /// # Errors
     /// When the Broker's certificates are not there.
-    pub(crate) async fn pod(
-        &self,
-        broker: &current::Broker,
-        ordinal: i32,
-    ) -> Result<PodAddress, IdentityError> {
+    pub(crate) async fn pod(&self, broker: &Broker, ordinal: i32) -> Result<PodAddress, IdentityError> {
         let key = Key::of(broker);
         let identity = self.identities.get(&key, Source::of(&broker.spec)).await?;
         let (namespace, broker) = (key.namespace.to_string(), key.name.to_string());

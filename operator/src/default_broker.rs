@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::namespaces::is_admitted;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::is_deleting;
 use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
@@ -36,7 +36,7 @@ pub(crate) trait Placeable: Renamable {
 
 /// The object that an unplaced one is the new name of. Its messages can be handed over only on its Broker, whatever the default is now.
 pub(crate) fn predecessor<K: Placeable>(object: &K, context: &Context) -> Option<InForce<K>> {
-    let default = context.options.default_broker.as_ref().filter(|_| object.is_unplaced())?;
+    let default = context.settings.default_broker.as_ref().filter(|_| object.is_unplaced())?;
     let holders = object.homonyms(context).into_iter().filter(|it| succession::precedes::<K>(it, object));
     holders.min_by_key(|it| (!is_deleting(it), it.named_broker().as_ref() != Some(default), Key::of(it)))
 }
@@ -51,14 +51,14 @@ pub(crate) async fn place<K: Placeable>(object: &K, default: &Key, context: &Con
             None => check_admission(object, default, context).await.map(|()| default.clone())?,
         };
         write(object, &broker, context).await?;
-        Ok(Verdict::waiting(AnyReason::Changing, format!("spec.brokerRef is set to Broker {broker}")))
+        Ok(Verdict::waiting(Reason::Changing, format!("spec.brokerRef is set to Broker {broker}")))
     };
     written.await.unwrap_or_else(|verdict| verdict)
 }
 
 /// Holds up a deletion while the new name of the object lacks its Broker. Until then a rename looks like a plain deletion.
 pub(crate) fn await_successor<K: Placeable>(object: &K, context: &Context) -> Result<(), Verdict> {
-    if context.options.default_broker.is_none() || object.named_broker().is_none() {
+    if context.settings.default_broker.is_none() || object.named_broker().is_none() {
         return Ok(());
     }
     let key = Key::of(object);
@@ -67,22 +67,22 @@ pub(crate) fn await_successor<K: Placeable>(object: &K, context: &Context) -> Re
     };
     let Some(successor) = object.homonyms(context).into_iter().find(follows) else { return Ok(()) };
     let detail = format!("{} {} takes over once it has a brokerRef", K::kind(&()), Key::of(&successor));
-    Err(Verdict::waiting(AnyReason::Deleting, detail))
+    Err(Verdict::waiting(Reason::Deleting, detail))
 }
 
 async fn check_admission(object: &impl Placeable, default: &Key, context: &Context) -> Result<(), Verdict> {
-    let Some(broker) = context.brokers().get(default) else {
+    let Some(broker) = context.brokers.get(default) else {
         let problem = match context.settings.scope.covers(&default.namespace) {
             true => "does not exist",
             false => "is in a namespace that the operator does not watch",
         };
         let detail = format!("the default Broker {default} {problem}");
-        return Err(Verdict::waiting(AnyReason::BrokerNotFound, detail));
+        return Err(Verdict::waiting(Reason::BrokerNotFound, detail));
     };
     let namespace = Key::of(object).namespace;
     if !is_admitted(&context.client, &broker, &namespace).await? {
         let detail = format!("the default Broker {default} does not serve objects of namespace {namespace}");
-        return Err(Verdict::user_error(AnyReason::NamespaceNotAllowed, detail));
+        return Err(Verdict::user_error(Reason::NamespaceNotAllowed, detail));
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use kube::{Client, Resource};
 use tokio::time::timeout;
 
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 
 /// Time for an event. Clusters throttle them apart from other calls, and the step that it tells of waits meanwhile.
 const PUBLISHED_WITHIN: Duration = Duration::from_secs(3);
@@ -33,7 +33,7 @@ impl Events {
         action: &str,
         note: String,
     ) {
-        self.publish(object, EventType::Normal, reason.into(), action, note).await;
+        self.publish(object, EventType::Normal, reason, action, note).await;
     }
 
     /// Something wants attention. Never fails: a lost event is logged.
@@ -44,7 +44,7 @@ impl Events {
         action: &str,
         note: String,
     ) {
-        self.publish(object, EventType::Warning, reason.into(), action, note).await;
+        self.publish(object, EventType::Warning, reason, action, note).await;
     }
 
     /// One event for each reason that is new in the conditions of an object and needs a person.
@@ -58,7 +58,7 @@ impl Events {
             let says = |other: &Condition| other.reason == condition.reason;
             let told = before.iter().any(says) || after[..at].iter().any(says);
             if let Some(reason) =
-                AnyReason::named(&condition.reason).filter(|reason| reason.needs_a_person() && !told)
+                Reason::named(&condition.reason).filter(|reason| reason.needs_a_person() && !told)
             {
                 self.report(object, reason, "Reconcile", condition.message.clone()).await;
             }
@@ -69,7 +69,7 @@ impl Events {
     pub(crate) async fn report(
         &self,
         object: &impl Resource<DynamicType = ()>,
-        reason: AnyReason,
+        reason: Reason,
         action: &str,
         note: String,
     ) {
@@ -81,7 +81,7 @@ impl Events {
         &self,
         object: &impl Resource<DynamicType = ()>,
         type_: EventType,
-        reason: AnyReason,
+        reason: Reason,
         action: &str,
         mut note: String,
     ) {

@@ -1,7 +1,15 @@
-//! Objects for unit tests.
+//! Objects and golden files for unit tests.
 
-use cmq_crds::current::{Broker, Queue};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
+use serde::Serialize;
 use serde_json::{Value, json};
+
+use crate::context::Settings;
+use crate::watch::Scope;
 
 /// A Queue of namespace `shop` on the Broker `main`, made at this second; `spec` is laid over its spec.
 pub(crate) fn queue(name: &str, second: i64, spec: Value) -> Queue {
@@ -49,4 +57,40 @@ pub(crate) fn broker(name: &str) -> Broker {
 /// A dead-letter rule that names this Queue.
 pub(crate) fn dead_letters(to: &str) -> Value {
     json!({ "deadLetter": { "queueRef": { "name": to }, "maxReceiveCount": 5 } })
+}
+
+/// An operator with all defaults.
+pub(crate) fn settings() -> Settings {
+    Settings {
+        scope: Scope::Cluster,
+        cleanup_binding: None,
+        broker_image: "registry.example/cmq-broker:1.0.0".into(),
+        broker_image_pull_policy: None,
+        namespace: "cmq-system".into(),
+        lease_name: "cmq-operator".into(),
+        pod_labels: [("app.kubernetes.io/name".to_owned(), "cmq-operator".to_owned())].into(),
+        ipv6: false,
+        openshift: false,
+        cap_volumes: false,
+        default_broker: None,
+        cluster_domain: None,
+    }
+}
+
+pub(crate) fn yaml(object: &impl Serialize) -> String {
+    // By way of a value, so that keys are in order.
+    serde_saphyr::to_string(&json!(object)).unwrap()
+}
+
+pub(crate) fn golden_folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden")
+}
+
+/// Compares a text with its golden file, which `CMQ_UPDATE=1` writes anew.
+pub(crate) fn assert_golden(name: &str, built: &str) {
+    let path = golden_folder().join(name);
+    if std::env::var_os("CMQ_UPDATE").is_some() {
+        fs::write(&path, built).unwrap();
+    }
+    assert_eq!(fs::read_to_string(&path).unwrap_or_default(), built, "CMQ_UPDATE=1 writes {name} anew");
 }

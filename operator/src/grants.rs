@@ -5,14 +5,14 @@ use cmq_admin::GrantsRequest;
 use crate::admin::CallError;
 use crate::broker_state::{is_stopped, serves};
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 
 /// Sets the grants of an object that `verdict` keeps from being declared. If that fails too, the verdict says so.
 pub(crate) async fn enforce(context: &Context, broker: &Key, request: &GrantsRequest, verdict: &mut Verdict) {
-    let responds = !matches!(verdict.reason, AnyReason::BrokerBusy | AnyReason::BrokerUnreachable)
-        && context.brokers().get(broker).is_some_and(|broker| serves(&broker) && !is_stopped(&broker));
+    let responds = !matches!(verdict.reason, Reason::BrokerBusy | Reason::BrokerUnreachable)
+        && context.brokers.get(broker).is_some_and(|broker| serves(&broker) && !is_stopped(&broker));
     if !responds {
         return;
     }

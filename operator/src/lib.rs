@@ -12,7 +12,6 @@
 //! | `binding`, `grants`, `naming`, `default_broker` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name, the Broker of those that name none |
 //! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
 //! | `broker_state`, `queue_state`, `neighbours` | what all controllers read from a Broker or a Queue; who shares a Broker, a name or a dead-letter queue |
-//! | `compat` | conversions between the released Broker and Queue types and the current ones |
 //! | `reconcile`, `remembered` | the loop of Queues, Topics and Subscriptions; what is read back from a status message |
 //! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
 //! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
@@ -27,10 +26,8 @@
 
 use std::sync::Arc;
 
-use cmq_crds::current::{Broker, Queue};
-use context::{Context, Writers};
+use context::Context;
 use futures_util::future;
-use watch::Feed;
 
 pub mod action;
 pub mod admin;
@@ -41,7 +38,6 @@ mod broker_state;
 mod cluster_domain;
 mod coarse;
 mod common_metadata;
-mod compat;
 pub mod condition;
 pub mod config;
 mod consent;
@@ -83,24 +79,9 @@ pub mod wakes;
 pub mod watch;
 
 /// Runs all controllers until `stop`, then ends once running reconciles have ended.
-pub async fn run(
-    context: Arc<Context>,
-    writers: Writers,
-    stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
-) {
-    let brokers = context.broker_cache.mirrored_feeds(writers.brokers);
-    let queues = context.queue_cache.mirrored_feeds(writers.queues);
-    controllers(context, brokers, queues, stop).await;
-}
-
-async fn controllers(
-    context: Arc<Context>,
-    brokers: Vec<Feed<Broker>>,
-    queues: Vec<Feed<Queue>>,
-    stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
-) {
-    let brokers = broker::run(context.clone(), brokers, stop.clone());
+pub async fn run(context: Arc<Context>, stop: impl Future<Output = ()> + Clone + Send + Sync + 'static) {
+    let brokers = broker::run(context.clone(), stop.clone());
     let topics = topics::controllers(context.clone(), stop.clone());
-    let queues = queue::run(context.clone(), queues, stop);
+    let queues = queue::run(context.clone(), stop);
     future::select(Box::pin(future::join3(brokers, queues, topics)), Box::pin(rights::keep(&context))).await;
 }

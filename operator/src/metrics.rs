@@ -5,7 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use kube::ResourceExt;
 use parking_lot::Mutex;
 use prometheus::core::Collector;
@@ -15,8 +15,7 @@ use prometheus::{
 use tokio::time::Instant;
 
 use crate::broker_state::backup_trouble;
-use crate::compat::HasReleased;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use deadlines::Deadlines;
 use trouble::Troubles;
 
@@ -184,14 +183,7 @@ impl Metrics {
     }
 
     /// These are all Brokers. No scrape misses one that stays, which would begin the wait of its alerts anew.
-    pub fn set_brokers(&self, brokers: &[Arc<cmq_crds::broker::Broker>]) {
-        self.show_brokers(&Vec::from_iter(
-            brokers.iter().map(|broker| Arc::new(Broker::from_released(broker))),
-        ));
-    }
-
-    /// [`Metrics::set_brokers`] for the current type.
-    pub(crate) fn show_brokers(&self, brokers: &[impl Deref<Target = Broker>]) {
+    pub(crate) fn set_brokers(&self, brokers: &[impl Deref<Target = Broker>]) {
         self.troubles.set("broker", brokers, |broker| Some(&broker.status.as_ref()?.conditions));
         let mut shown = self.brokers.lock();
         let before = std::mem::take(&mut *shown);
@@ -220,7 +212,7 @@ impl Metrics {
         let is_suspended = is_stopped || broker.spec.backup.as_ref().is_some_and(|backup| backup.suspend);
         let fails = !is_suspended && backup_trouble(broker).is_some();
         self.backup_failing.with_label_values(labels).set(fails.into());
-        let is_stale = matches!(backup_trouble(broker), Some((AnyReason::BackupStale, _)));
+        let is_stale = matches!(backup_trouble(broker), Some((Reason::BackupStale, _)));
         self.backup_stale.with_label_values(labels).set(is_stale.into());
     }
 

@@ -2,7 +2,8 @@
 
 use std::collections::HashMap;
 
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::core::{PartialObjectMeta, Selector, SelectorExt};

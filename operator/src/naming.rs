@@ -1,6 +1,6 @@
 //! When a new Queue or Topic may take its name on a Broker that namespaces share.
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
 
@@ -33,7 +33,7 @@ impl Claim<'_> {
     pub(crate) fn check(&self, context: &Context, object: &impl Resource) -> Result<(), Verdict> {
         let Self { name, broker, is_taken, conditions, reason } = *self;
         let refusal = Remembered::NameRefused { name, broker };
-        let has_own_names = context.brokers().get(broker).is_some_and(|broker| is_per_namespace(&broker));
+        let has_own_names = context.brokers.get(broker).is_some_and(|broker| is_per_namespace(&broker));
         if has_own_names || labels::is_on(object, ADOPT) || !(is_taken || refusal.is_among(conditions)) {
             return Ok(());
         }

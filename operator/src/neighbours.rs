@@ -6,7 +6,8 @@
 use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
@@ -15,7 +16,7 @@ use parking_lot::RwLock;
 
 use crate::condition::{self, ConditionType};
 use crate::queue_state::{broker_of, is_on_broker};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::wakes::Key;
 use crate::watch::map_event;
 use crate::{broker_state, finalizer, labels};
@@ -113,7 +114,7 @@ impl BrokerFacts {
             serves,
             broker_state::is_open(broker),
             broker_state::is_closing(broker),
-            broker_state::ready_reason(broker) == Some(AnyReason::PolicyNotEnforced),
+            broker_state::ready_reason(broker) == Some(Reason::PolicyNotEnforced),
             ready.filter(|_| !serves).map(said),
             broker_state::volume_trouble(broker).map(|(_, message)| message),
         ]);

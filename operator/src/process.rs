@@ -16,12 +16,12 @@ use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 
 use crate::admin::https::HttpsConnector;
-use crate::config::{Config, Installation, LogFormat, Options, PullPolicy, Switch};
+use crate::config::{Config, Installation, LogFormat, PullPolicy, Switch};
 use crate::context::{Context, Settings, SystemClock};
 use crate::health::Health;
 use crate::lease::Candidate;
 use crate::metrics::Metrics;
-use crate::{http, kinds};
+use crate::{cluster_domain, http, kinds};
 
 /// Time for running reconciles to end when the process is told to stop; the grace period of its pod is 30 s.
 const STOP_TIME: Duration = Duration::from_secs(25);
@@ -55,11 +55,6 @@ type Stop = Shared<future::BoxFuture<'static, ()>>;
 
 /// Runs the operator until a signal, or until the Lease is lost.
 pub fn run(config: &Config) -> ExitCode {
-    run_with(config, Options::default())
-}
-
-/// [`run`] with all flags.
-pub fn run_with(config: &Config, options: Options) -> ExitCode {
     // Its spans would put the same fields into each of our lines once more. A filter of the user's own for it wins.
     let filter = match EnvFilter::builder().parse(format!("kube_runtime=warn,{}", config.log)) {
         Ok(filter) => filter,
@@ -82,7 +77,7 @@ pub fn run_with(config: &Config, options: Options) -> ExitCode {
     let _ = crate::pki::crypto_provider().install_default();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let result = runtime.map_err(ProcessError::Start).and_then(|runtime| {
-        let result = runtime.block_on(work(config, options));
+        let result = runtime.block_on(work(config));
         // Nothing that still runs may hold the process up, least of all when the Lease is lost.
         runtime.shutdown_background();
         result
@@ -96,7 +91,7 @@ pub fn run_with(config: &Config, options: Options) -> ExitCode {
     }
 }
 
-async fn work(config: &Config, options: Options) -> Result<(), ProcessError> {
+async fn work(config: &Config) -> Result<(), ProcessError> {
     let metrics = Arc::new(Metrics::new());
     let health = Health::new(metrics.clone());
     let listener =
@@ -108,7 +103,6 @@ async fn work(config: &Config, options: Options) -> Result<(), ProcessError> {
     let stop = stop().map_err(ProcessError::Start)?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), %addr, namespace, "cmq-operator starts");
     let settings = settings(config, &namespace);
-    let options = Options { cluster_domain: crate::cluster_domain::detect(), ..options };
 
     if wait_for_kinds(&client, stop.clone()).await.is_none() {
         return Ok(());
@@ -133,11 +127,8 @@ async fn work(config: &Config, options: Options) -> Result<(), ProcessError> {
     tracing::info!(identity, "leads");
 
     let connector = Arc::new(HttpsConnector::new(metrics.clone()));
-    // Nothing in this process reads the views of the released types, so it keeps no second copy of each object there.
-    let (context, _) =
-        Context::with_options(client, settings, options, connector, Arc::new(SystemClock), metrics.clone());
-    let (brokers, queues) = (context.broker_cache.feeds(), context.queue_cache.feeds());
-    let controllers = crate::controllers(context, brokers, queues, stop.clone());
+    let context = Context::new(client, settings, connector, Arc::new(SystemClock), metrics.clone());
+    let controllers = crate::run(context, stop.clone());
     let ended = lead(controllers, &mut candidate, stop, &health).await;
     metrics.set_leader(false);
     ended?;
@@ -233,6 +224,9 @@ fn settings(config: &Config, namespace: &str) -> Settings {
         // The address of the API server's Service is of the family that pods have first.
         ipv6: std::env::var("KUBERNETES_SERVICE_HOST").is_ok_and(|host| host.contains(':')),
         openshift: config.openshift == Switch::On,
+        cap_volumes: config.cap_volumes,
+        default_broker: config.default_broker.clone(),
+        cluster_domain: cluster_domain::detect(),
     }
 }
 

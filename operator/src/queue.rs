@@ -6,7 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_crds::current::{Broker, Queue, QueueStatus};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::{Queue, QueueStatus};
 use futures_util::future;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::watcher::Event;
@@ -16,28 +17,25 @@ use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::neighbours::Part;
-use crate::queue_state::{broker_of, schedule_statuses, was_declared};
-use crate::reason::{AnyReason, Reason};
+use crate::queue_state::{broker_of, was_declared};
+use crate::reason::Reason;
 use crate::reconcile::deletion::Cleanup;
-use crate::reconcile::{self, Declarable, Line, is_deleting};
+use crate::reconcile::{self, Declarable, is_deleting};
 use crate::retry::{self, Failures};
 use crate::succession::Renamable;
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
-use crate::watch::Feed;
 use crate::{broker_state, default_broker, finalizer, labels, naming};
 use status::Found;
 
-pub mod binding;
+mod binding;
 mod cleanup;
-mod compat;
 pub mod counts;
 mod declare;
 mod dereference;
 mod drift;
 pub(crate) mod grace;
 mod inheritance;
-mod log;
 mod missed_rename;
 mod orphans;
 mod own_broker;
@@ -48,8 +46,6 @@ mod stock;
 mod successor;
 mod take_back;
 mod validate;
-
-pub use compat::{controller, neighbours};
 
 /// Queues looked at at once, all parts of the scope together. Most of them wait at the batcher, where the calls of one Broker become one.
 const CONCURRENCY: u16 = 256;
@@ -63,7 +59,6 @@ const NOT_EMPTY_WAIT: Duration = Duration::from_secs(30);
 /// Runs until `stop`, then ends once running reconciles have ended.
 pub(crate) async fn run(
     context: Arc<Context>,
-    feeds: Vec<Feed<Queue>>,
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
     let parts = context.settings.scope.parts();
@@ -79,7 +74,7 @@ pub(crate) async fn run(
             context.tell(context.neighbours.note_queue(&mut listed, event));
         }
     };
-    let controllers = reconcile::run(&context, feeds, concurrency, observer, stop);
+    let controllers = reconcile::run(&context, &context.queues, concurrency, observer, stop);
     future::select(Box::pin(controllers), Box::pin(counts::keep(context.clone()))).await;
 }
 
@@ -105,13 +100,9 @@ impl Declarable for Queue {
         &status.conditions
     }
 
-    fn log(line: Line<'_>) {
-        log::write(line);
-    }
-
     async fn prepare(queue: &InForce<Self>, context: &Context) -> kube::Result<Option<Duration>> {
         // Neighbours in other namespaces, and Brokers, count only when all of them are known.
-        let listed = future::try_join(context.brokers().filled(), context.queues().filled()).await;
+        let listed = future::try_join(context.brokers.filled(), context.queues.filled()).await;
         if listed.is_err() || inheritance::restore_name(context, queue).await? {
             return Ok(Some(retry::WAITING));
         }
@@ -134,7 +125,7 @@ impl Declarable for Queue {
         let is_applied = declare::is_applied(&verdict);
         if !is_applied {
             declare::enforce_grants(context, queue, &mut verdict).await;
-        } else if verdict.reason != AnyReason::ConsentRequired
+        } else if verdict.reason != Reason::ConsentRequired
             && let Some(missed) = missed_rename::find(context, queue).await?
         {
             verdict = missed;
@@ -339,7 +330,7 @@ async fn report(
     let deleting = is_deleting(queue);
     let key = Key::of(queue);
     // A grace period runs only while the status announces it.
-    if verdict.reason != AnyReason::ConsentRequired {
+    if verdict.reason != Reason::ConsentRequired {
         context.deadlines.forget(&key);
     }
     let failures = &context.queue_failures;
@@ -365,9 +356,7 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
     let for_queue = match (verdict.kind, failing) {
         // The batcher bounds what a broker that does not answer costs; the queues should be back soon when it is.
         (Kind::Failing, Some(failing)) => failing.backoff().min(BROKER_WAIT_MAX),
-        (Kind::Waiting, _) if verdict.reason == AnyReason::ConsentRequired && !found.deleting => {
-            NOT_EMPTY_WAIT
-        }
+        (Kind::Waiting, _) if verdict.reason == Reason::ConsentRequired && !found.deleting => NOT_EMPTY_WAIT,
         _ if declare::is_applied(verdict) => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) if verdict.ends_unseen() => retry::jittered(retry::SETTLED),
         (Kind::UserError, _) => retry::jittered(retry::USER_ERROR),
@@ -390,14 +379,15 @@ fn wait(found: &Found<'_>, failing: Option<retry::Failing>) -> Duration {
 
 /// A status with the schedules that the broker last reported, or else with those that the Queue shows.
 fn with_schedules(queue: &Queue, context: &Context, mut status: QueueStatus) -> QueueStatus {
-    let reported = context.counts.schedules(&broker_of(queue), &Key::of(queue));
-    status.schedules = reported.unwrap_or_else(|| schedule_statuses(queue).to_vec());
+    if let Some(reported) = context.counts.schedules(&broker_of(queue), &Key::of(queue)) {
+        status.schedules = reported;
+    }
     status
 }
 
 /// The Broker of a Queue, as the watch knows it.
 fn seen_broker(queue: &Queue, context: &Context) -> Option<InForce<Broker>> {
-    context.brokers().get(&broker_of(queue))
+    context.brokers.get(&broker_of(queue))
 }
 
 fn api(queue: &Queue, context: &Context) -> Api<Queue> {

@@ -1,6 +1,6 @@
 //! What the spec and the status of a Queue say, for all controllers. Pure.
 
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 use cmq_crds::queue::schedule::ScheduleStatus;
 use kube::ResourceExt;
 

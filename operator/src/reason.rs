@@ -4,59 +4,47 @@
 /// How a remedy begins that asks nothing of a person.
 const NO_ACTION: [&str; 2] = ["Wait.", "Nothing to do."];
 
-/// Makes [`Reason`] of the reasons before `added`, and [`AnyReason`] of all.
+/// Makes [`Reason`] of a table of names, meanings and remedies.
 macro_rules! reasons {
-    ($($name:ident: $meaning:literal => $remedy:literal,)+ [added] $($added:tt)+) => {
-        reasons!(@enum "Why a condition is as it is: the reasons of 0.2.0. docs/reference/reasons.md lists all."
-            pub Reason $($name: $meaning => $remedy,)+);
-        reasons!(@enum "Why a condition is as it is. Programs match on [`Reason`], so only this enum gets new variants."
-            pub(crate) AnyReason $($name: $meaning => $remedy,)+ $($added)+);
-
-        impl From<Reason> for AnyReason {
-            fn from(reason: Reason) -> Self {
-                match reason { $(Reason::$name => Self::$name,)+ }
-            }
-        }
-    };
-    (@enum $doc:literal $visibility:vis $type:ident $($name:ident: $meaning:literal => $remedy:literal,)+) => {
-        #[doc = $doc]
+    ($($name:ident: $meaning:literal => $remedy:literal,)+) => {
+        /// Why a condition is as it is.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        $visibility enum $type {
+        pub(crate) enum Reason {
             $(#[doc = $meaning] $name,)+
         }
 
-        impl std::fmt::Display for $type {
+        impl std::fmt::Display for Reason {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str(self.as_str())
             }
         }
 
-        impl $type {
+        impl Reason {
             /// Every reason, in the order of the table for users.
-            $visibility const ALL: &[Self] = &[$(Self::$name,)+];
+            pub(crate) const ALL: &[Self] = &[$(Self::$name,)+];
 
             /// The name as it stands in a condition.
-            $visibility const fn as_str(self) -> &'static str {
+            pub(crate) const fn as_str(self) -> &'static str {
                 match self { $(Self::$name => stringify!($name),)+ }
             }
 
             /// What it means.
-            $visibility const fn meaning(self) -> &'static str {
+            pub(crate) const fn meaning(self) -> &'static str {
                 match self { $(Self::$name => $meaning,)+ }
             }
 
             /// What a person can do.
-            $visibility const fn remedy(self) -> &'static str {
+            pub(crate) const fn remedy(self) -> &'static str {
                 match self { $(Self::$name => $remedy,)+ }
             }
 
             /// The reason of this name, as it stands in a condition.
-            $visibility fn named(name: &str) -> Option<Self> {
+            pub(crate) fn named(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|reason| reason.as_str() == name)
             }
 
             /// Whether a person must do something about it.
-            $visibility fn needs_a_person(self) -> bool {
+            pub(crate) fn needs_a_person(self) -> bool {
                 !NO_ACTION.iter().any(|nothing| self.remedy().starts_with(nothing))
             }
         }
@@ -289,7 +277,6 @@ reasons! {
     BacklogFull: "The backlog of the subscription is full. It blocks the Topic: publishes that match it fail."
         => "Repair the target, and run `cmq redrive TOPIC/SUBSCRIPTION` if messages are parked. If it may miss messages, set spec.whenBacklogFull: Suspend of the Topic, or delete the Subscription.",
 
-    [added]
     MessagesParked: "The subscription could not deliver some messages, and parks them for up to 14 days."
         => "Remove the cause, which `cmq peek TOPIC/SUBSCRIPTION` shows. Then `cmq redrive TOPIC/SUBSCRIPTION` sends them again.",
     Suspended: "The backlog of the subscription is full, so it misses new messages. status.missed counts them."
@@ -334,20 +321,12 @@ reasons! {
         => "If text was meant, put it in quotes in spec.filterPolicy. Until then, the subscription misses the messages with that text.",
 }
 
-impl PartialEq<Reason> for AnyReason {
-    fn eq(&self, other: &Reason) -> bool {
-        *self == Self::from(*other)
-    }
-}
-
-impl AnyReason {
+impl Reason {
     /// The remedy as a message ends with it: empty if it says nothing.
     pub(crate) fn advice(self) -> &'static str {
         Some(self.remedy()).filter(|remedy| !NO_ACTION.contains(remedy)).unwrap_or_default()
     }
-}
 
-impl Reason {
     /// Why the API server refused an object, and its words: who asks, a quota, or what is in it. Nothing for errors that may pass.
     pub(crate) fn of_refusal(error: &kube::Error) -> Option<(Self, String)> {
         let kube::Error::Api(status) = error else { return None };
@@ -365,11 +344,11 @@ impl Reason {
 mod tests {
     use std::path::Path;
 
-    use super::AnyReason;
+    use super::Reason;
 
     /// The page for users.
     fn page() -> String {
-        let rows = AnyReason::ALL
+        let rows = Reason::ALL
             .iter()
             .map(|reason| format!("| `{reason}` | {} | {} |\n", reason.meaning(), reason.remedy()));
         format!(
@@ -398,7 +377,7 @@ mod tests {
 
     #[test]
     fn each_says_what_it_means_and_what_to_do() {
-        for reason in AnyReason::ALL {
+        for reason in Reason::ALL {
             assert!(reason.meaning().ends_with('.'), "{reason}");
             assert!(!reason.remedy().is_empty(), "{reason}");
         }

@@ -4,7 +4,6 @@
 //! the next reconcile is due. [`Declarable`] supplies the steps of a kind; the rules of the loop are the same for all.
 
 use std::convert::Infallible;
-use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,17 +12,17 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::runtime::controller::{Action, Config, Controller};
 use kube::runtime::watcher::Event;
 use serde::Serialize;
-use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
+use crate::condition::State;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::retry::{self, Failures};
 use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
-use crate::watch::{self, Feed};
+use crate::watch::{self, Cache};
 use crate::{apply, finalizer, labels};
 use deletion::Cleanup;
 
@@ -56,9 +55,6 @@ pub(crate) trait Declarable: Renamable {
 
     fn conditions(status: &Self::Status) -> &[Condition];
 
-    /// Writes a line with the words and the target that this kind has always had.
-    fn log(line: Line<'_>);
-
     /// Runs before anything else, on the object of the watch. `Some` ends the reconcile, and repeats it after that time.
     fn prepare(cached: &InForce<Self>, context: &Context) -> impl Step<Option<Duration>>;
 
@@ -89,43 +85,17 @@ pub(crate) trait Declarable: Renamable {
     }
 }
 
-/// What the loop has to log.
-pub(crate) enum Line<'a> {
-    /// The controller could not start a reconcile.
-    Skipped(&'a dyn Display),
-    TimedOut(&'a Key, Elapsed),
-    /// A 403 that goes to the status too, with its message.
-    Forbidden(&'a Key, &'a str),
-    Failed {
-        key: &'a Key,
-        error: &'a kube::Error,
-        attempts: u32,
-    },
-    /// The object no longer needs its finalizer.
-    Released {
-        key: &'a Key,
-        reason: AnyReason,
-        note: &'a str,
-    },
-    /// A new status is about to be written. `before` is `None` for the first one.
-    StatusChanges {
-        key: &'a Key,
-        before: Option<&'a [Condition]>,
-        after: &'a [Condition],
-    },
-}
-
 /// Runs a controller for each part of the scope until `stop`, then ends once running reconciles have ended.
 ///
 /// Each has up to `concurrency` reconciles at once, and shows the events of its watch to the function that `observer` makes for its part.
 pub(crate) async fn run<K: Declarable, F: FnMut(&Event<InForce<K>>) + Send + 'static>(
     context: &Arc<Context>,
-    feeds: Vec<Feed<K>>,
+    cache: &Cache<K>,
     concurrency: u16,
     observer: impl Fn(Option<&str>) -> F,
     stop: impl Future<Output = ()> + Clone + Send + Sync + 'static,
 ) {
-    let parts = context.settings.scope.parts().into_iter().zip(feeds).zip(K::wakes(context));
+    let parts = context.settings.scope.parts().into_iter().zip(cache.feeds()).zip(K::wakes(context));
     let controllers = Vec::from_iter(parts.map(|((part, feed), wakes)| {
         let (store, watching, mut observe) = (feed.store(), context.clone(), observer(part));
         let objects = feed.watch(&context.client, part, move |event| {
@@ -143,7 +113,7 @@ pub(crate) async fn run<K: Declarable, F: FnMut(&Event<InForce<K>>) + Send + 'st
             .run(reconcile::<K>, |_, error, _| match *error {}, context.clone())
             .for_each(|result| {
                 if let Err(error) = result {
-                    K::log(Line::Skipped(&error));
+                    tracing::debug!(kind = K::LABEL, %error, "an object was not reconciled");
                 }
                 future::ready(())
             })
@@ -164,9 +134,9 @@ async fn reconcile<K: Declarable>(
             return Ok(wait.map_or_else(Action::await_change, Action::requeue));
         }
         Ok(Err(error)) => error,
-        Err(elapsed) => {
+        Err(_) => {
             timer.failed("timeout");
-            K::log(Line::TimedOut(key, elapsed));
+            tracing::warn!(kind = K::LABEL, object = %key, "a reconcile took too long and was stopped");
             return Ok(Action::requeue(failures.note(key).backoff()));
         }
     };
@@ -176,9 +146,9 @@ async fn reconcile<K: Declarable>(
         && let Some(verdict) = Verdict::of_refusal(&error)
     {
         timer.failed("forbidden");
-        K::log(Line::Forbidden(key, &status.message));
+        tracing::warn!(kind = K::LABEL, object = %key, error = status.message, "the API server refuses a call");
         // Only its conditions keep an object from a name that another namespace had, so a report must not replace them.
-        let conflicts = [AnyReason::OtherQueueDeclares, AnyReason::OtherTopicDeclares].map(AnyReason::as_str);
+        let conflicts = [Reason::OtherQueueDeclares, Reason::OtherTopicDeclares].map(Reason::as_str);
         let conditions = object.stored_status().map(K::conditions).unwrap_or_default();
         if !conditions.iter().any(|condition| conflicts.contains(&&*condition.reason))
             && let Ok(wait) = K::report_error(&object, &context, verdict).await
@@ -189,7 +159,7 @@ async fn reconcile<K: Declarable>(
         return Ok(Action::requeue(retry::FORBIDDEN));
     }
     timer.failed("api");
-    K::log(Line::Failed { key, error: &error, attempts: failing.attempts });
+    tracing::warn!(kind = K::LABEL, object = %key, %error, attempts = failing.attempts, "a reconcile failed; trying again");
     Ok(Action::requeue(failing.backoff()))
 }
 
@@ -252,9 +222,16 @@ pub(crate) async fn write_status<K: Declarable>(
     if object.stored_status() == Some(status) && object.is_recorded() {
         return Ok(());
     }
-    let (before, after) = (object.stored_status().map(K::conditions), K::conditions(status));
-    K::log(Line::StatusChanges { key: &Key::of(object), before, after });
-    context.events.troubles(object, before.unwrap_or_default(), after).await;
+    let (before, after) =
+        (object.stored_status().map(K::conditions).unwrap_or_default(), K::conditions(status));
+    // `Ready` is the first condition.
+    if let Some(Condition { status, reason, message: detail, .. }) = after.first()
+        && before.first().is_none_or(|old| (&old.status, &old.reason) != (status, reason))
+    {
+        let ready = status == State::True.as_str();
+        tracing::info!(kind = K::LABEL, object = %Key::of(object), ready, reason, detail, "the status changed");
+    }
+    context.events.troubles(object, before, after).await;
     object.announce(context, status).await;
     apply::write_status(&context.client, object, status).await
 }

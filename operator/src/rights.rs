@@ -25,7 +25,7 @@ const TOPICS_SYNC_MAX: Duration = Duration::from_secs(30);
 /// Holds the binding of each namespace while it is needed. Never ends.
 pub(crate) async fn keep(context: &Context) {
     if let Some(name) = &context.settings.cleanup_binding
-        && future::try_join(context.brokers().filled(), context.queues().filled()).await.is_ok()
+        && future::try_join(context.brokers.filled(), context.queues.filled()).await.is_ok()
     {
         timeout(TOPICS_SYNC_MAX, context.pubsub.synced()).await.ok();
         let namespaces = context.settings.scope.parts().into_iter().flatten();
@@ -55,8 +55,8 @@ async fn keep_in(context: &Context, namespace: &str, name: &str) {
 
 async fn look(context: &Context, namespace: &str, binding: &RoleBinding) -> kube::Result<()> {
     let api = context.api(namespace);
-    let is_needed = context.brokers().any(|broker| needs(broker, namespace))
-        || context.queues().any(|queue| needs(queue, namespace))
+    let is_needed = context.brokers.any(|broker| needs(broker, namespace))
+        || context.queues.any(|queue| needs(queue, namespace))
         || context.pubsub.has_finalizers_in(namespace);
     if !is_needed {
         finalizer::take(&api, binding).await

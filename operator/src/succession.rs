@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::admin::CallError;
 use crate::consent::{self, InForce};
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::Watchable;
@@ -112,7 +112,7 @@ pub(crate) fn successor<K: Renamable>(object: &K, context: &Context) -> Option<I
 /// What `status.renaming` of an object should be, given its predecessor.
 pub(crate) fn is_renaming<K: Renamable>(object: &K, predecessor: Option<&K>, context: &Context) -> bool {
     let can_hand_over = |holder: &K| {
-        let broker = holder.declared_on().and_then(|broker| context.brokers().get(&broker));
+        let broker = holder.declared_on().and_then(|broker| context.brokers.get(&broker));
         broker.is_some_and(|broker| broker_state::supports_handover(&broker))
     };
     match (is_deleted(object), object.is_declared()) {
@@ -132,7 +132,7 @@ pub(crate) fn is_renaming<K: Renamable>(object: &K, predecessor: Option<&K>, con
 pub(crate) fn taken_back<K: Renamable>() -> Verdict {
     let kind = K::kind(&());
     let detail = format!("the rename was taken back, so this {kind} serves on until another one takes over");
-    Verdict::waiting(AnyReason::RenameWaits, detail)
+    Verdict::waiting(Reason::RenameWaits, detail)
 }
 
 fn is_deleted<K: Resource>(object: &K) -> bool {
@@ -149,28 +149,28 @@ pub(crate) async fn hand_over<K: Renamable>(
 ) -> Result<String, Verdict> {
     let (from, to) = (Key::of(predecessor), Key::of(successor));
     if predecessor.is_renaming() && !successor.is_renaming() {
-        return Err(Verdict::waiting(AnyReason::Deleting, format!("{kind:?} {to} is about to take over")));
+        return Err(Verdict::waiting(Reason::Deleting, format!("{kind:?} {to} is about to take over")));
     }
     // The spec of a deleted successor never takes effect.
     if !is_deleted(successor) {
         consent::check_successor(predecessor, successor)
-            .map_err(|detail| Verdict::waiting(AnyReason::ConsentRequired, detail))?;
+            .map_err(|detail| Verdict::waiting(Reason::ConsentRequired, detail))?;
     }
     // A successor that has to wait would leave programs without their binding.
     if matches!(kind, HandoverKind::Queue | HandoverKind::Topic)
-        && let Some(broker) = context.brokers().get(broker)
+        && let Some(broker) = context.brokers.get(broker)
         && let Some(verdict) = naming::pending_rollout(context, &broker).await?
     {
         return Err(verdict);
     }
     finalizer::put(&context.api::<K>(&to.namespace), successor).await?;
     let request = HandoverRequest::new(kind, &from.namespace, &from.name, &to.name);
-    let mut verdict = Verdict::waiting(AnyReason::BrokerNotReady, "");
+    let mut verdict = Verdict::waiting(Reason::BrokerNotReady, "");
     for pod in context.pods(broker).await? {
         verdict = match context.connector.hand_over(&pod, &request).await {
             Ok(_) => return Ok(format!("{kind:?} {to} takes over, with all messages")),
             Err(CallError::Refused { status: 404, .. }) => {
-                Verdict::waiting(AnyReason::RenameUnsupported, format!("{kind:?} {to} cannot take over yet"))
+                Verdict::waiting(Reason::RenameUnsupported, format!("{kind:?} {to} cannot take over yet"))
             }
             Err(error) => {
                 context.call_failed(broker, &error);

@@ -10,7 +10,8 @@ use std::sync::Arc;
 
 use cmq_admin::HandoverKind;
 use cmq_admin::topics::{Declarations, ObjectName, SubscriptionDeletion, Withdrawal};
-use cmq_crds::current::{Subscription, Topic};
+use cmq_crds::subscription::Subscription;
+use cmq_crds::topic::Topic;
 use futures_util::future;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde::Serialize;
@@ -60,7 +61,7 @@ impl PubSub {
     /// Returns once both kinds were listed, which never happens without their CRDs.
     pub(crate) async fn synced(&self) {
         // A view fails only when the process shuts down.
-        let _ = future::join(self.topics.view().filled(), self.subscriptions.view().filled()).await;
+        let _ = future::join(self.topics.cache.filled(), self.subscriptions.cache.filled()).await;
     }
 
     /// The namespace of each Topic and Subscription on a Broker.
@@ -76,7 +77,7 @@ impl PubSub {
 
 /// Has some of the Topics on a Broker looked at.
 pub(crate) fn wake_topics(context: &Context, broker: &Key, is_concerned: impl Fn(&Key) -> bool) {
-    let topics = context.pubsub.topics.view().filter(|topic| topic.bound_broker().as_ref() == Some(broker));
+    let topics = context.pubsub.topics.cache.filter(|topic| topic.bound_broker().as_ref() == Some(broker));
     for key in topics.iter().map(Key::of).filter(is_concerned) {
         controller::requeue::<Topic>(context, key);
     }
@@ -213,7 +214,7 @@ impl<K: PubSubKind> Renamable for K {
         let meta = self.meta();
         let is_other =
             |other: &Self| other.meta().namespace == meta.namespace && other.meta().name != meta.name;
-        let mut others = K::tracked(context).view().filter(is_other);
+        let mut others = K::tracked(context).cache.filter(is_other);
         others.retain(|other| self.is_twin(other, context));
         others
     }

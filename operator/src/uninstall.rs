@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
-use cmq_crds::current::{Broker, Queue, Subscription, Topic};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
+use cmq_crds::subscription::Subscription;
+use cmq_crds::topic::Topic;
 use k8s_openapi::NamespaceResourceScope;
 use kube::api::{DeleteParams, ListParams};
 use kube::{Api, Client, Resource, ResourceExt};

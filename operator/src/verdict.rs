@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use cmq_admin::topics;
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 
 use crate::admin::{CallError, Problem, ProblemCode};
 use crate::condition::{self, ConditionType};
 use crate::consent::InForce;
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::retry::{Failing, Failures};
 use crate::wakes::Key;
 pub(crate) use child_error::ChildError;
@@ -23,7 +23,7 @@ pub(crate) struct Verdict {
     /// What kind of state it is in.
     pub kind: Kind,
     /// Why.
-    pub reason: AnyReason,
+    pub reason: Reason,
     /// What it is about; without what to do, which hangs on the reason.
     pub detail: String,
     /// Whether the broker answered; nothing when it was not asked.
@@ -54,26 +54,21 @@ pub(crate) enum Kind {
 impl Verdict {
     /// The queue is on the broker as the object says.
     pub(crate) fn settled() -> Self {
-        Self {
-            kind: Kind::Settled,
-            reason: AnyReason::Declared,
-            detail: String::new(),
-            reachable: Some(true),
-        }
+        Self { kind: Kind::Settled, reason: Reason::Declared, detail: String::new(), reachable: Some(true) }
     }
 
     /// Something comes by itself.
-    pub(crate) fn waiting(reason: impl Into<AnyReason>, detail: impl Into<String>) -> Self {
-        Self { kind: Kind::Waiting, reason: reason.into(), detail: detail.into(), reachable: None }
+    pub(crate) fn waiting(reason: Reason, detail: impl Into<String>) -> Self {
+        Self { kind: Kind::Waiting, reason, detail: detail.into(), reachable: None }
     }
 
     /// A person must change something.
-    pub(crate) fn user_error(reason: impl Into<AnyReason>, detail: impl Into<String>) -> Self {
-        Self { kind: Kind::UserError, reason: reason.into(), detail: detail.into(), reachable: None }
+    pub(crate) fn user_error(reason: Reason, detail: impl Into<String>) -> Self {
+        Self { kind: Kind::UserError, reason, detail: detail.into(), reachable: None }
     }
 
     /// A call failed, and a retry may help.
-    pub(crate) fn failing(reason: impl Into<AnyReason>, detail: impl Into<String>) -> Self {
+    pub(crate) fn failing(reason: Reason, detail: impl Into<String>) -> Self {
         Self { kind: Kind::Failing, ..Self::waiting(reason, detail) }
     }
 
@@ -85,7 +80,7 @@ impl Verdict {
     /// Why the newest spec of an object is not in force, if it waits for consent.
     pub(crate) fn pending_consent<K>(object: &InForce<K>) -> Option<Self> {
         let detail = format!("the previous spec stays in force, because this one {}", object.held()?);
-        Some(Self::user_error(AnyReason::ConsentRequired, detail))
+        Some(Self::user_error(Reason::ConsentRequired, detail))
     }
 
     /// For how long the broker of an object has been failing or down.
@@ -97,7 +92,7 @@ impl Verdict {
     /// Counts this verdict among the failures of an object, or ends them.
     pub(crate) fn count(&self, failures: &Failures, key: &Key) -> Option<Failing> {
         match (self.kind, self.reason) {
-            (Kind::Failing, AnyReason::BrokerUnreachable | AnyReason::BrokerBusy) => {
+            (Kind::Failing, Reason::BrokerUnreachable | Reason::BrokerBusy) => {
                 Some(failures.note_outage(key))
             }
             (Kind::Failing, _) => Some(failures.note(key)),
@@ -119,10 +114,10 @@ impl Verdict {
         let conditions =
             broker.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
         let ready = condition::find(conditions, ConditionType::Ready);
-        let cause = ready.and_then(|ready| Some((AnyReason::named(&ready.reason)?, &ready.message)));
+        let cause = ready.and_then(|ready| Some((Reason::named(&ready.reason)?, &ready.message)));
         let (reason, detail) = match cause {
             Some((reason, message)) => (reason, format!("Broker {key}: {message}")),
-            None => (AnyReason::BrokerNotReady, format!("no pod of Broker {key} serves yet")),
+            None => (Reason::BrokerNotReady, format!("no pod of Broker {key} serves yet")),
         };
         Self { kind: Kind::Down, reason, detail, reachable: None }
     }
@@ -130,12 +125,12 @@ impl Verdict {
     /// The API server refused an object for who asks, for a quota or for what is in it. Nothing for errors that may pass.
     pub(crate) fn of_refusal(error: &kube::Error) -> Option<Self> {
         let (reason, detail) = Reason::of_refusal(error)?;
-        Some(Self { kind: Kind::Refused, reason: reason.into(), detail, reachable: None })
+        Some(Self { kind: Kind::Refused, reason, detail, reachable: None })
     }
 
     /// Somebody switched it off.
-    pub(crate) fn resting(reason: impl Into<AnyReason>, detail: impl Into<String>) -> Self {
-        Self { kind: Kind::Resting, reason: reason.into(), detail: detail.into(), reachable: None }
+    pub(crate) fn resting(reason: Reason, detail: impl Into<String>) -> Self {
+        Self { kind: Kind::Resting, reason, detail: detail.into(), reachable: None }
     }
 
     /// No pod answered, or the call as a whole was refused.
@@ -145,12 +140,7 @@ impl Verdict {
             CallError::Refused { .. } => (Reason::BrokerBusy, true),
             CallError::Unreachable { .. } | CallError::Resting { .. } => (Reason::BrokerUnreachable, false),
         };
-        Self {
-            kind: Kind::Failing,
-            reason: reason.into(),
-            detail: error.to_string(),
-            reachable: Some(reachable),
-        }
+        Self { kind: Kind::Failing, reason, detail: error.to_string(), reachable: Some(reachable) }
     }
 
     /// The broker did not take the declaration.
@@ -176,7 +166,7 @@ impl Verdict {
             // The API server lets nobody change such a field.
             detail += "; the Broker has this queue from a former Queue of this name, from a backup, or from a client";
         }
-        Self { kind, reason: reason.into(), detail, reachable: Some(true) }
+        Self { kind, reason, detail, reachable: Some(true) }
     }
 }
 
@@ -196,20 +186,20 @@ impl From<topics::Problem> for Verdict {
     fn from(topics::Problem { code, message }: topics::Problem) -> Self {
         use topics::ProblemCode as Code;
         match code {
-            Code::EngineWaits => Self::waiting(AnyReason::EngineWaits, AnyReason::EngineWaits.meaning()),
-            Code::TopicMissing => Self::waiting(AnyReason::TopicMissing, message),
+            Code::EngineWaits => Self::waiting(Reason::EngineWaits, Reason::EngineWaits.meaning()),
+            Code::TopicMissing => Self::waiting(Reason::TopicMissing, message),
             // The operator has checked the Topic object, so the broker is only behind it.
-            Code::NamespaceNotAllowed => Self::waiting(AnyReason::SubscriberNotAllowed, message),
-            Code::Invalid | Code::Immutable => Self::user_error(AnyReason::Invalid, message),
+            Code::NamespaceNotAllowed => Self::waiting(Reason::SubscriberNotAllowed, message),
+            Code::Invalid | Code::Immutable => Self::user_error(Reason::Invalid, message),
             // The broker's message names the owner, which may be an object of another team.
             Code::NameTaken => {
-                Self::user_error(AnyReason::OtherTopicDeclares, AnyReason::OtherTopicDeclares.meaning())
+                Self::user_error(Reason::OtherTopicDeclares, Reason::OtherTopicDeclares.meaning())
             }
-            Code::Exists => Self::user_error(AnyReason::TopicExists, message),
-            Code::EndpointNotAllowed => Self::user_error(AnyReason::EndpointNotAllowed, message),
-            Code::Limit => Self::user_error(AnyReason::LimitReached, message),
-            Code::Busy => Self::failing(AnyReason::BrokerBusy, message),
-            Code::Internal | Code::Other => Self::failing(AnyReason::BrokerRefused, message),
+            Code::Exists => Self::user_error(Reason::TopicExists, message),
+            Code::EndpointNotAllowed => Self::user_error(Reason::EndpointNotAllowed, message),
+            Code::Limit => Self::user_error(Reason::LimitReached, message),
+            Code::Busy => Self::failing(Reason::BrokerBusy, message),
+            Code::Internal | Code::Other => Self::failing(Reason::BrokerRefused, message),
         }
     }
 }

@@ -1,37 +1,29 @@
 //! The objects that the operator watches: of the whole cluster, or of some namespaces with a watch each.
 
 mod cache;
-mod compat;
 mod guarded;
 
 use std::fmt::Debug;
-use std::hash::Hash;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt, TryStreamExt, future, stream};
 use k8s_openapi::NamespaceResourceScope;
 use kube::core::{ObjectMeta, PartialObjectMeta};
 use kube::runtime::reflector::store::Writer;
-use kube::runtime::reflector::{self, Lookup, ObjectRef, Store};
+use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::runtime::{Predicate, WatchStreamExt, predicates};
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
-use tokio::time::timeout;
 
 use crate::consent::InForce;
 use crate::labels;
-use crate::wakes::Key;
-pub(crate) use cache::{Cache, Objects};
-pub use compat::own_kind;
+pub(crate) use cache::Cache;
 pub(crate) use guarded::Guarded;
 
 /// Seconds after which a watch is opened anew: some load balancers drop idle connections silently after four minutes.
 pub const WATCH_SECONDS: u32 = 200;
-/// Time between two looks at whether a view is filled.
-const FILLED_LOOKS_EVERY: Duration = Duration::from_millis(100);
 
 /// Which objects the operator looks after.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,74 +77,6 @@ where
     Ok(now.and_then(Guarded::in_force).filter(|now| now.meta().uid == *uid))
 }
 
-/// Objects of a kind as last seen. May be behind the API server: what decides about deletion is read there.
-pub struct View<K: Lookup + 'static>
-where
-    K::DynamicType: Eq + Hash + Clone,
-{
-    stores: Vec<Store<K>>,
-}
-
-impl<K> View<K>
-where
-    K: Lookup<DynamicType = ()> + Clone + 'static,
-{
-    /// An empty view of a scope, and a writer for each of its parts.
-    pub fn new(scope: &Scope) -> (Self, Vec<Writer<K>>) {
-        let (stores, writers) = scope.parts().iter().map(|_| reflector::store()).unzip();
-        (Self { stores }, writers)
-    }
-
-    /// One object.
-    pub fn get(&self, key: &Key) -> Option<Arc<K>> {
-        let key = ObjectRef::new(&key.name).within(&key.namespace);
-        self.stores.iter().find_map(|store| store.get(&key))
-    }
-
-    /// Every object that a predicate holds for.
-    pub fn filter(&self, predicate: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
-        self.stores.iter().flat_map(|store| store.state_filter(&predicate)).collect()
-    }
-
-    /// Whether a predicate holds for any object.
-    pub fn any(&self, predicate: impl Fn(&K) -> bool) -> bool {
-        self.stores.iter().any(|store| store.find(&predicate).is_some())
-    }
-
-    /// How many there are.
-    pub fn len(&self) -> usize {
-        self.stores.iter().map(Store::len).sum()
-    }
-
-    /// Whether there is none.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    /// Returns once every part was listed.
-    ///
-    /// # Errors
-    /// When a writer is gone.
-    pub async fn filled(&self) -> Result<(), reflector::store::WriterDropped> {
-        filled(&self.stores).await
-    }
-}
-
-async fn filled<K>(stores: &[Store<K>]) -> Result<(), reflector::store::WriterDropped>
-where
-    K: Lookup<DynamicType = ()> + Clone + 'static,
-{
-    for store in stores {
-        // A store wakes only the last of the tasks that wait for it.
-        loop {
-            if let Ok(ready) = timeout(FILLED_LOOKS_EVERY, store.wait_until_ready()).await {
-                break ready?;
-            }
-        }
-    }
-    Ok(())
-}
-
 /// A kind whose objects can be watched and cached.
 pub(crate) trait Watchable:
     Resource<Scope = NamespaceResourceScope, DynamicType = ()>
@@ -176,20 +100,12 @@ impl<K> Watchable for K where
 {
 }
 
-/// Copies an event to a store of the released type.
-type Mirror<K> = Box<dyn FnMut(&Event<InForce<K>>) + Send>;
-
 /// Fills the cache of a kind for one part of the scope.
 pub(crate) struct Feed<K: Watchable> {
     writer: Writer<InForce<K>>,
-    mirror: Option<Mirror<K>>,
 }
 
 impl<K: Watchable> Feed<K> {
-    fn new(writer: Writer<InForce<K>>) -> Self {
-        Self { writer, mirror: None }
-    }
-
     pub(crate) fn store(&self) -> Store<InForce<K>> {
         self.writer.as_reader()
     }
@@ -200,18 +116,15 @@ impl<K: Watchable> Feed<K> {
         self,
         client: &Client,
         part: Option<&str>,
-        mut seen: impl FnMut(&Event<InForce<K>>) + Send + 'static,
+        seen: impl FnMut(&Event<InForce<K>>) + Send + 'static,
     ) -> BoxStream<'static, watcher::Result<InForce<K>>> {
-        let (store, mut mirror) = (self.store(), self.mirror);
+        let store = self.store();
         events(client, part, self.writer)
-            .inspect_ok(move |event| {
-                mirror.iter_mut().for_each(|mirror| mirror(event));
-                seen(event);
-            })
+            .inspect_ok(seen)
             .flat_map(move |event| {
                 stream::iter(match event {
                     Ok(Event::Apply(object)) => vec![Ok(object)],
-                    // The view shows a list only when it is complete, and a controller drops what the view lacks.
+                    // The store shows a list only when it is complete, and a controller drops what the store lacks.
                     Ok(Event::InitDone) => {
                         let mut all = store.state();
                         // In the order of the list, so that every start does the same.
@@ -332,16 +245,6 @@ mod tests {
     use k8s_openapi::api::core::v1::ConfigMap;
 
     use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn all_who_wait_for_a_view_go_on_when_it_is_filled() {
-        let (view, mut writers) = View::<ConfigMap>::new(&Scope::Cluster);
-        let waiting = [(); 3].map(|()| View { stores: view.stores.clone() });
-        let waiting = waiting.map(|view| tokio::spawn(async move { view.filled().await }));
-        tokio::task::yield_now().await;
-        writers[0].apply_watcher_event(&Event::InitDone);
-        timeout(Duration::from_secs(1), future::join_all(waiting)).await.unwrap();
-    }
 
     #[test]
     fn an_object_that_cannot_be_read_any_more_is_gone() {

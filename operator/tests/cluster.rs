@@ -11,7 +11,6 @@ mod eviction;
 mod faults;
 mod kstatus;
 mod lease;
-mod library;
 mod operator;
 mod quota;
 mod recovery;

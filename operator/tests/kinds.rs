@@ -4,8 +4,9 @@ use std::fmt::Debug;
 
 use cmq_broker::manifests::definition::Kind;
 use cmq_crds::broker::{Broker, BrokerSpec};
-use cmq_crds::current::{self, Subscription, Topic};
 use cmq_crds::queue::{Queue, QueueSpec};
+use cmq_crds::subscription::Subscription;
+use cmq_crds::topic::Topic;
 use kube::CustomResourceExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -33,18 +34,7 @@ fn check<K: Serialize + DeserializeOwned + PartialEq + Debug>(kind: Kind, cases:
 #[test]
 fn a_stored_object_reads_back() {
     check::<Queue>(Kind::Queue, QUEUES);
-    check::<current::Queue>(Kind::Queue, QUEUES);
-    check::<current::Broker>(Kind::Broker, BROKERS);
-    // The types of 0.2.0 have no fields for other clouds, or for S3 without a Secret.
-    let is_released = |case: &&str| {
-        let object: Value = serde_saphyr::from_str(case).unwrap();
-        let mut stores = ["backup", "restore"].into_iter().map(|field| &object["spec"][field]);
-        stores.all(|store| ["gcs", "azure", "serviceAccountName"].iter().all(|field| store[field].is_null()))
-    };
-    check::<Broker>(
-        Kind::Broker,
-        &Vec::from_iter(BROKERS.split("\n---\n").filter(is_released)).join("\n---\n"),
-    );
+    check::<Broker>(Kind::Broker, BROKERS);
     check::<Topic>(Kind::Topic, TOPICS);
     check::<Subscription>(Kind::Subscription, SUBSCRIPTIONS);
 }

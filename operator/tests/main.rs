@@ -3,5 +3,4 @@
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
 mod cluster;
-mod golden;
 mod kinds;

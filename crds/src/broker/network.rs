@@ -52,6 +52,13 @@ pub struct ClientService {
         extend("x-kubernetes-list-type" = "set")
     )]
     pub load_balancer_source_ranges: Vec<String>,
+    /// Which pods get a new connection, while one of them serves. `PreferSameZone`, or its older name `PreferClose`: those in the
+    /// client's zone. `PreferSameNode`: the one on its node, and then those in its zone. A Kubernetes that lacks the value gets
+    /// `PreferClose`, and one that lacks the field gets nothing. Default: all pods alike.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    // With the schema of an `Option`, the description of the enum would replace this one.
+    #[schemars(with = "TrafficDistribution")]
+    pub traffic_distribution: Option<TrafficDistribution>,
 }
 
 /// From where clients connect.
@@ -65,6 +72,28 @@ pub enum ServiceType {
     NodePort,
     /// Also through an address of its own.
     LoadBalancer,
+}
+
+/// Which pods the client Service prefers for a new connection.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TrafficDistribution {
+    /// Those in the client's zone.
+    PreferSameZone,
+    /// The one on the client's node, and then those in its zone.
+    PreferSameNode,
+    /// The older name of `PreferSameZone`.
+    PreferClose,
+}
+
+impl TrafficDistribution {
+    /// The value as Kubernetes spells it.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::PreferSameZone => "PreferSameZone",
+            Self::PreferSameNode => "PreferSameNode",
+            Self::PreferClose => "PreferClose",
+        }
+    }
 }
 
 /// Who reaches the pods. The Broker's own pods and the operator always do.

@@ -16,7 +16,6 @@ use crate::rule::rule;
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[schemars(extend("x-kubernetes-validations" = [some_role()]))]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct People {
     /// The issuer's URL, exactly as the claim `iss` of its tokens has it.
     #[schemars(regex(pattern = ISSUER_PATTERN))]
@@ -52,7 +51,6 @@ pub struct People {
 
 /// The role of one group.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GroupRole {
     /// A value of the claim `groupsClaim`.
     #[schemars(length(min = 1, max = PEOPLE_NAME_LENGTH_MAX))]

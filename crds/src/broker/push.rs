@@ -36,4 +36,7 @@ pub struct Push {
     /// have no signature.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sns_signing_secret_ref: Option<SecretRef>,
+    /// While this is true, the messages of all HTTP subscriptions wait. Set it together with `restore`, and to false to resume.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
 }

@@ -60,7 +60,7 @@ pub struct ClientCertificate {
 
 /// Who may call.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
-#[schemars(extend("x-kubernetes-validations" = [some_credentials(), anonymous_stands_alone()]))]
+#[schemars(extend("x-kubernetes-validations" = [some_credentials(), anonymous_stands_alone(), creators_have_tokens()]))]
 #[serde(rename_all = "camelCase", default)]
 pub struct Access {
     /// `true`: whoever reaches the client port may read and change all messages, and no other field of `access` is allowed.
@@ -72,9 +72,8 @@ pub struct Access {
     /// only the queues and topics of these namespaces. One with `serviceAccount` has the grants of that identity.
     /// Default: the generated keys in `keys.yaml` of the Secret `BROKER-cmq-keys`, or none beside `serviceAccounts`.
     /// CMQ: `SecretId` and `SecretKey`. SQS: access key id and secret access key.
-    // Not an `Option`, because programs written against 0.1.0 read the field. `Access::keys` tells whether it is set.
-    #[serde(skip_serializing_if = "is_unset")]
-    pub keys_secret_ref: SecretKeyRef,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub keys_secret_ref: Option<SecretKeyRef>,
     /// Lets pods exchange their ServiceAccount token for a temporary key. They have the rights that Queues and Topics list in
     /// `grants`. `{}` turns it on, and needs `tls.client`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -88,17 +87,15 @@ pub struct Access {
         extend("x-kubernetes-list-type" = "set")
     )]
     pub deny: Vec<String>,
-}
-
-impl Access {
-    /// The Secret of the static access keys, if there is one.
-    pub fn keys(&self) -> Option<&SecretKeyRef> {
-        (!is_unset(&self.keys_secret_ref)).then_some(&self.keys_secret_ref)
-    }
-}
-
-fn is_unset(reference: &SecretKeyRef) -> bool {
-    reference.name.is_empty()
+    /// ServiceAccounts whose tokens may create queues, topics and subscriptions for their namespace, such as `shop/terraform` or
+    /// `billing/*`. A change takes effect in about a minute. `apiQueues: Deny` still refuses them. Images before 0.5.0 ignore it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = DENIED_MAX),
+        inner(length(min = 1, max = IDENTITY_LENGTH_MAX), regex(pattern = IDENTITY_PATTERN)),
+        extend("x-kubernetes-list-type" = "set")
+    )]
+    pub may_create: Vec<String>,
 }
 
 /// Settings of the token exchange.
@@ -122,20 +119,28 @@ pub enum Audit {
 }
 
 /// An empty block is what a truncated file looks like.
-pub(crate) fn some_credentials() -> Rule {
+fn some_credentials() -> Rule {
     rule(
         "has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.anonymous)",
         "access has keysSecretRef, serviceAccounts or anonymous; write 'anonymous: false' for generated keys",
     )
 }
 
-pub(crate) fn anonymous_stands_alone() -> Rule {
+fn anonymous_stands_alone() -> Rule {
     rule(
         "!has(self.anonymous) || !self.anonymous || \
          !(has(self.keysSecretRef) || has(self.serviceAccounts) || has(self.deny))",
         "anonymous: true lets everybody call, so it excludes keysSecretRef, serviceAccounts and deny",
     )
     .field_path(".anonymous")
+}
+
+fn creators_have_tokens() -> Rule {
+    rule(
+        "!has(self.mayCreate) || has(self.serviceAccounts)",
+        "mayCreate needs serviceAccounts; an access key gets mayCreate: true in its entry",
+    )
+    .field_path(".mayCreate")
 }
 
 pub(super) fn tokens_are_encrypted() -> Rule {

@@ -11,7 +11,6 @@ use crate::rule::{once_declared, rule};
 /// The fields of a Broker that the `spec.broker` of a Queue does not have.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Sharing {
     /// Where the name of a queue or topic is unique. `Shared`, the default: on the whole Broker. `PerNamespace`: in its namespace,
     /// and others call it `NAMESPACE__NAME`. Setting it restarts the pods, renames nothing, and cannot be undone. Not in the
@@ -36,7 +35,7 @@ pub struct Sharing {
     pub people: Option<People>,
 }
 
-pub(crate) fn naming_kept() -> Rule {
+pub(super) fn naming_kept() -> Rule {
     once_declared(
         "clusterId",
         "!has(oldSelf.spec.naming) || oldSelf.spec.naming == 'Shared' || \
@@ -46,7 +45,7 @@ pub(crate) fn naming_kept() -> Rule {
     .field_path(".spec.naming")
 }
 
-pub(crate) fn self_service_has_tokens() -> Rule {
+pub(super) fn self_service_has_tokens() -> Rule {
     rule(
         "!has(self.spec.selfService) || !self.spec.selfService || \
          (has(self.spec.access) && has(self.spec.access.serviceAccounts))",

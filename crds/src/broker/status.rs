@@ -4,7 +4,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::accepted::Accepted;
 use crate::bounds::{ADDRESS_LENGTH_MAX, BYTE_SIZE_LENGTH_MAX, QUANTITY_LENGTH_MAX};
+use crate::deadline::{self, Deadline};
 
 /// The state of the Broker.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -71,6 +73,14 @@ pub struct BrokerStatus {
     /// True while the pods take any call and the spec has no `access`. New pods are then open too, until `access` says what is wanted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_open: bool,
+    /// When each certificate and key ends. While a person has to act, the condition `CertificatesReady` has the reason `DeadlineNear`.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "deadline::known")]
+    #[schemars(length(max = 16))]
+    pub deadlines: Vec<Deadline>,
+    /// The last spec that the operator accepted. It stays in force while a newer one waits for the annotation
+    /// `cmq.dev/allow-removal`. Left out if the spec has no field that needs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Accepted>,
 }
 
 /// A port that is served in the cluster.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bounds::{
     BYTE_SIZE_LENGTH_MAX, BYTE_SIZE_PATTERN, OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN, STORAGE_BYTES_MIN,
+    STORAGE_IOPS,
 };
 use crate::rule::rule;
 
@@ -30,6 +31,11 @@ pub struct Storage {
     /// anonymous refuses attributes that promise encryption, such as `KmsMasterKeyId`. A change restarts the pods.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub encrypted: bool,
+    /// Write operations a second that each volume sustains without burst credits. The broker spaces its syncs to 90 % of that. It
+    /// provisions nothing. A change restarts the pods. Images before 0.5.0 ignore it. Default: the broker assumes no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = STORAGE_IOPS.min, max = STORAGE_IOPS.max))]
+    pub iops: Option<i32>,
 }
 
 impl Default for Storage {
@@ -39,6 +45,7 @@ impl Default for Storage {
             storage_class_name: None,
             deletion_policy: VolumeDeletionPolicy::default(),
             encrypted: false,
+            iops: None,
         }
     }
 }

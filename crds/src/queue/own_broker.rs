@@ -1,13 +1,11 @@
 //! The Broker that a Queue without `brokerRef` gets for itself.
 
-use kube::core::ObjectMeta;
 use sha2::{Digest, Sha256};
 
 use super::Queue;
 use crate::annotation::BROKER_NAME;
 use crate::bounds::BROKER_NAME_LENGTH_MAX;
 use crate::broker::BrokerSpec;
-use crate::current;
 
 impl Queue {
     /// Whether this Queue creates its Broker instead of referring to one.
@@ -25,39 +23,19 @@ impl Queue {
     ///
     /// Volumes are found by this name: the mapping must never change.
     pub fn own_broker_name(&self) -> String {
-        broker_name(&self.metadata)
+        let is_label = |name: &&String| {
+            !name.is_empty()
+                && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
+        };
+        let given = self.metadata.annotations.as_ref().and_then(|all| all.get(BROKER_NAME)).filter(is_label);
+        let name = given.or(self.metadata.name.as_ref()).map_or("", String::as_str);
+        let label = name.replace('.', "-");
+        if label.len() <= BROKER_NAME_LENGTH_MAX as usize && label.starts_with(char::is_alphabetic) {
+            return label;
+        }
+        let hash = Sha256::digest(name);
+        format!("q-{label:.34}-{:08x}", u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]))
     }
-}
-
-impl current::Queue {
-    /// Whether this Queue creates its Broker instead of referring to one.
-    pub fn has_own_broker(&self) -> bool {
-        self.spec.broker_ref.is_none()
-    }
-
-    /// The spec of the Queue's own Broker: `spec.broker`, or all defaults. `None` for a Queue with `brokerRef`.
-    pub fn own_broker_spec(&self) -> Option<current::OwnBrokerSpec> {
-        self.has_own_broker().then(|| self.spec.broker.clone().unwrap_or_default())
-    }
-
-    /// The name of the Queue's own Broker, as [`Queue::own_broker_name`] derives it.
-    pub fn own_broker_name(&self) -> String {
-        broker_name(&self.metadata)
-    }
-}
-
-fn broker_name(metadata: &ObjectMeta) -> String {
-    let is_label = |name: &&String| {
-        !name.is_empty() && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'))
-    };
-    let given = metadata.annotations.as_ref().and_then(|all| all.get(BROKER_NAME)).filter(is_label);
-    let name = given.or(metadata.name.as_ref()).map_or("", String::as_str);
-    let label = name.replace('.', "-");
-    if label.len() <= BROKER_NAME_LENGTH_MAX as usize && label.starts_with(char::is_alphabetic) {
-        return label;
-    }
-    let hash = Sha256::digest(name);
-    format!("q-{label:.34}-{:08x}", u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]))
 }
 
 #[cfg(test)]

@@ -14,7 +14,6 @@ const TIME_ZONE_LENGTH_MAX: u32 = 64;
 /// One message for each tick of a cron expression.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Schedule {
     /// Unique in this queue. In a FIFO queue, it is the message group.
     #[schemars(length(min = 1, max = NAME_LENGTH_MAX), regex(pattern = DNS_LABEL_PATTERN))]
@@ -39,20 +38,6 @@ pub struct Schedule {
     pub suspend: bool,
 }
 
-impl Schedule {
-    /// A schedule with all defaults.
-    pub fn new(name: String, cron: String, body: String) -> Self {
-        Self {
-            name,
-            cron,
-            time_zone: default_time_zone(),
-            body,
-            starting_deadline_seconds: None,
-            suspend: false,
-        }
-    }
-}
-
 fn default_time_zone() -> String {
     TIME_ZONE_DEFAULT.into()
 }
@@ -60,7 +45,6 @@ fn default_time_zone() -> String {
 /// The progress of a schedule.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct ScheduleStatus {
     /// Its name in the spec.
     pub name: String,

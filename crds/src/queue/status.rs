@@ -1,10 +1,13 @@
 //! What the operator saw of a queue; its rules are those of kstatus.
 
+use cmq_admin::schedules::SCHEDULES_MAX;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::QueueSpec;
+use super::schedule::ScheduleStatus;
+use crate::accepted::Accepted;
 use crate::bounds::{ADDRESS_LENGTH_MAX, NAMESPACE_LENGTH_MAX, OBJECT_NAME_LENGTH_MAX, WIRE_NAME_LENGTH_MAX};
 
 /// Characters of `NAMESPACE__NAME`.
@@ -57,6 +60,17 @@ pub struct QueueStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1_024))]
     pub selector: Option<String>,
+    /// The schedules that are in force, with their last and next tick. Up to a minute old.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = SCHEDULES_MAX))]
+    pub schedules: Vec<ScheduleStatus>,
+    /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renaming: bool,
+    /// The last spec that the operator accepted. It stays in force while a newer one waits for the annotation
+    /// `cmq.dev/allow-removal`. Left out if the spec has no field that needs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Accepted>,
 }
 
 /// Names the Secret by which programs use the queue.

@@ -4,6 +4,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::accepted::Accepted;
+
 /// The state of the subscription.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
@@ -37,4 +39,25 @@ pub struct SubscriptionStatus {
     /// Messages that were given up and are lost. Up to a minute old.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dropped: Option<i64>,
+    /// Messages that were given up, and wait for `cmq redrive` or `cmq purge`, rounded down to two digits. Up to a minute
+    /// old. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parked: Option<i64>,
+    /// Since when the subscription gets no new messages, because its backlog is full. Left out while it gets them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspended_since: Option<Time>,
+    /// Messages that it did not get while it was suspended. They count as `dropped` too. Left out if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missed: Option<i64>,
+    /// True if the target has been missing or failing for a day. The backlog then has a fixed share of the volume, beyond which
+    /// `whenBacklogFull` of the Topic applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub abandoned: Option<bool>,
+    /// True while this object takes part in a rename that is not finished. A deletion then waits for a successor.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renaming: bool,
+    /// The last spec that the operator accepted. It stays in force while a newer one waits for the annotation
+    /// `cmq.dev/allow-removal`. Left out if the spec has no field that needs it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Accepted>,
 }

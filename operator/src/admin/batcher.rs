@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cmq_admin::names::DeclareReport;
 use cmq_admin::take_back::DeclareCall;
-use cmq_crds::current;
+use cmq_crds::queue::QueueSpec;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
@@ -81,7 +81,7 @@ struct Request {
 #[derive(Clone)]
 enum Item {
     /// With the UID of its namespace.
-    Declare(Box<cmq_admin::DeclaredQueue<current::QueueSpec>>, Option<String>),
+    Declare(Box<cmq_admin::DeclaredQueue<QueueSpec>>, Option<String>),
     Withdraw(Withdrawal),
 }
 
@@ -102,7 +102,7 @@ impl Batcher {
     /// When no pod answers, or the call as a whole is refused.
     pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
         let DeclaredQueue { namespace, name, adopt, spec } = queue;
-        let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec: spec.into() };
+        let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec };
         Ok(self.declare_named(pods, queue, None).await?.0)
     }
 
@@ -110,7 +110,7 @@ impl Batcher {
     pub(crate) async fn declare_named(
         &self,
         pods: &[PodAddress],
-        queue: cmq_admin::DeclaredQueue<current::QueueSpec>,
+        queue: cmq_admin::DeclaredQueue<QueueSpec>,
         namespace_uid: Option<&str>,
     ) -> Result<(Declared, Option<String>), CallError> {
         match self.request(pods, Item::Declare(Box::new(queue), namespace_uid.map(Into::into))).await? {
@@ -276,7 +276,7 @@ impl Inner {
     async fn ask_pod(
         &self,
         pod: &PodAddress,
-        body: &mut DeclareCall<current::QueueSpec>,
+        body: &mut DeclareCall<QueueSpec>,
     ) -> Result<DeclareReport, CallError> {
         if !body.withdraw.is_empty() {
             let revision = self.connector.declare(pod, &DeclareRequest::default()).await?.revision;

@@ -10,7 +10,7 @@ use cmq_admin::problems::ProblemList;
 use cmq_admin::schedules::SchedulePage;
 use cmq_admin::take_back::DeclareCall;
 use cmq_admin::{ErrorAnswer, GrantsRequest, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
-use cmq_crds::current;
+use cmq_crds::queue::QueueSpec;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
@@ -205,7 +205,7 @@ where
     fn declare_in_namespaces<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a DeclareCall<current::QueueSpec>,
+        request: &'a DeclareCall<QueueSpec>,
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
         self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cmq_admin::AccessKey;
 use cmq_admin::access::scaler_token;
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 
 use crate::names;
 use crate::wakes::Key;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use kube::ResourceExt;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::time::Instant;

@@ -6,7 +6,7 @@ use kube::Resource;
 use tokio::time::Instant;
 
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::retry;
 use crate::verdict::{Kind, Verdict};
 
@@ -21,7 +21,7 @@ const FIRST_RETRY: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Default)]
 pub(super) struct Notice {
     since: Option<Instant>,
-    told: Option<(AnyReason, Instant)>,
+    told: Option<(Reason, Instant)>,
 }
 
 impl Notice {

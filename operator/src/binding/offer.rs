@@ -4,7 +4,7 @@ use std::hash::{Hash, Hasher};
 
 use cmq_admin::AccessKey;
 use cmq_admin::access::KeyEntry;
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;

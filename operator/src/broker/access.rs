@@ -6,7 +6,7 @@ use cmq_admin::access::{
     CREATORS_FILE, ISSUER_FILE, Issuer, KeyEntry, SIGNING_KEY_BYTES, SIGNING_KEY_FILE, TOKEN_POLICY_FILE,
     TokenPolicy,
 };
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use cmq_crds::deadline::{Deadline, Subject};
 use cmq_crds::reference::SecretKeyRef;
 use jiff::Timestamp;
@@ -125,7 +125,7 @@ async fn refresh(
 fn end_of_former_issuer(tokens: &TokenPolicy) -> Option<Deadline> {
     let until = tokens.former_issuers.iter().map(|former| former.until).min()?;
     let time = Timestamp::from_second(until.try_into().ok()?).ok()?;
-    Some(Deadline::new(Subject::FormerIssuer, Time(time), None))
+    Some(Deadline { name: Subject::FormerIssuer, time: Time(time), warning_time: None })
 }
 
 /// Generates the access keys that are missing, and says what keeps pods from starting with theirs. Trouble that does not is noted.

@@ -1,6 +1,6 @@
 //! The writing part of a look: every step that can be taken now, in their order. What a step finds goes into the look.
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::core::{ApiResource, DynamicObject};
@@ -44,8 +44,8 @@ pub(super) async fn advance(
     let anonymous = served.stays_open.then(|| open::anonymous(broker.spec.clone()));
     model.spec = anonymous.as_ref().unwrap_or(&broker.spec);
     model.has_open_revision = served.pod.as_ref().is_some_and(open::is_open);
-    model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.options.cap_volumes);
-    model.cluster_domain = context.options.cluster_domain;
+    model.volume_cap = decide::volume_cap(&broker.spec, observed).filter(|_| context.settings.cap_volumes);
+    model.cluster_domain = context.settings.cluster_domain;
     outcome.stop_waits_for = observed.irreplaceable().filter(|_| broker.spec.stopped).map(|pod| pod.ordinal);
     self_service::prepare(context, broker, &model, outcome).await;
     let refusal = match model::check(&broker.spec) {

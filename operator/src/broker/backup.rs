@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{Pod, PodSpec, Secret};
@@ -15,9 +15,9 @@ use super::render::Model;
 use super::render::backup::cron_job;
 use super::{Error, pods};
 use crate::broker_state::backup_trouble;
-use crate::condition::{AnyFinding, ConditionType, State};
+use crate::condition::{ConditionType, Finding, State};
 use crate::context::Context;
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::remembered::Remembered;
 use crate::{apply, labels, names};
 
@@ -46,9 +46,8 @@ pub(super) async fn ensure(
         apply::remove(&cron_jobs, broker, &names::child(model.name)).await?;
         return apply::remove(&secrets, broker, &certificate).await.map(Ok);
     };
-    let role = references::drop_refused_role(context, model, &mut backup.store).await?;
-    let mut missing =
-        role.or(references::missing(context, model.namespace, &backup.place, &backup.store, None).await?);
+    let role = references::drop_refused_role(context, model, &mut backup.place).await?;
+    let mut missing = role.or(references::missing(context, model.namespace, &backup.place, None).await?);
     if model.spec.tls.internal_issuer_ref.is_some() && secrets.get_opt(&certificate).await?.is_none() {
         let message = format!("cert-manager has not issued Secret {certificate} for backups yet");
         missing = Some(Refusal::waiting(Reason::SecretMissing, message));
@@ -165,21 +164,19 @@ pub(super) fn finding(
     is_stopped: bool,
     schedule: Option<&Schedule>,
     runs: &Runs,
-) -> Option<AnyFinding> {
+) -> Option<Finding> {
     let backup = broker.spec.backup.as_ref()?;
     let is_suspended = backup.suspend || is_stopped;
-    let plain = |state, reason: AnyReason| Some((state, reason, reason.meaning()));
+    let plain = |state, reason: Reason| Some((state, reason, reason.meaning()));
     let found = match (schedule, &runs.failure) {
-        (Some(Err(refusal)), _) => {
-            Some((State::False, AnyReason::from(refusal.reason), refusal.message.as_str()))
-        }
-        (_, Some(why)) => Some((State::False, AnyReason::BackupFailed, why.as_str())),
-        (Some(Ok(())), None) if is_suspended => plain(State::False, AnyReason::BackupSuspended),
-        (Some(Ok(())), None) if backup.schedule.is_empty() => plain(State::True, AnyReason::BackupOnDemand),
-        (Some(Ok(())), None) => plain(State::True, AnyReason::BackupScheduled),
+        (Some(Err(refusal)), _) => Some((State::False, refusal.reason, refusal.message.as_str())),
+        (_, Some(why)) => Some((State::False, Reason::BackupFailed, why.as_str())),
+        (Some(Ok(())), None) if is_suspended => plain(State::False, Reason::BackupSuspended),
+        (Some(Ok(())), None) if backup.schedule.is_empty() => plain(State::True, Reason::BackupOnDemand),
+        (Some(Ok(())), None) => plain(State::True, Reason::BackupScheduled),
         // The look has not come to the CronJob, so that is as it was.
         (None, None) => backup_trouble(broker)
-            .filter(|(reason, _)| !matches!(reason, AnyReason::BackupFailed | AnyReason::BackupStale))
+            .filter(|(reason, _)| !matches!(reason, Reason::BackupFailed | Reason::BackupStale))
             .map(|(reason, message)| (State::False, reason, message)),
     };
     // The alert follows the reason, so no other may hide this one.
@@ -187,14 +184,9 @@ pub(super) fn finding(
         let cause =
             found.filter(|(state, ..)| *state == State::False).map(|(.., cause)| format!(": {cause}"));
         let message = format!("no backup has succeeded within maxAgeSeconds{}", cause.unwrap_or_default());
-        return Some(AnyFinding::new(
-            ConditionType::BackupReady,
-            State::False,
-            AnyReason::BackupStale,
-            message,
-        ));
+        return Some(Finding::new(ConditionType::BackupReady, State::False, Reason::BackupStale, message));
     }
-    found.map(|(state, reason, message)| AnyFinding::new(ConditionType::BackupReady, state, reason, message))
+    found.map(|(state, reason, message)| Finding::new(ConditionType::BackupReady, state, reason, message))
 }
 
 #[cfg(test)]

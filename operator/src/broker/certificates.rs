@@ -22,9 +22,9 @@ use crate::pki::cluster;
 use crate::pki::identity::text;
 use crate::pki::rotation::{self, Authorities, Step};
 use crate::pki::store::{self, Wanted};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::verdict::Verdict;
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::deadline::{Deadline, Subject};
 use lost::InUse;
 
@@ -212,7 +212,7 @@ impl Keeper<'_> {
                         date(end)
                     );
                     self.standing.lost_authority =
-                        Some(Verdict::user_error(AnyReason::AuthorityMissing, detail));
+                        Some(Verdict::user_error(Reason::AuthorityMissing, detail));
                     return Ok(None);
                 }
                 if existing.is_some() || in_use.is_some() {
@@ -252,7 +252,7 @@ impl Keeper<'_> {
         {
             let detail =
                 format!("ca.crt has a new CA beside the lost one, and it signs from {} on", date(end));
-            self.standing.lost_authority = Some(Verdict::user_error(AnyReason::AuthorityReplaced, detail));
+            self.standing.lost_authority = Some(Verdict::user_error(Reason::AuthorityReplaced, detail));
         }
         if let Some(end) = authorities.notice_ends
             && signs_for_clients
@@ -261,7 +261,11 @@ impl Keeper<'_> {
             // The status has whole seconds. All of the notice is the time to act.
             let end = Timestamp::from_second(end.as_second()).unwrap_or(end);
             let (time, warning) = (Time(end), Time(end - rotation::NOTICE));
-            self.standing.deadlines.add(Deadline::new(Subject::ClientAuthorityChange, time, Some(warning)));
+            self.standing.deadlines.add(Deadline {
+                name: Subject::ClientAuthorityChange,
+                time,
+                warning_time: Some(warning),
+            });
         }
         let wanted = Wanted {
             name: secret,

@@ -1,7 +1,8 @@
 //! The end of a Broker: what still needs it, and what becomes of its volumes.
 
+use cmq_crds::broker::Broker;
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::queue::Queue;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::ResourceExt;
@@ -221,7 +222,7 @@ async fn users(context: &Context, broker: &Broker, maker: Option<&Queue>) -> kub
         let queues = match api::<Queue>(&context.client, part).list(&parameters).await {
             // A namespace that was deleted took our rights along. What was in it is known by the watch.
             Err(kube::Error::Api(status)) if status.is_forbidden() && part != Some(namespace.as_str()) => {
-                let seen = context.queues().filter(|queue| queue.namespace().as_deref() == part);
+                let seen = context.queues.filter(|queue| queue.namespace().as_deref() == part);
                 seen.iter().map(|queue| Queue::clone(queue)).collect()
             }
             queues => queues?.items,

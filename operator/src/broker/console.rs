@@ -1,7 +1,7 @@
 //! The Secret with the console key. Every Broker of its namespace owns it, so it is deleted with the last one.
 
+use cmq_crds::broker::Broker;
 use cmq_crds::console::{KEY, SECRET};
-use cmq_crds::current::Broker;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};

@@ -40,7 +40,7 @@ impl Deadlines {
     pub(super) fn add_expiry(&mut self, subject: Subject, facts: &Facts) {
         let life = Duration::try_from(facts.not_after.duration_since(facts.not_before)).unwrap_or_default();
         let warning = facts.not_after - Duration::from_secs(life.as_secs() / 6).min(WARNING_MAX);
-        self.add(Deadline::new(subject, Time(facts.not_after), Some(Time(warning))));
+        self.add(Deadline { name: subject, time: Time(facts.not_after), warning_time: Some(Time(warning)) });
     }
 
     /// Adds the first certificate of `chain`, and the CA that signed it if `chain` or `bundle` has that.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cmq_crds::current::{Broker, OwnBrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::{Resource, ResourceExt};
 use serde::{Deserialize, Serialize};
@@ -76,11 +76,7 @@ impl Former {
 }
 
 /// Fails with the consent that `object` lacks to replace a Broker that is being deleted by one with this `spec`.
-pub(crate) fn check_heir(
-    leaving: &Broker,
-    spec: &OwnBrokerSpec,
-    object: &impl Resource,
-) -> Result<(), String> {
+pub(crate) fn check_heir(leaving: &Broker, spec: &BrokerSpec, object: &impl Resource) -> Result<(), String> {
     if has_served(leaving) && !is_on(object, ADOPT) {
         check((&protective_fields(leaving), &consent::named_by(leaving)), spec, object)
     } else {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use serde_json::json;

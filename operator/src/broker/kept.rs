@@ -3,7 +3,7 @@
 //!
 //! The claims become the owners of these Secrets, so the garbage collector deletes them with the last claim.
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::{Api, Resource, ResourceExt};

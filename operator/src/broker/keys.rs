@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_admin::access::KeyEntry;
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt};

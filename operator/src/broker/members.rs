@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 

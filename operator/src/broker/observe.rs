@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use futures_util::{StreamExt, future, stream};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod};

@@ -5,15 +5,15 @@
 //! may remain from the day on which somebody opened the Broker.
 
 use cmq_crds::broker::security::Access;
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use k8s_openapi::api::core::v1::PodSpec;
 
 use super::former::owning_queue;
 use super::observe::Observed;
 use super::render::pod::broker_of;
 use super::render::policy;
-use crate::condition::{AnyFinding, ConditionType};
-use crate::reason::AnyReason;
+use crate::condition::{ConditionType, Finding};
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::{apply, broker_state};
 
@@ -41,12 +41,12 @@ pub(super) fn anonymous(mut spec: BrokerSpec) -> BrokerSpec {
 
 /// What the status says of them. It takes the place of the `findings` about progress, so it repeats those. While something else needs a
 /// person, it gives no advice: an order to close would stop pods that can get no keys.
-pub(super) fn question(broker: &Broker, findings: &[AnyFinding]) -> Verdict {
+pub(super) fn question(broker: &Broker, findings: &[Finding]) -> Verdict {
     let fact = "the pods stay open to everybody";
     let block =
         owning_queue(broker).map_or_else(|| "spec".into(), |queue| format!("spec.broker of Queue {queue}"));
     let is_progress =
-        |found: &&AnyFinding| matches!(found.condition, ConditionType::Stalled | ConditionType::Reconciling);
+        |found: &&Finding| matches!(found.condition, ConditionType::Stalled | ConditionType::Reconciling);
     let other = findings.iter().find(is_progress);
     if let Some(other) =
         other.filter(|other| other.condition == ConditionType::Stalled || other.reason.needs_a_person())
@@ -60,5 +60,5 @@ pub(super) fn question(broker: &Broker, findings: &[AnyFinding]) -> Verdict {
         "{fact} until {block} has access. To keep them open, add `access: {{anonymous: true}}`. To close them, restart all \
          programs with their binding Secrets, and then add `access: {{anonymous: false}}`{meanwhile}"
     );
-    Verdict::user_error(AnyReason::ConsentRequired, detail)
+    Verdict::user_error(Reason::ConsentRequired, detail)
 }

@@ -1,8 +1,8 @@
 //! Whom the pods of a paused Broker admit against its spec. Nothing is written here.
 
 use cmq_admin::access::{CREATORS_FILE, TOKEN_POLICY_FILE, TokenPolicy};
+use cmq_crds::broker::Broker;
 use cmq_crds::broker::people::{GroupRole, People};
-use cmq_crds::current::Broker;
 use k8s_openapi::api::core::v1::{PodSpec, Secret};
 use serde::de::DeserializeOwned;
 

@@ -4,7 +4,7 @@
 //! a new id before it responds again. So a pod that still reports the id has yet to be restarted, and the operator keeps no state.
 
 use cmq_admin::{ForceNewCluster, long_id};
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use kube::ResourceExt;
 
 use super::Error;

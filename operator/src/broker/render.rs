@@ -13,11 +13,13 @@ pub(super) mod backup;
 pub(super) mod certificates;
 pub(super) mod config;
 mod console;
-pub mod merge;
+#[cfg(test)]
+mod golden;
+mod merge;
 pub(super) mod model;
 pub(super) mod monitor;
 pub(super) mod network;
-pub mod overrides;
+pub(super) mod overrides;
 pub(super) mod people;
 pub(super) mod pod;
 pub(crate) mod policy;

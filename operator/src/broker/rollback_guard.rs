@@ -8,7 +8,7 @@
 //! the rollback and after the next upgrade. So the ConfigMap lists the fields, and this operator stops too if one of them was pruned.
 
 use cmq_crds::annotation::ALLOW_REMOVAL;
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::ResourceExt;
 use serde::{Deserialize, Serialize};
@@ -38,8 +38,8 @@ impl Record {
         // The fields that 0.2.0 would drop from the CronJob or the StatefulSet.
         let fields = [
             ("backup.encryptTo", backup.is_some_and(|backup| !backup.encrypt_to.is_empty())),
-            ("backup.gcs", backup.is_some_and(|backup| backup.store.gcs.is_some())),
-            ("backup.azure", backup.is_some_and(|backup| backup.store.azure.is_some())),
+            ("backup.gcs", backup.is_some_and(|backup| backup.place.gcs.is_some())),
+            ("backup.azure", backup.is_some_and(|backup| backup.place.azure.is_some())),
             ("push.paused", push.is_some_and(|push| push.paused)),
         ];
         Self {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use futures_util::future;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::rbac::v1::Role;
@@ -183,7 +183,7 @@ async fn teams(
     notes: &mut Vec<Refusal>,
 ) -> Vec<String> {
     // Before all kinds are listed, a team would lose its access. Without their CRDs, Topics are never listed.
-    let _ = timeout(LIST_WAIT, future::join(context.queues().filled(), context.pubsub.synced())).await;
+    let _ = timeout(LIST_WAIT, future::join(context.queues.filled(), context.pubsub.synced())).await;
     let mut present = context.namespaces_on(&model.key());
     for denied in model.spec.access.iter().flat_map(|access| &access.deny) {
         if let Some((namespace, "*" | CONSOLE_ACCOUNT)) = denied.split_once('/') {

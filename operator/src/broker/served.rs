@@ -1,6 +1,6 @@
 //! The last revision with which all pods served. It is not what the spec says while a change waits, rolls, or was taken back.
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PodSpec, SecretVolumeSource};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use futures_util::FutureExt;
 use k8s_openapi::api::apps::v1::{ControllerRevision, StatefulSet};
 use k8s_openapi::api::core::v1::{Container, LocalObjectReference, PersistentVolumeClaim, PodTemplateSpec};
@@ -479,9 +479,9 @@ fn inputs(model: &Model<'_>, wanted: &PodTemplateSpec) -> Value {
 /// Takes the turn to change the pods as a new version of the operator wants them; else says that this Broker has to wait.
 async fn upgrade(context: &Context, model: &Model<'_>, turns: &mut Turns) -> kube::Result<Option<Refusal>> {
     let own = model.key();
-    let exists = |broker: &Key| context.brokers().get(broker).is_some();
+    let exists = |broker: &Key| context.brokers.get(broker).is_some();
     // Until all namespaces are listed, the Broker that has the turn could pass for gone.
-    if context.brokers().filled().now_or_never().is_some() {
+    if context.brokers.filled().now_or_never().is_some() {
         let holder = match turns.holder(exists) {
             Some(holder) => holder.clone(),
             None => {
@@ -516,7 +516,7 @@ async fn changing(context: &Context) -> kube::Result<Vec<Key>> {
         // Nobody would end the turn of one that a deleted Broker left behind, or that somebody else has made.
         let broker_of = |set: &PartialObjectMeta<StatefulSet>| {
             let key = Key::new(set.namespace()?, set.labels().get(labels::INSTANCE)?.as_str());
-            let broker = context.brokers().get(&key).filter(|broker| !super::is_paused(broker))?;
+            let broker = context.brokers.get(&key).filter(|broker| !super::is_paused(broker))?;
             owned(&set.metadata, "", &owner_reference(&*broker)).ok()?;
             (set.name_any() == names::child(&key.name)).then_some(key)
         };

@@ -1,6 +1,6 @@
 //! Warnings about the number of shards: too few for the pods, or about to grow.
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use kube::Resource;
 
 use crate::condition::{ConditionType, Finding, State};
@@ -40,8 +40,7 @@ pub(crate) async fn warn_before_adding(
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::broker::BrokerStatus;
-    use cmq_crds::current::BrokerSpec;
+    use cmq_crds::broker::{BrokerSpec, BrokerStatus};
 
     use super::*;
 

@@ -3,7 +3,7 @@
 
 use cmq_admin::byte_size;
 use cmq_crds::broker::status::{BrokerStatus, CertificatesStatus, Endpoint, Rollout, StorageStatus};
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::deadline::Deadline;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -14,11 +14,11 @@ use super::refusal::Refusal;
 use super::volumes::{ClaimView, Growth, REPLACING_PODS};
 use super::{backup, cluster, members, open, roll, shards, topology, upgrade};
 use crate::admin::{BrokerInfo, EngineInfo};
-use crate::condition::{AnyFinding, ConditionType, Finding, State, find, merge_any};
+use crate::condition::{ConditionType, Finding, State, find, merge};
 use crate::labels;
 use crate::labels::ROTATE_CERTIFICATES;
 use crate::names::{self, ADMIN_PORT, ADMIN_PORT_NAME, CLIENT_PORT_NAME, PEOPLE_PORT, PEOPLE_PORT_NAME};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::verdict::{Verdict, told};
 
 /// Bytes of what a pod said that are shown.
@@ -90,11 +90,6 @@ pub(super) struct Outcome<'a> {
 }
 
 impl Outcome<'_> {
-    /// The `status.deadlines` to write.
-    pub(super) fn deadlines(&self) -> Vec<Deadline> {
-        self.certificates.deadlines.iter().chain(&self.former_issuer).cloned().collect()
-    }
-
     /// Whether pods run as the spec says. Until then, a note about a later step would hide why they do not.
     pub(super) fn is_rolled_out(&self) -> bool {
         self.roll == Some(roll::Step::Settled)
@@ -134,7 +129,7 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
     let rolling = matches!(&outcome.roll, Some(step) if *step != roll::Step::Settled);
     BrokerStatus {
         observed_generation: Some(generation),
-        conditions: merge_any(
+        conditions: merge(
             &before.conditions,
             with_holds(broker, outcome, findings(name, broker, outcome, now)),
             generation,
@@ -169,6 +164,8 @@ pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> 
         certificates: ends(spec, outcome, before.certificates.unwrap_or_default()),
         last_backup_time: outcome.backups.success.clone(),
         stays_open: outcome.stays_open.unwrap_or(before.stays_open),
+        deadlines: outcome.certificates.deadlines.iter().chain(&outcome.former_issuer).cloned().collect(),
+        accepted: before.accepted,
     }
 }
 
@@ -227,7 +224,7 @@ fn retained(broker: &Broker, outcome: &Outcome<'_>, storage: &Finding) -> Option
     Some(Finding::new(ConditionType::StorageReady, State::True, Reason::Retained, message))
 }
 
-fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Vec<AnyFinding> {
+fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Vec<Finding> {
     let spec = &broker.spec;
     let storage = match storage(name, spec, outcome) {
         found if found.reason.needs_a_person() => found,
@@ -235,37 +232,35 @@ fn findings(name: &str, broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) 
             unchecked_storage(broker, outcome).or_else(|| retained(broker, outcome, &found)).unwrap_or(found)
         }
     };
-    let found = [ready(name, spec, outcome), replicas(name, spec, outcome), storage];
-    let mut found = Vec::from(found.map(AnyFinding::from));
+    let mut found = vec![ready(name, spec, outcome), replicas(name, spec, outcome), storage];
     found.push(with_deadlines(certificates(outcome, now), outcome, now));
     found.extend(backup::finding(broker, outcome.wants_no_pods, outcome.schedule.as_ref(), &outcome.backups));
     if outcome.paused {
-        found.push(AnyFinding::new(
+        found.push(Finding::new(
             ConditionType::Paused,
             State::True,
-            AnyReason::Paused,
+            Reason::Paused,
             format!("Broker {name} is paused: no change reaches its pods"),
         ));
     }
     if let Some(Some(blocked)) = &outcome.leaving {
         let message = blocked.message.clone();
-        found.push(Finding::new(ConditionType::DeletionBlocked, State::True, blocked.reason, message).into());
+        found.push(Finding::new(ConditionType::DeletionBlocked, State::True, blocked.reason, message));
     }
-    let progress = progress(name, spec, outcome).map(AnyFinding::from);
+    let progress = progress(name, spec, outcome);
     // A problem shows where users look first, also while pods serve.
     let failing =
         found[1..].iter().filter(|finding| finding.state == State::False || finding.reason == Reason::Paused);
     let problem = progress.iter().chain(failing).find(|finding| finding.reason.needs_a_person());
     // Of the topology's warnings only a shared node shows in `Ready`: many clusters have one zone, or none, by design.
-    let topology =
-        topology::finding(broker, outcome.pods, missing_copy(name, spec, outcome)).map(AnyFinding::from);
+    let topology = topology::finding(broker, outcome.pods, missing_copy(name, spec, outcome));
     let problem = problem.or(topology.as_ref().filter(|found| found.reason == Reason::MajorityOnOneNode));
     if let Some(problem) = problem.filter(|_| found[0].state == State::True) {
-        found[0] = AnyFinding { condition: ConditionType::Ready, state: State::True, ..problem.clone() };
+        found[0] = Finding { condition: ConditionType::Ready, state: State::True, ..problem.clone() };
     }
     found.extend(progress);
     found.extend(topology);
-    found.extend(shards::finding(broker).map(AnyFinding::from));
+    found.extend(shards::finding(broker));
     found
 }
 
@@ -283,19 +278,19 @@ fn missing_copy(name: &str, spec: &BrokerSpec, outcome: &Outcome<'_>) -> Option<
 }
 
 /// Adds what the operator holds back until a person decides. The other findings describe what is in force meanwhile.
-fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<AnyFinding>) -> Vec<AnyFinding> {
+fn with_holds(broker: &Broker, outcome: &Outcome<'_>, mut findings: Vec<Finding>) -> Vec<Finding> {
     if let Some(field) = outcome.paused_revocation.filter(|_| findings[0].state == State::True) {
-        let reason = AnyReason::RevocationPaused;
+        let reason = Reason::RevocationPaused;
         let message = told(
             reason,
             &format!("the Broker is paused, so its pods still admit callers that {field} shuts out"),
         );
-        findings[0] = AnyFinding::new(ConditionType::Ready, State::False, reason, message);
+        findings[0] = Finding::new(ConditionType::Ready, State::False, reason, message);
     }
     if let Some(lost) = &outcome.certificates.lost_authority {
-        let state = if lost.reason == AnyReason::AuthorityMissing { State::False } else { State::True };
+        let state = if lost.reason == Reason::AuthorityMissing { State::False } else { State::True };
         findings
-            .insert(0, AnyFinding::new(ConditionType::CertificatesReady, state, lost.reason, lost.message()));
+            .insert(0, Finding::new(ConditionType::CertificatesReady, state, lost.reason, lost.message()));
         lost.stall(&mut findings);
     }
     if let Some(pending) = &outcome.pending_consent {
@@ -673,13 +668,13 @@ fn certificates(outcome: &Outcome<'_>, now: Timestamp) -> Finding {
 }
 
 /// The deadlines that need a person, in place of the finding about `certificates` if that has nothing else to say.
-fn with_deadlines(certificates: Finding, outcome: &Outcome<'_>, now: Timestamp) -> AnyFinding {
+fn with_deadlines(certificates: Finding, outcome: &Outcome<'_>, now: Timestamp) -> Finding {
     match outcome.certificates.deadlines.warning(now) {
         Some(warning) if certificates.reason == Reason::CertificatesValid => {
-            let reason = AnyReason::DeadlineNear;
-            AnyFinding::new(ConditionType::CertificatesReady, State::True, reason, told(reason, &warning))
+            let reason = Reason::DeadlineNear;
+            Finding::new(ConditionType::CertificatesReady, State::True, reason, told(reason, &warning))
         }
-        _ => certificates.into(),
+        _ => certificates,
     }
 }
 

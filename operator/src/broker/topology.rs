@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::Node;
 use kube::{Api, Client, ResourceExt};
 
@@ -103,7 +103,7 @@ fn count<'a>(names: impl IntoIterator<Item = &'a str>) -> BTreeMap<&'a str, usiz
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::current::BrokerSpec;
+    use cmq_crds::broker::BrokerSpec;
 
     use super::*;
 

@@ -2,8 +2,8 @@
 //!
 //! The annotation names a version of the broker. So one that stays in a manifest does not finish the next upgrade too.
 
+use cmq_crds::broker::Broker;
 use cmq_crds::broker::status::UpgradeStatus;
-use cmq_crds::current::Broker;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;

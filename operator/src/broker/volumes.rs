@@ -5,7 +5,7 @@
 //! others. Each step is decided from what is there: a stop between two of them does no harm.
 
 use cmq_admin::byte_size;
-use cmq_crds::current::CommonMetadata;
+use cmq_crds::broker::CommonMetadata;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 

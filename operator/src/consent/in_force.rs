@@ -5,7 +5,6 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use cmq_crds::accepted::Accepted;
-use cmq_crds::deadline::Deadline;
 use kube::Resource;
 use kube::core::ObjectMeta;
 
@@ -51,11 +50,6 @@ impl<K> InForce<K> {
     /// The `status.accepted` that every write of the status must include.
     pub(crate) fn accepted(&self) -> Option<&Accepted> {
         self.review.accepted.as_ref()
-    }
-
-    /// The stored `status.deadlines` of a Broker.
-    pub(crate) fn deadlines(&self) -> &[Deadline] {
-        &self.review.deadlines
     }
 
     /// Whether the stored status has [`Self::accepted`] already.

@@ -1,5 +1,5 @@
 use cmq_broker::manifests::definition::Kind;
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 
 use super::*;
 

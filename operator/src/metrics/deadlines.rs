@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
@@ -32,7 +32,7 @@ impl Deadlines {
         let mut shown = self.shown.lock();
         let before = std::mem::take(&mut *shown);
         for broker in brokers {
-            for deadline in broker.deadlines() {
+            for deadline in broker.status.iter().flat_map(|status| &status.deadlines) {
                 let (name, near) = (format!("{:?}", deadline.name), deadline.is_near(&Time(now)));
                 let labels =
                     [broker.namespace().unwrap_or_default(), broker.name_any(), name, near.to_string()];

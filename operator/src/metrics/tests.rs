@@ -101,7 +101,7 @@ fn backups_are_shown_as_long_as_their_broker_is_there() {
         assert_eq!(metrics.backup_failing.with_label_values(&["", "bus"]).get(), failing, "{reason}");
     }
     assert_eq!(metrics.backup_last_success.with_label_values(&["", "bus"]).get(), 60);
-    metrics.set_brokers(&[]);
+    metrics.set_brokers(&Vec::<Arc<Broker>>::new());
     assert!(metrics.registry().gather().iter().all(|family| !family.name().contains("backup")));
 }
 
@@ -131,7 +131,7 @@ fn pods_that_should_serve_and_do_not_are_counted() {
         assert_eq!(metrics.missing_pods.with_label_values(&["", "bus"]).get(), missing, "{what}");
     }
     metrics.roll_step("", "one-that-is-gone");
-    metrics.set_brokers(&[]);
+    metrics.set_brokers(&Vec::<Arc<Broker>>::new());
     let names = Vec::from_iter(metrics.registry().gather().iter().map(|family| family.name().to_owned()));
     assert!(
         names.iter().all(|name| !name.contains("missing_pods") && !name.contains("last_roll")),

@@ -8,7 +8,7 @@ use kube::{Resource, ResourceExt};
 use parking_lot::Mutex;
 use prometheus::{IntGaugeVec, Registry};
 
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 
 /// One series for each object in trouble, and each of its reasons.
 pub(crate) struct Troubles {
@@ -48,12 +48,12 @@ impl Troubles {
 }
 
 fn is_trouble(condition: &Condition) -> bool {
-    let reason = AnyReason::named(&condition.reason);
+    let reason = Reason::named(&condition.reason);
     match (condition.type_.as_str(), reason) {
-        (_, Some(AnyReason::Stopped | AnyReason::BrokerStopped | AnyReason::Paused)) => false,
-        ("Stalled", _) | (_, Some(AnyReason::AuthorityMissing | AnyReason::AuthorityReplaced)) => true,
+        (_, Some(Reason::Stopped | Reason::BrokerStopped | Reason::Paused)) => false,
+        ("Stalled", _) | (_, Some(Reason::AuthorityMissing | Reason::AuthorityReplaced)) => true,
         ("Ready", _) => condition.status != "True",
-        ("Reconciling", _) => reason.is_some_and(AnyReason::needs_a_person),
+        ("Reconciling", _) => reason.is_some_and(Reason::needs_a_person),
         _ => false,
     }
 }

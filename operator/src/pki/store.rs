@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_crds::current::{Broker, CommonMetadata};
+use cmq_crds::broker::{Broker, CommonMetadata};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

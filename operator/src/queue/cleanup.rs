@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cmq_admin::QueueRow;
-use cmq_crds::current::{Broker, Queue};
-use cmq_crds::queue::DeletionPolicy;
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::{DeletionPolicy, Queue};
 use futures_util::future::join_all;
 use kube::ResourceExt;
 
@@ -14,7 +14,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::namespaces::is_shut_out;
 use crate::queue_state::{broker_of, was_declared};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
 use crate::reconcile::is_deleting;
 use crate::succession::{self, Renamable};
@@ -129,12 +129,11 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
                     if facts.own_broker {
                         inheritance::transfer(context, queue, &next).await?;
                     }
-                    Cleanup::Done(AnyReason::HandedOver, note)
+                    Cleanup::Done(Reason::HandedOver, note)
                 }
                 // On an older broker, the successor can still adopt a queue that is retained.
                 Err(old)
-                    if old.reason == AnyReason::RenameUnsupported
-                        && facts.policy == DeletionPolicy::Retain =>
+                    if old.reason == Reason::RenameUnsupported && facts.policy == DeletionPolicy::Retain =>
                 {
                     withdraw(context, &facts, queue).await
                 }
@@ -154,10 +153,9 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
     }
     Ok(match (cleanup, hold) {
         // These two would advise the policy that the Queue has already.
-        (
-            Cleanup::Blocked(Verdict { reason: AnyReason::NotEmpty | AnyReason::BrokerStopped, .. }),
-            Some(hold),
-        ) => Cleanup::Blocked(hold),
+        (Cleanup::Blocked(Verdict { reason: Reason::NotEmpty | Reason::BrokerStopped, .. }), Some(hold)) => {
+            Cleanup::Blocked(hold)
+        }
         (cleanup, _) => cleanup,
     })
 }
@@ -165,7 +163,7 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
 /// Whether nothing else ends the queue, or lets its object go: an order, or the deletion of its namespace or of its shared Broker.
 fn can_serve_on(context: &Context, facts: &Facts) -> bool {
     let broker_goes =
-        !facts.own_broker && context.brokers().get(&facts.broker).is_some_and(|it| is_deleting(&it));
+        !facts.own_broker && context.brokers.get(&facts.broker).is_some_and(|it| is_deleting(&it));
     matches!(facts.state, BrokerState::There | BrokerState::Stopped)
         && !(facts.forced || facts.namespace_goes || facts.orphans_broker || broker_goes)
 }
@@ -182,7 +180,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         if !own_broker || other == key || !facts.bound {
             continue;
         }
-        match (context.queues().get(&other), &broker) {
+        match (context.queues.get(&other), &broker) {
             (Some(guest), Some(broker)) if is_shut_out(&context.client, &guest, broker).await? => {}
             _ => guests.push((other, facts)),
         }
@@ -191,12 +189,12 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     let (leaving_sources, sources): (Vec<_>, Vec<_>) =
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {
-        let source = context.queues().get(source);
+        let source = context.queues.get(source);
         source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
     };
     // Such a source waits for this queue to be made anew: a closed queue takes no new sources.
     let lacks_rule = |source: &Key| {
-        let source = context.queues().get(source);
+        let source = context.queues.get(source);
         let in_force = source.as_ref().and_then(|source| source.status.as_ref()?.attributes.as_ref());
         in_force.is_some_and(|attributes| attributes.dead_letter_queue.is_none())
     };
@@ -259,27 +257,27 @@ fn plan(facts: &Facts) -> Step {
     match facts.state {
         _ if facts.forced && facts.own_broker => {
             let goes = "a Queue's own Broker goes with it, and so do the volumes if storage.deletionPolicy is Delete";
-            return done(AnyReason::ForceDeleted, format!("Broker {broker} was not asked; {goes}"));
+            return done(Reason::ForceDeleted, format!("Broker {broker} was not asked; {goes}"));
         }
         _ if facts.forced => {
             return done(
-                AnyReason::ForceDeleted,
+                Reason::ForceDeleted,
                 format!("whatever is on Broker {broker} was left as it is; only its schedules end"),
             );
         }
         BrokerState::Missing => {
-            return done(AnyReason::BrokerGone, format!("Broker {broker} does not exist"));
+            return done(Reason::BrokerGone, format!("Broker {broker} does not exist"));
         }
         BrokerState::Foreign => {
-            return done(AnyReason::BrokerGone, format!("Broker {broker} belongs to somebody else"));
+            return done(Reason::BrokerGone, format!("Broker {broker} belongs to somebody else"));
         }
         BrokerState::Deleting => {
-            return done(AnyReason::BrokerGone, format!("Broker {broker} is being deleted"));
+            return done(Reason::BrokerGone, format!("Broker {broker} is being deleted"));
         }
         BrokerState::Stopped if facts.is_renamed => {
             let detail =
                 format!("Broker {broker} is stopped, and cannot hand the queue over to the renamed Queue");
-            return blocked(Verdict::resting(AnyReason::BrokerStopped, detail));
+            return blocked(Verdict::resting(Reason::BrokerStopped, detail));
         }
         BrokerState::Stopped
             if facts.policy == DeletionPolicy::DeleteIfEmpty
@@ -289,15 +287,15 @@ fn plan(facts: &Facts) -> Step {
             let detail = format!(
                 "Broker {broker} is stopped, and cannot say whether the queue is empty; set spec.deletionPolicy: Delete to skip this check"
             );
-            return blocked(Verdict::resting(AnyReason::BrokerStopped, detail));
+            return blocked(Verdict::resting(Reason::BrokerStopped, detail));
         }
         BrokerState::Stopped if facts.own_broker => {
-            return done(AnyReason::BrokerGone, format!("Broker {broker} is stopped"));
+            return done(Reason::BrokerGone, format!("Broker {broker} is stopped"));
         }
         BrokerState::Stopped => {
             let stays = "is stopped, and the queue is there again when it starts; to delete it then, create this Queue anew, and \
                          delete it";
-            return done(AnyReason::BrokerGone, format!("Broker {broker} {stays}"));
+            return done(Reason::BrokerGone, format!("Broker {broker} {stays}"));
         }
         BrokerState::There => {}
     }
@@ -308,22 +306,22 @@ fn plan(facts: &Facts) -> Step {
         let detail = format!(
             "Broker {broker} stays with its queues, and the operator has not removed its owner reference yet"
         );
-        return blocked(Verdict::waiting(AnyReason::Deleting, detail));
+        return blocked(Verdict::waiting(Reason::Deleting, detail));
     }
     // A queue that is retained or handed over serves on, and so does a Broker that others still use.
     let is_ending = facts.policy != DeletionPolicy::Retain && !facts.is_renamed;
     let way_back = way_back(facts);
     if !facts.sources.is_empty() && is_ending {
         let detail = format!("the dead letters of {} come here. {way_back}", named(&facts.sources));
-        return blocked(Verdict::waiting(AnyReason::InUse, detail));
+        return blocked(Verdict::waiting(Reason::InUse, detail));
     }
     if let Some(subscription) = &facts.draining {
         let detail = format!("Subscription {subscription} is being deleted, and first delivers what it has");
-        return blocked(Verdict::waiting(AnyReason::Deleting, detail));
+        return blocked(Verdict::waiting(Reason::Deleting, detail));
     }
     if !facts.guests.is_empty() && is_ending {
         let detail = format!("{} on the Broker that goes with this one. {way_back}", live(&facts.guests));
-        return blocked(Verdict::waiting(AnyReason::InUse, detail));
+        return blocked(Verdict::waiting(Reason::InUse, detail));
     }
     Step::Withdraw
 }
@@ -345,7 +343,7 @@ fn way_back(facts: &Facts) -> String {
 
 /// The Warning about messages that a deletion drops, with the way to get them back.
 fn dropped(context: &Context, facts: &Facts, name: &str, messages: u64) -> String {
-    let broker = context.brokers().get(&facts.broker);
+    let broker = context.brokers.get(&facts.broker);
     let broker_goes = broker.as_ref().is_some_and(is_deleting)
         || context.neighbours.owner_of(&facts.broker).is_some_and(|(_, owner)| owner.deleting);
     let has_trash = broker.is_some_and(|broker| broker.spec.undo_seconds != Some(0));
@@ -370,7 +368,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
             Ok(true) => {
                 let taken = format!("somebody else made the queue {}", queue.wire_name());
                 return uncounted(
-                    AnyReason::InUse,
+                    Reason::InUse,
                     &format!("{taken}, and its messages would go with the volumes"),
                 );
             }
@@ -405,7 +403,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         Ok(withdrawn) => {
             if held > 0 && withdrawn.state == WithdrawnState::Gone && withdrawn.queue_name.is_some() {
                 let note = dropped(context, facts, name, held);
-                context.events.report(queue, AnyReason::MessagesDropped, "Delete", note).await;
+                context.events.report(queue, Reason::MessagesDropped, "Delete", note).await;
             }
             answered(facts, queue, &withdrawn)
         }
@@ -440,7 +438,7 @@ fn adopts(facts: &Facts, queue: &Queue) -> bool {
 }
 
 /// Holds a deletion that would take volumes with messages that nobody has counted.
-fn uncounted(reason: AnyReason, why: &str) -> Cleanup {
+fn uncounted(reason: Reason, why: &str) -> Cleanup {
     let how =
         "set spec.broker.storage.deletionPolicy to Retain to keep them, or spec.deletionPolicy to Delete";
     let verdict = Verdict::waiting(reason, format!("{why}; {how}"));
@@ -480,24 +478,24 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
         WithdrawnState::Gone | WithdrawnState::Kept
             if facts.may_lose_messages() && adopts(facts, queue) && !was_declared(queue) =>
         {
-            uncounted(AnyReason::NotEmpty, &format!("the adopted volumes may hold messages of {wire_name}"))
+            uncounted(Reason::NotEmpty, &format!("the adopted volumes may hold messages of {wire_name}"))
         }
         WithdrawnState::Gone | WithdrawnState::Kept if !facts.leaving.is_empty() && !facts.namespace_goes => {
             blocked(
-                AnyReason::Deleting,
+                Reason::Deleting,
                 format!("{} on the Broker that goes with this one", live(&facts.leaving)),
             )
         }
         WithdrawnState::Gone => {
-            Cleanup::Done(AnyReason::Withdrawn, format!("{wire_name} is not on the broker any more"))
+            Cleanup::Done(Reason::Withdrawn, format!("{wire_name} is not on the broker any more"))
         }
         WithdrawnState::Kept => Cleanup::Done(
-            AnyReason::Retained,
+            Reason::Retained,
             format!("{wire_name} stays on the broker with its messages{how_long}"),
         ),
         WithdrawnState::Waiting if facts.namespace_goes && !waits_for_sources(facts, withdrawn) => {
             Cleanup::Done(
-                AnyReason::NamespaceGone,
+                Reason::NamespaceGone,
                 format!("{wire_name} is not empty and stays on Broker {}", facts.broker),
             )
         }
@@ -505,18 +503,18 @@ fn answered(facts: &Facts, queue: &Queue, withdrawn: &Withdrawn) -> Cleanup {
             Some(WaitReason::InUse) if facts.leaving_sources.is_empty() => {
                 let source = "a queue on the broker that was kept, or that a client made";
                 let keep = format!("with spec.deletionPolicy: Retain both stay there{how_long}");
-                blocked(AnyReason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
+                blocked(Reason::InUse, format!("{wire_name} is the dead-letter queue of {source}; {keep}"))
             }
             Some(WaitReason::InUse) if !facts.kept_in_use => {
                 let sources = named(&facts.leaving_sources);
                 let keep =
                     format!("with spec.deletionPolicy: Retain this one stays on the broker too{how_long}");
                 blocked(
-                    AnyReason::InUse,
+                    Reason::InUse,
                     format!("the dead letters of {sources}, or of a kept queue, come here; {keep}"),
                 )
             }
-            _ => blocked(AnyReason::NotEmpty, format!("{wire_name} holds messages. {}", way_back(facts))),
+            _ => blocked(Reason::NotEmpty, format!("{wire_name} holds messages. {}", way_back(facts))),
         },
     }
 }
@@ -527,14 +525,14 @@ fn unanswered(facts: &Facts, error: &CallError) -> Cleanup {
     let broker_goes = facts.broker.namespace == facts.key.namespace;
     if facts.namespace_goes && (broker_goes || facts.waited >= PATIENCE) {
         return Cleanup::Done(
-            AnyReason::NamespaceGone,
+            Reason::NamespaceGone,
             format!("the queue may stay on Broker {}: {error}", facts.broker),
         );
     }
     let nothing_to_lose = facts.policy == DeletionPolicy::Retain
         || (facts.own_broker && (facts.policy == DeletionPolicy::Delete || facts.volumes_stay));
     if nothing_to_lose && facts.waited >= PATIENCE && facts.leaving.is_empty() {
-        return Cleanup::Done(AnyReason::BrokerGone, format!("the broker was not told: {error}"));
+        return Cleanup::Done(Reason::BrokerGone, format!("the broker was not told: {error}"));
     }
     Cleanup::Blocked(Verdict::of_call(error))
 }

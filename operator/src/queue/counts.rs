@@ -101,10 +101,10 @@ pub async fn keep(context: Arc<Context>) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let (queues, brokers) = (context.queues().all(), context.brokers().all());
+        let (queues, brokers) = (context.queues.all(), context.brokers.all());
         context.metrics.set_objects("queue", queues.len());
         context.metrics.set_objects("broker", brokers.len());
-        context.metrics.show_brokers(&brokers);
+        context.metrics.set_brokers(&brokers);
         context.metrics.deadlines().set(&brokers, context.clock.now());
         context.metrics.troubles().set("queue", &queues, |queue| Some(&queue.status.as_ref()?.conditions));
         // The walks below may take long, and must not keep old versions of all Queues in memory.
@@ -127,7 +127,7 @@ pub async fn keep(context: Arc<Context>) {
 /// Walks over the queues of one Broker, if it serves.
 async fn walk(context: &Context, broker: &Key) {
     let serves = context
-        .brokers()
+        .brokers
         .get(broker)
         .is_some_and(|broker| !broker_state::is_stopped(&broker) && broker_state::serves(&broker));
     if !serves {
@@ -155,7 +155,7 @@ async fn walk(context: &Context, broker: &Key) {
 
 /// Reads which queues have outlived their objects, and wakes the Broker if that has changed.
 async fn walk_retained(context: &Context, broker: &Key, pod: &PodAddress) {
-    if !context.brokers().get(broker).is_some_and(|broker| broker_state::supports_take_back(&broker)) {
+    if !context.brokers.get(broker).is_some_and(|broker| broker_state::supports_take_back(&broker)) {
         return;
     }
     let list = match context.connector.problems(pod).await {
@@ -180,7 +180,7 @@ async fn walk_retained(context: &Context, broker: &Key, pod: &PodAddress) {
 
 /// Reads the schedules of a Broker, wakes the Queues whose status shows others, and ends those of orphans.
 async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known: &HashSet<Key>) {
-    if !context.brokers().get(broker).is_some_and(|broker| broker_state::supports_handover(&broker)) {
+    if !context.brokers.get(broker).is_some_and(|broker| broker_state::supports_handover(&broker)) {
         return;
     }
     let (found, candidates) = match schedules::read(context, broker, pod, known).await {
@@ -189,7 +189,7 @@ async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known
     };
     context.counts.update(broker, |walk| walk.schedules.clone_from(&found));
     for (key, statuses) in found {
-        if context.queues().get(&key).is_some_and(|queue| schedule_statuses(&queue) != statuses) {
+        if context.queues.get(&key).is_some_and(|queue| schedule_statuses(&queue) != statuses) {
             context.wake_queue(key);
         }
     }
@@ -243,7 +243,7 @@ fn changed(context: &Context, broker: &Key, queues: &HashMap<Key, Coarse>) -> Ve
     let on_broker = context.neighbours.on_broker(broker).into_iter();
     let differs = |(key, _): (Key, crate::neighbours::Facts)| {
         let coarse = queues.get(&key)?;
-        let queue = context.queues().get(&key)?;
+        let queue = context.queues.get(&key)?;
         let status = queue.status.as_ref()?;
         let late = condition::find(&status.conditions, ConditionType::ConsumersLate);
         let shown = (status.backlog, &status.oldest, late.map(|late| late.message.clone()));

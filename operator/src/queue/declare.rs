@@ -1,8 +1,8 @@
 //! Telling the broker what a queue should be.
 
 use cmq_admin::{GrantsRequest, HandoverKind};
-use cmq_crds::current::{Broker, Queue, QueueSpec};
-use cmq_crds::queue::DeadLetter;
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::{DeadLetter, Queue, QueueSpec};
 use cmq_crds::reference::{BrokerRef, QueueRef};
 use kube::ResourceExt;
 
@@ -13,7 +13,7 @@ use crate::broker_state::{is_stopped, lacks_shards, serves};
 use crate::context::Context;
 use crate::naming::Claim;
 use crate::queue_state::{broker_of, has_schedules, was_declared};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::succession::{self, Renamable};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
@@ -64,7 +64,7 @@ pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict
     let (name, broker, namespace) = (queue.wire_name(), &broker_of(queue), Key::of(queue).namespace);
     let is_taken = context.neighbours.of_wire_name(broker, name).iter().any(|(rival, facts)| {
         rival.namespace != namespace
-            && (facts.declared || context.queues().get(rival).is_some_and(|rival| was_declared(&rival)))
+            && (facts.declared || context.queues.get(rival).is_some_and(|rival| was_declared(&rival)))
     });
     let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     Claim { name, broker, is_taken, conditions, reason: Reason::OtherQueueDeclares }.check(context, queue)
@@ -79,7 +79,7 @@ pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &m
         && succession::successor(queue, context).is_none();
     let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
     if was_declared(queue)
-        && (end_schedules || context.brokers().get(&broker).is_some_and(|broker| !broker.spec.is_anonymous()))
+        && (end_schedules || context.brokers.get(&broker).is_some_and(|broker| !broker.spec.is_anonymous()))
     {
         let mut request =
             GrantsRequest::new(HandoverKind::Queue, &key.namespace, &key.name, queue.spec.grants.clone());
@@ -180,13 +180,13 @@ async fn declare_supported(
     let answer = context.batcher.declare_named(pods, request.clone(), namespace_uid).await?;
     let Declared::Refused(Problem { code, message, .. }) = &answer.0 else { return Ok(answer) };
     let reason = match code {
-        ProblemCode::Invalid if message.contains(": unknown field") => AnyReason::BrokerTooOld,
-        ProblemCode::EngineWaits if has_schedules(queue) => AnyReason::EngineWaits,
+        ProblemCode::Invalid if message.contains(": unknown field") => Reason::BrokerTooOld,
+        ProblemCode::EngineWaits if has_schedules(queue) => Reason::EngineWaits,
         _ => return Ok(answer),
     };
     *waiting = Some(Verdict { reachable: Some(true), ..Verdict::waiting(reason, message) });
     request.spec.schedules.clear();
-    request.spec.trace &= reason == AnyReason::EngineWaits;
+    request.spec.trace &= reason == Reason::EngineWaits;
     context.batcher.declare_named(pods, request, namespace_uid).await
 }
 
@@ -195,7 +195,7 @@ pub(super) fn is_applied(verdict: &Verdict) -> bool {
     matches!(
         (verdict.kind, verdict.reason),
         (Kind::Settled, _)
-            | (Kind::Waiting, AnyReason::BrokerTooOld | AnyReason::EngineWaits | AnyReason::ConsentRequired)
+            | (Kind::Waiting, Reason::BrokerTooOld | Reason::EngineWaits | Reason::ConsentRequired)
     ) && verdict.reachable == Some(true)
 }
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 use kube::ResourceExt;
 
 use crate::broker_state;
@@ -40,7 +41,7 @@ pub(super) struct World {
 /// When the API server fails, or refuses to show the labels of the namespace and the Broker selects namespaces by label.
 pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Result<World> {
     let (key, broker_key) = (Key::of(queue), broker_of(queue));
-    let broker = context.brokers().get(&broker_key).map(InForce::into_object);
+    let broker = context.brokers.get(&broker_key).map(InForce::into_object);
     let is_admitted = match &broker {
         Some(broker) => is_admitted(&context.client, broker, &key.namespace).await?,
         None => true,
@@ -75,6 +76,6 @@ pub(super) async fn admitting_broker(
     context: &Context,
     queue: &Queue,
 ) -> kube::Result<Option<InForce<Broker>>> {
-    let Some(broker) = context.brokers().get(&broker_of(queue)) else { return Ok(None) };
+    let Some(broker) = context.brokers.get(&broker_of(queue)) else { return Ok(None) };
     Ok(is_admitted(&context.client, &broker, &queue.namespace().unwrap_or_default()).await?.then_some(broker))
 }

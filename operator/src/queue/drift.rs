@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 use kube::ResourceExt;
 use serde_json::json;
 
-use crate::compat::released_spec;
 use crate::events::Events;
 use crate::labels::FIELD_MANAGER;
 use crate::reason::Reason;
@@ -28,10 +28,9 @@ pub(super) async fn report(events: &Events, queue: &Queue, before: &Broker, afte
     events.warning(queue, Reason::ChangeReverted, "Reconcile", note).await;
 }
 
-/// The changed fields of the spec that another field manager had set. The other changes come from the Queue. Only the
-/// fields of the released type are compared.
+/// The changed fields of the spec that another field manager had set. The other changes come from the Queue.
 fn reverted_fields(before: &Broker, after: &Broker) -> Vec<String> {
-    let (old, new) = (json!(released_spec(&before.spec)), json!(released_spec(&after.spec)));
+    let (old, new) = (json!(before.spec), json!(after.spec));
     let foreign: BTreeSet<&str> = before
         .managed_fields()
         .iter()
@@ -64,5 +63,23 @@ mod tests {
         assert_eq!(reverted("kubectl", 5), ["spec.replicas"]);
         assert!(reverted("kubectl", after.spec.replicas).is_empty());
         assert!(reverted(FIELD_MANAGER, 5).is_empty());
+    }
+
+    #[test]
+    fn every_field_of_the_spec_counts() {
+        let after = fixtures::broker("orders");
+        for (field, edit) in [
+            ("undoSeconds", json!(0)),
+            ("commonMetadata", json!({ "labels": { "team": "shop" } })),
+            ("storage", json!({ "iops": 240 })),
+            ("region", json!("eu-west-1")),
+        ] {
+            let mut before = after.clone();
+            before.spec = serde_json::from_value(json!({ field: edit })).unwrap();
+            let entries =
+                json!([{ "manager": "kubectl", "fieldsV1": { "f:spec": { format!("f:{field}"): {} } } }]);
+            before.metadata.managed_fields = serde_json::from_value(entries).unwrap();
+            assert_eq!(reverted_fields(&before, &after), [format!("spec.{field}")]);
+        }
     }
 }

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use cmq_admin::Shortening;
 use cmq_crds::annotation::ALLOW_REMOVAL;
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::admin::QueueStock;
 use crate::consent::{self, InForce};
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -60,10 +60,7 @@ pub(super) async fn hold(
         let detail = format!(
             "a default {change}, which can drop messages. To consent, set the annotation {ALLOW_REMOVAL}=\"{fields}\""
         );
-        return Some(Verdict {
-            reachable: Some(true),
-            ..Verdict::waiting(AnyReason::ConsentRequired, detail)
-        });
+        return Some(Verdict { reachable: Some(true), ..Verdict::waiting(Reason::ConsentRequired, detail) });
     }
     let oldest_age_ms = stock.and_then(|stock| stock.counts.oldest_age_ms);
     losses.retain(|loss| {
@@ -77,7 +74,7 @@ pub(super) async fn hold(
     let effect = format!("the spec {change}, which drops up to {messages} messages");
     if context.deadlines.is_over(&key, &change) {
         let note = format!("the grace period is over: {effect}");
-        context.events.report(&*queue, AnyReason::MessagesDropped, "Declare", note).await;
+        context.events.report(&*queue, Reason::MessagesDropped, "Declare", note).await;
         return None;
     }
     losses.iter().for_each(|loss| undo(queue, loss));
@@ -85,7 +82,7 @@ pub(super) async fn hold(
         "after a grace period of {} s, {effect}. To skip the wait, set the annotation {ALLOW_REMOVAL}=\"{fields}\" anew",
         PERIOD.as_secs()
     );
-    Some(Verdict { reachable: Some(true), ..Verdict::waiting(AnyReason::ConsentRequired, detail) })
+    Some(Verdict { reachable: Some(true), ..Verdict::waiting(Reason::ConsentRequired, detail) })
 }
 
 /// The changes in words, and their fields as the annotation names them.

@@ -1,7 +1,8 @@
 //! A renamed Queue inherits the own Broker of its predecessor. That Broker keeps its name, and so its pods, volumes and address.
 
 use cmq_crds::annotation::BROKER_NAME;
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -10,7 +11,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::Placeable;
 use crate::queue_state::broker_of;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{apply, broker_state, finalizer};
@@ -18,7 +19,7 @@ use crate::{apply, broker_state, finalizer};
 /// Whether a Queue's own Broker can pass to another. Without the chart's admission policies, a foreground deletion reaches the Broker.
 /// That still serves for the handover, and then leaves its volumes to the heir, which creates it again.
 pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
-    context.brokers().get(&broker_of(queue)).is_some_and(|broker| {
+    context.brokers.get(&broker_of(queue)).is_some_and(|broker| {
         is_own(queue, &broker)
             && (broker.metadata.deletion_timestamp.is_none() || finalizer::is_set(&*broker))
             && broker_state::supports_handover(&broker)
@@ -32,7 +33,7 @@ pub(super) fn is_heir(context: &Context, heir: &Queue, queue: &Queue) -> bool {
 
 /// Whether this Broker exists, and belongs to the Queue.
 pub(super) fn owns(context: &Context, queue: &Queue, broker: &Key) -> bool {
-    context.brokers().get(broker).is_some_and(|broker| is_own(queue, &broker))
+    context.brokers.get(broker).is_some_and(|broker| is_own(queue, &broker))
 }
 
 /// Reports an annotation that cannot name a Broker.
@@ -45,7 +46,7 @@ pub(super) fn invalid_name(queue: &Queue) -> Option<Verdict> {
     let detail = format!(
         "the annotation {BROKER_NAME} must be the name of a Broker, without its namespace: lower-case letters, digits and hyphens"
     );
-    (!is_valid).then(|| Verdict::user_error(AnyReason::Invalid, detail))
+    (!is_valid).then(|| Verdict::user_error(Reason::Invalid, detail))
 }
 
 /// Makes `heir` the owner of a Queue's own Broker.
@@ -63,7 +64,7 @@ pub(super) async fn restore_name(context: &Context, queue: &Queue) -> kube::Resu
         return Ok(false);
     }
     let is_other = |broker: &Broker| is_own(queue, broker) && broker.name_any() != queue.own_broker_name();
-    let Some(owned) = context.brokers().filter(is_other).pop() else { return Ok(false) };
+    let Some(owned) = context.brokers.filter(is_other).pop() else { return Ok(false) };
     assign(context, queue, &owned.name_any()).await.map(|()| true)
 }
 
@@ -73,7 +74,7 @@ pub(super) async fn assign(context: &Context, queue: &Queue, broker: &str) -> ku
 }
 
 pub(super) fn is_unassigned(context: &Context, queue: &Queue) -> bool {
-    !queue.annotations().contains_key(BROKER_NAME) && context.brokers().get(&broker_of(queue)).is_none()
+    !queue.annotations().contains_key(BROKER_NAME) && context.brokers.get(&broker_of(queue)).is_none()
 }
 
 pub(super) fn namesakes(context: &Context, queue: &Queue) -> Vec<InForce<Queue>> {

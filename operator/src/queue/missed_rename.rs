@@ -1,8 +1,7 @@
 //! A renamed Queue that got a new Broker instead of inheriting one. The old messages are kept, and its status says where they are.
 
 use cmq_crds::annotation::BROKER_NAME;
-use cmq_crds::current::Queue;
-use cmq_crds::queue::DeletionPolicy;
+use cmq_crds::queue::{DeletionPolicy, Queue};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
@@ -14,7 +13,7 @@ use crate::context::Context;
 use crate::labels::{self, ADOPT, ADOPTED, FORCE_DELETE, INSTANCE, VOLUME};
 use crate::neighbours::Concerned;
 use crate::queue_state::{broker_of, was_declared};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -28,7 +27,7 @@ pub(super) fn hold(context: &Context, queue: &Queue) -> Option<Verdict> {
     }
     let successor = successors(context, queue).into_iter().min()?;
     let detail = format!("Queue {successor} did not take over; {}", how_to_drain(queue));
-    Some(Verdict::waiting(AnyReason::RenameMissed, detail))
+    Some(Verdict::waiting(Reason::RenameMissed, detail))
 }
 
 /// Has the successors of a deleted Queue update their status.
@@ -68,7 +67,7 @@ pub(super) async fn find(context: &Context, queue: &Queue) -> kube::Result<Optio
             )
         }),
     };
-    Ok(detail.map(|detail| Verdict { reason: AnyReason::RenameMissed, detail, ..Verdict::settled() }))
+    Ok(detail.map(|detail| Verdict { reason: Reason::RenameMissed, detail, ..Verdict::settled() }))
 }
 
 /// Another Broker than its own, whose claims were left with a queue of the same name.

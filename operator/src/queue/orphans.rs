@@ -2,7 +2,7 @@
 //! its Broker no longer serves. The queue, its messages and its grants stay, and the next declaration brings the schedules back.
 
 use cmq_admin::{GrantsRequest, HandoverKind};
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 
 use crate::context::Context;
 use crate::namespaces::is_admitted;
@@ -21,7 +21,7 @@ pub(super) fn is_candidate(context: &Context, broker: &Key, owner: &Key) -> bool
     is_name(&owner.namespace)
         && is_name(&owner.name)
         && context
-            .queues()
+            .queues
             .get(owner)
             .is_none_or(|queue| labels::is_paused(&*queue) || is_elsewhere(&queue, broker))
 }
@@ -54,11 +54,11 @@ async fn end(context: &Context, broker: &Key, queue: Key) {
 
 /// The API server confirms that a Queue is gone, because the watch may be behind, and leaves out what it cannot read.
 async fn is_orphan(context: &Context, key: &Key, owner: &Key) -> kube::Result<bool> {
-    let Some(broker) = context.brokers().get(key) else { return Ok(false) };
+    let Some(broker) = context.brokers.get(key) else { return Ok(false) };
     if !is_admitted(&context.client, &broker, &owner.namespace).await? {
         return Ok(true);
     }
-    let is_here = context.queues().get(owner).is_some_and(|queue| !is_elsewhere(&queue, key));
+    let is_here = context.queues.get(owner).is_some_and(|queue| !is_elsewhere(&queue, key));
     if is_here || !context.settings.scope.covers(&owner.namespace) {
         return Ok(false);
     }

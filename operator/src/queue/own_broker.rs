@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use cmq_crds::annotation::{ALLOW_REMOVAL, BROKER_NAME};
 use cmq_crds::broker::storage::VolumeDeletionPolicy;
-use cmq_crds::current::{Broker, OwnBrokerSpec, Queue};
+use cmq_crds::broker::{Broker, BrokerSpec};
+use cmq_crds::queue::Queue;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
 use serde_json::json;
@@ -17,7 +18,7 @@ use crate::labels::{
     ADOPT, FIELD_MANAGER, FINISH_UPGRADE, FORCE_NEW_CLUSTER, MAY_ADOPT, PAUSE_MANAGER, PAUSED, RECONCILE_AT,
     REPLACE_VOLUME, RESTART_AT, ROTATE_CERTIFICATES, is_on, is_paused,
 };
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::verdict::{ChildError, Verdict};
 use crate::{common_metadata, namespaces};
 
@@ -36,13 +37,11 @@ const PASSED_ON: [&str; 9] = [
 ];
 
 /// The Broker as the Queue wants it, given the one that is there. Pure.
-fn build(queue: &Queue, wanted: &OwnBrokerSpec, present: Option<&Broker>) -> Broker {
+fn build(queue: &Queue, wanted: &BrokerSpec, present: Option<&Broker>) -> Broker {
     // Pods beyond the replication factor add room only by shards of their own, and shards never shrink.
     let for_room = if wanted.replicas > wanted.effective_replication_factor() { wanted.replicas } else { 0 };
     let shards = wanted.shards.max(for_room).max(present.map_or(0, |broker| broker.spec.shards));
-    let mut spec = wanted.clone();
-    spec.shards = shards;
-    let mut broker = Broker::new(&queue.own_broker_name(), spec.into());
+    let mut broker = Broker::new(&queue.own_broker_name(), BrokerSpec { shards, ..wanted.clone() });
     broker.metadata.namespace = queue.namespace();
     broker.metadata.labels = Some(crate::labels::of_children(&broker.name_any()));
     // No empty map: applying one claims the map itself, which is another write whenever somebody else has emptied and filled it.
@@ -74,7 +73,7 @@ pub(super) async fn apply(context: &Context, queue: &Queue) -> Result<Option<Arc
         };
         let lacking = former::check_heir(leaving, wanted, queue).err();
         return Err(ChildError::Verdict(
-            lacking.map_or_else(waits, |it| Verdict::user_error(AnyReason::ConsentRequired, it)),
+            lacking.map_or_else(waits, |it| Verdict::user_error(Reason::ConsentRequired, it)),
         ));
     }
     let present = present.filter(|broker| is_own(queue, broker));
@@ -137,7 +136,7 @@ pub(super) async fn pass_on_pause(
 /// # Errors
 /// As the API server says, unless the volumes go with the namespace anyway.
 pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Result<()> {
-    let retains = |spec: &OwnBrokerSpec| spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
+    let retains = |spec: &BrokerSpec| spec.storage.deletion_policy == VolumeDeletionPolicy::Retain;
     if !queue.own_broker_spec().as_ref().is_some_and(retains) {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! Whether a Queue that names no Broker goes to the [default one](crate::default_broker), or gets one of its own.
 
 use cmq_crds::annotation::BROKER_NAME;
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 
@@ -10,7 +10,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::{self, Placeable};
 use crate::queue_state::{broker_of, was_declared};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::is_deleting;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -33,20 +33,20 @@ impl Placeable for Queue {
     fn homonyms(&self, context: &Context) -> Vec<InForce<Self>> {
         let key = Key::of(self);
         let all = context.neighbours.homonyms(&key.namespace, self.wire_name());
-        all.iter().filter(|other| **other != key).filter_map(|other| context.queues().get(other)).collect()
+        all.iter().filter(|other| **other != key).filter_map(|other| context.queues.get(other)).collect()
     }
 }
 
 /// Gives a Queue the default Broker, and says how far that came. `None` if the Queue goes on with the spec that it has.
 pub(super) async fn place(context: &Context, queue: &Queue) -> kube::Result<Option<Verdict>> {
-    let Some(default) = &context.options.default_broker else { return Ok(None) };
+    let Some(default) = &context.settings.default_broker else { return Ok(None) };
     if !queue.is_unplaced() || needs_own_broker(context, queue).await? {
         return Ok(None);
     }
     // The schema refuses a new `brokerRef` while the status names a Broker. The report of this verdict clears that.
     if queue.status.as_ref().is_some_and(|status| status.broker.is_some()) {
         let detail = format!("spec.brokerRef was removed, so the Queue goes to the default Broker {default}");
-        return Ok(Some(Verdict::waiting(AnyReason::Changing, detail)));
+        return Ok(Some(Verdict::waiting(Reason::Changing, detail)));
     }
     Ok(Some(default_broker::place(queue, default, context).await))
 }
@@ -64,7 +64,7 @@ async fn needs_own_broker(context: &Context, queue: &Queue) -> kube::Result<bool
 async fn has_volume_to_adopt(context: &Context, queue: &Queue) -> kube::Result<bool> {
     let own = broker_of(queue);
     // The claims of that name are then in use by somebody else's Broker.
-    if context.brokers().get(&own).is_some() {
+    if context.brokers.get(&own).is_some() {
         return Ok(false);
     }
     let claims = context.api::<PersistentVolumeClaim>(&own.namespace);

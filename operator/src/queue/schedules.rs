@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use cmq_admin::Realm;
 use cmq_admin::schedules::{self, SCHEDULES_MAX};
 use cmq_crds::bounds::STRING_LENGTH_MAX;
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 use cmq_crds::queue::schedule::ScheduleStatus;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -15,7 +15,7 @@ use super::orphans;
 use crate::admin::{CallError, PodAddress};
 use crate::context::Context;
 use crate::queue_state::{has_schedules, schedule_statuses};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::told;
 use crate::wakes::Key;
 
@@ -30,7 +30,7 @@ pub(super) async fn read(
     known: &HashSet<Key>,
 ) -> Result<(Statuses, Vec<Key>), CallError> {
     let scheduled =
-        known.iter().filter(|key| context.queues().get(key).is_some_and(|queue| has_schedules(&queue)));
+        known.iter().filter(|key| context.queues.get(key).is_some_and(|queue| has_schedules(&queue)));
     let mut statuses = Statuses::from_iter(scheduled.map(|key| (key.clone(), Vec::new())));
     let (mut candidates, mut cursor) = (Vec::new(), None);
     for _ in 0..PAGES_MAX {
@@ -83,7 +83,7 @@ pub(super) async fn warn(context: &Context, queue: &Queue, found: &[ScheduleStat
             refused.extend(new.problem.as_ref().map(|cause| format!("schedule {}: {cause}", new.name)));
         }
     }
-    for (reason, details) in [(AnyReason::TicksMissed, missed), (AnyReason::TickRefused, refused)] {
+    for (reason, details) in [(Reason::TicksMissed, missed), (Reason::TickRefused, refused)] {
         if !details.is_empty() {
             context.events.report(queue, reason, "Schedule", told(reason, &details.join("; "))).await;
         }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use cmq_crds::current::{Broker, Queue, QueueStatus};
+use cmq_crds::broker::Broker;
 use cmq_crds::queue::status::{Binding, EffectiveAttributes};
+use cmq_crds::queue::{Queue, QueueStatus};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -12,9 +13,9 @@ use crate::binding::{Standing, address};
 use crate::broker_state;
 use crate::broker_state::{backup_trouble, enforces_grants, is_closing, ready_reason, volume_trouble};
 use crate::coarse::Coarse;
-use crate::condition::{self, AnyFinding, ConditionType, State};
+use crate::condition::{self, ConditionType, Finding, State};
 use crate::queue_state::{broker_of, was_declared};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::succession::Renamable;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 
@@ -45,18 +46,16 @@ pub(super) struct Found<'a> {
 
 /// The status to write.
 pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueStatus {
-    let before = queue.status.as_deref().cloned().unwrap_or_default();
+    let before = queue.status.clone().unwrap_or_default();
     let generation = queue.metadata.generation.unwrap_or_default();
-    let broker = found.broker.filter(|_| found.verdict.reason != AnyReason::NamespaceNotAllowed);
+    let broker = found.broker.filter(|_| found.verdict.reason != Reason::NamespaceNotAllowed);
     let own = broker.filter(|_| queue.has_own_broker()).and_then(|broker| broker.status.as_ref());
     let coarse = found.coarse.clone().or_else(|| {
         Some(Coarse { backlog: before.backlog?, oldest: before.oldest.clone(), late_work_seconds: None })
     });
     let mut findings = findings(queue, &before.conditions, found);
-    findings.extend(
-        own.and_then(|status| condition::recorded(&status.conditions, ConditionType::FaultTolerant))
-            .map(Into::into),
-    );
+    findings
+        .extend(own.and_then(|status| condition::recorded(&status.conditions, ConditionType::FaultTolerant)));
     let late = match &found.coarse {
         Some(coarse) => late_consumers(queue, coarse),
         // Until the next walk over the queues.
@@ -65,7 +64,7 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
         }
     };
     findings.extend(late.filter(|_| broker.is_some()).map(|message| {
-        AnyFinding::new(ConditionType::ConsumersLate, State::True, AnyReason::VisibilityTimeoutShort, message)
+        Finding::new(ConditionType::ConsumersLate, State::True, Reason::VisibilityTimeoutShort, message)
     }));
     if let Some(invalid) = inheritance::invalid_name(queue).filter(|_| !found.deleting) {
         invalid.stall(&mut findings);
@@ -73,22 +72,24 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     if let Some(pending) = &found.pending_consent {
         pending.stall(&mut findings);
     }
-    let mut status = QueueStatus::from(cmq_crds::queue::QueueStatus {
+    let attributes = attributes(queue, found.verdict).or(before.attributes);
+    QueueStatus {
         observed_generation: Some(generation),
-        conditions: condition::merge_any(&before.conditions, findings, generation, now),
+        conditions: condition::merge(&before.conditions, findings, generation, now),
         broker: broker.map(|_| broker_of(queue).to_string()),
         address: broker.map(|broker| address(broker, &broker_of(queue))),
         queue_name: (broker.is_some() || was_declared(queue)).then(|| found.stored_name.to_owned()),
         binding: found.binding.name.clone().map(|name| Binding { name }),
-        attributes: attributes(queue, found.verdict).or(before.attributes),
+        renaming: queue.is_renaming() && (found.deleting || attributes.is_none()),
+        attributes,
         backlog: coarse.as_ref().filter(|_| broker.is_some()).map(|coarse| coarse.backlog),
         oldest: coarse.filter(|_| broker.is_some()).and_then(|coarse| coarse.oldest),
         replicas: own.and_then(|status| status.replicas),
         ready_replicas: own.and_then(|status| status.ready_replicas),
         selector: own.and_then(|status| status.selector.clone()),
-    });
-    status.renaming = queue.is_renaming() && (found.deleting || status.attributes.is_none());
-    status
+        schedules: before.schedules,
+        accepted: before.accepted,
+    }
 }
 
 /// What to say of consumers that need longer than the visibility timeout; nothing where they do not.
@@ -101,14 +102,14 @@ pub(super) fn late_consumers(queue: &Queue, coarse: &Coarse) -> Option<String> {
     let detail = format!(
         "consumers need up to {needed} s for 99 % of the messages, and spec.visibilityTimeoutSeconds is {given}"
     );
-    Some(told(AnyReason::VisibilityTimeoutShort, &detail))
+    Some(told(Reason::VisibilityTimeoutShort, &detail))
 }
 
 /// The attributes that the broker has just taken, if it took any.
 fn attributes(queue: &Queue, verdict: &Verdict) -> Option<EffectiveAttributes> {
     match (verdict.kind, verdict.reason) {
         _ if declare::is_applied(verdict) => Some(EffectiveAttributes::of(&queue.spec, true)),
-        (_, AnyReason::DeadLetterQueueMissing) if verdict.reachable == Some(true) => {
+        (_, Reason::DeadLetterQueueMissing) if verdict.reachable == Some(true) => {
             let dead_letter_queue = dead_letter_queue(queue).map(str::to_owned);
             Some(EffectiveAttributes { dead_letter_queue, ..EffectiveAttributes::of(&queue.spec, false) })
         }
@@ -127,10 +128,10 @@ pub(super) fn paused(queue: &Queue, broker: Option<&Broker>, now: Timestamp) -> 
         failing_for: Duration::ZERO,
         deleting: false,
     };
-    let reason = if may_revoke { AnyReason::RevocationPaused } else { AnyReason::Paused };
+    let reason = if may_revoke { Reason::RevocationPaused } else { Reason::Paused };
     let verdict = Verdict { reason, ..Verdict::paused() };
     let findings = verdict.findings(situation, &verdict.message());
-    status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
+    status.conditions = condition::merge(&status.conditions, findings, generation, now);
     status.observed_generation = Some(generation);
     status
 }
@@ -140,10 +141,10 @@ fn may_hold_revocation(queue: &Queue, broker: &Broker) -> bool {
     let conditions = queue.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     // A paused Queue has no `InSync`, so the reason of `Paused` carries on what that said.
     let is_unchanged = condition::find(conditions, ConditionType::Paused).is_some_and(|paused| {
-        paused.reason == AnyReason::Paused.as_str() && paused.observed_generation == queue.metadata.generation
+        paused.reason == Reason::Paused.as_str() && paused.observed_generation == queue.metadata.generation
     });
     let is_in_force = (was_in_sync(queue) || is_unchanged)
-        && !(queue.has_own_broker() && ready_reason(broker) == Some(AnyReason::RevocationPaused));
+        && !(queue.has_own_broker() && ready_reason(broker) == Some(Reason::RevocationPaused));
     let checks_grants = broker.spec.names_credentials()
         || queue.spec.broker.as_ref().is_some_and(|own| own.names_credentials());
     checks_grants && was_declared(queue) && !is_in_force
@@ -173,7 +174,7 @@ pub(super) fn stored_name(queue: &Queue) -> &str {
     declared.and_then(|status| status.queue_name.as_deref()).unwrap_or(queue.wire_name())
 }
 
-fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFinding> {
+fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Finding> {
     let Verdict { kind, reason, detail, reachable } = found.verdict;
     let message = match kind {
         Kind::Down => of_broker(queue, *reason, detail),
@@ -184,9 +185,9 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         }
         _ => told(*reason, detail),
     };
-    let finding = |condition, state| AnyFinding::new(condition, state, *reason, message.clone());
+    let finding = |condition, state| Finding::new(condition, state, *reason, message.clone());
     // Its queue stays on the Broker, and so serves again after an outage, although no declaration can show that.
-    let is_shut_out = *reason == AnyReason::NamespaceNotAllowed && was_declared(queue);
+    let is_shut_out = *reason == Reason::NamespaceNotAllowed && was_declared(queue);
     let situation = Situation {
         was_ready: serves(before) || is_shut_out,
         serves_earlier_spec: found.broker.is_some_and(broker_state::serves),
@@ -205,18 +206,14 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
         Kind::Settled => {
             let backups = found.broker.filter(|_| queue.has_own_broker()).and_then(backup_trouble);
             let deleted = found.broker.filter(|broker| broker.metadata.deletion_timestamp.is_some());
-            let deleted = deleted.map(|_| (AnyReason::BrokerDeleting, AnyReason::BrokerDeleting.meaning()));
+            let deleted = deleted.map(|_| (Reason::BrokerDeleting, Reason::BrokerDeleting.meaning()));
             if let Some((reason, detail)) = found.broker.and_then(volume_trouble).or(backups).or(deleted) {
-                findings[0] = AnyFinding::new(
-                    ConditionType::Ready,
-                    State::True,
-                    reason,
-                    of_broker(queue, reason, detail),
-                );
+                findings[0] =
+                    Finding::new(ConditionType::Ready, State::True, reason, of_broker(queue, reason, detail));
             }
             if let Some(pods) = found.broker.and_then(|broker| of_own_pods(queue, broker)) {
                 if pods.reason.needs_a_person() {
-                    findings[0] = AnyFinding { condition: ConditionType::Ready, ..pods.clone() };
+                    findings[0] = Finding { condition: ConditionType::Ready, ..pods.clone() };
                 }
                 findings.push(pods);
             }
@@ -227,18 +224,18 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
     if findings[0].state == State::True
         && let Some((reason, message)) = found.broker.and_then(|broker| unenforced(queue, broker))
     {
-        findings[0] = AnyFinding::new(ConditionType::Ready, State::False, reason, message);
+        findings[0] = Finding::new(ConditionType::Ready, State::False, reason, message);
     }
     if !found.deleting {
         let in_sync = if *kind == Kind::Settled { State::True } else { State::False };
         findings.push(finding(ConditionType::InSync, in_sync));
     }
     match reachable {
-        Some(true) => findings.push(AnyFinding::new(
+        Some(true) => findings.push(Finding::new(
             ConditionType::BrokerReachable,
             State::True,
-            AnyReason::Answering,
-            AnyReason::Answering.meaning(),
+            Reason::Answering,
+            Reason::Answering.meaning(),
         )),
         Some(false) => findings.push(finding(ConditionType::BrokerReachable, State::False)),
         None => {}
@@ -247,39 +244,39 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<AnyFi
 }
 
 /// Why the queue is less protected than the specs say. It is not ready then, although it serves.
-fn unenforced(queue: &Queue, broker: &Broker) -> Option<(AnyReason, String)> {
-    let passed_on = |reason: AnyReason| Some((reason, of_broker(queue, reason, reason.meaning())));
+fn unenforced(queue: &Queue, broker: &Broker) -> Option<(Reason, String)> {
+    let passed_on = |reason: Reason| Some((reason, of_broker(queue, reason, reason.meaning())));
     match ready_reason(broker) {
-        Some(reason @ AnyReason::CallsNotChecked) => passed_on(reason),
-        Some(reason @ AnyReason::RevocationPaused) if queue.has_own_broker() => passed_on(reason),
-        Some(reason @ AnyReason::PolicyNotEnforced)
+        Some(reason @ Reason::CallsNotChecked) => passed_on(reason),
+        Some(reason @ Reason::RevocationPaused) if queue.has_own_broker() => passed_on(reason),
+        Some(reason @ Reason::PolicyNotEnforced)
             if queue.has_own_broker() || !queue.spec.grants.is_empty() =>
         {
             passed_on(reason)
         }
         _ if !enforces_grants(broker) && !queue.spec.grants.is_empty() => {
-            Some((AnyReason::GrantsNotEnforced, told(AnyReason::GrantsNotEnforced, "")))
+            Some((Reason::GrantsNotEnforced, told(Reason::GrantsNotEnforced, "")))
         }
         _ => None,
     }
 }
 
 /// Why the pods of a Queue with a Broker of its own are not yet as the spec says, of which they are a part.
-fn of_own_pods(queue: &Queue, broker: &Broker) -> Option<AnyFinding> {
+fn of_own_pods(queue: &Queue, broker: &Broker) -> Option<Finding> {
     let status = broker.status.as_ref().filter(|_| queue.has_own_broker())?;
     if status.observed_generation < broker.metadata.generation {
-        let reason = AnyReason::Changing;
-        return Some(AnyFinding::new(ConditionType::Reconciling, State::True, reason, reason.meaning()));
+        let reason = Reason::Changing;
+        return Some(Finding::new(ConditionType::Reconciling, State::True, reason, reason.meaning()));
     }
     [ConditionType::Paused, ConditionType::Stalled, ConditionType::Reconciling].into_iter().find_map(|kind| {
         let said = condition::find(&status.conditions, kind)?;
-        let reason = AnyReason::named(&said.reason)?;
-        Some(AnyFinding::new(kind, State::True, reason, of_broker(queue, reason, &said.message)))
+        let reason = Reason::named(&said.reason)?;
+        Some(Finding::new(kind, State::True, reason, of_broker(queue, reason, &said.message)))
     })
 }
 
 /// What the Broker says, and what to do: its spec is in the Queue that made it, or is somebody else's.
-fn of_broker(queue: &Queue, reason: AnyReason, detail: &str) -> String {
+fn of_broker(queue: &Queue, reason: Reason, detail: &str) -> String {
     let remedy = reason.advice();
     // Some messages of a Broker have the remedy already.
     let detail = detail.trim_end_matches(remedy).trim_end();

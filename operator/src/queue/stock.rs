@@ -2,7 +2,8 @@
 
 use cmq_admin::Realm;
 use cmq_admin::names::qualify;
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 
 use super::{declare, status};
 use crate::admin::{CallError, QueueStock};

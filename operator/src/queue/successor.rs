@@ -2,13 +2,13 @@
 
 use cmq_admin::HandoverKind;
 use cmq_crds::annotation::BROKER_NAME;
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 
 use super::inheritance;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::queue_state::{broker_of, was_declared};
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::is_deleting;
 use crate::succession::{self, Renamable};
 use crate::verdict::Verdict;
@@ -36,7 +36,7 @@ impl Renamable for Queue {
         let key = Key::of(self);
         let rivals = context.neighbours.of_wire_name(&broker_of(self), self.wire_name());
         let rivals = rivals.iter().filter(|(rival, _)| rival.namespace == key.namespace && *rival != key);
-        let mut all = Vec::from_iter(rivals.filter_map(|(rival, _)| context.queues().get(rival)));
+        let mut all = Vec::from_iter(rivals.filter_map(|(rival, _)| context.queues.get(rival)));
         if self.has_own_broker() {
             all.extend(inheritance::namesakes(context, self));
         }
@@ -71,10 +71,10 @@ pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
         queue.has_own_broker() && inheritance::owns(context, other, &broker_of(queue))
     };
     let (holder, reason, outlook) = match succession::predecessor(queue, context) {
-        Some(holder) => (holder, AnyReason::Renaming, "this Queue takes over when that one is deleted"),
+        Some(holder) => (holder, Reason::Renaming, "this Queue takes over when that one is deleted"),
         None => (
             queue.namesakes(context).into_iter().find(has_broker)?,
-            AnyReason::OtherQueueDeclares,
+            Reason::OtherQueueDeclares,
             "cannot hand its messages over",
         ),
     };
@@ -110,9 +110,9 @@ fn check_dead_letter_queue(context: &Context, successor: &Queue) -> Result<(), V
     // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
     if let Some(rule) = &successor.spec.dead_letter {
         let target = Key::new(next.namespace.clone(), &*rule.queue_ref.name);
-        if !context.queues().get(&target).is_some_and(|target| was_declared(&target)) {
+        if !context.queues.get(&target).is_some_and(|target| was_declared(&target)) {
             let detail = format!("Queue {next} takes over when its dead-letter Queue {target} is ready");
-            return Err(Verdict::waiting(AnyReason::DeadLetterQueueMissing, detail));
+            return Err(Verdict::waiting(Reason::DeadLetterQueueMissing, detail));
         }
     }
     Ok(())

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use cmq_crds::current::{Broker, Queue};
+use cmq_crds::broker::Broker;
+use cmq_crds::queue::Queue;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -17,7 +18,7 @@ use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::labels::{INSTANCE, KEPT, VOLUME};
 use crate::queue_state::was_declared;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::is_deleting;
 use crate::succession::Renamable;
 use crate::verdict::Verdict;
@@ -35,7 +36,7 @@ pub(super) async fn former_broker(context: &Context, queue: &Queue) -> kube::Res
             && former::owning_queue(broker) == Some(&*key.name)
             && former::has_served(broker)
     };
-    if let Some(broker) = context.brokers().filter(is_leaving).pop() {
+    if let Some(broker) = context.brokers.filter(is_leaving).pop() {
         return Ok(Some(broker.name_any()));
     }
     let kept = ListParams::default().labels(&format!("{VOLUME}={KEPT}"));
@@ -65,13 +66,13 @@ pub(super) fn hold(context: &Context, queue: &InForce<Queue>, stock: &QueueStock
         consent::check_take_back("Queue", (&former, &BTreeSet::new()), &json!(queue.spec), queue)
     {
         let detail = format!("compared with the queue that it takes over, the spec {held}");
-        return Some(Verdict::user_error(AnyReason::ConsentRequired, detail));
+        return Some(Verdict::user_error(Reason::ConsentRequired, detail));
     }
     // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
     let rule = queue.spec.dead_letter.as_ref().filter(|_| stock.dead_letter.is_some())?;
     let target = Key::new(Key::of(queue).namespace, &*rule.queue_ref.name);
     let detail = format!("the queue is taken over when its dead-letter Queue {target} is ready");
     let is_ready =
-        context.queues().get(&target).is_some_and(|target| was_declared(&target) && !is_deleting(&target));
-    (!is_ready).then(|| Verdict::waiting(AnyReason::DeadLetterQueueMissing, detail))
+        context.queues.get(&target).is_some_and(|target| was_declared(&target) && !is_deleting(&target));
+    (!is_ready).then(|| Verdict::waiting(Reason::DeadLetterQueueMissing, detail))
 }

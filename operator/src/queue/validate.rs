@@ -1,7 +1,7 @@
 //! What can be wrong with a Queue that its schema cannot say: its relations to other objects. Pure.
 
 use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
-use cmq_crds::current::Queue;
+use cmq_crds::queue::Queue;
 
 use super::dereference::World;
 use crate::finalizer;

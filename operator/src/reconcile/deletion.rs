@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use kube::ResourceExt;
 
-use super::{Declarable, Line};
+use super::Declarable;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, labels, succession};
@@ -21,7 +21,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Cleanup {
     /// The finalizer can go. The Event has this reason and note.
-    Done(AnyReason, String),
+    Done(Reason, String),
     /// The finalizer stays for now.
     Blocked(Verdict),
 }
@@ -37,7 +37,7 @@ pub(super) async fn finalize<K: Declarable>(
         && !labels::is_on(object, labels::FORCE_DELETE)
     {
         let detail = format!("{} {} first completes its handover", K::kind(&()), Key::of(&predecessor));
-        return K::hold(object, context, Verdict::waiting(AnyReason::Deleting, detail)).await.map(Some);
+        return K::hold(object, context, Verdict::waiting(Reason::Deleting, detail)).await.map(Some);
     }
     if let Some(rest) = succession::rest_of_sync(object, context.clock.now())
         && succession::successor::<K>(object, context).is_none()
@@ -51,18 +51,14 @@ pub(super) async fn finalize<K: Declarable>(
     };
     let key = &Key::of(object);
     // The Event comes first, because a repeated withdrawal finds nothing, and could not say what the first one dropped.
-    K::log(Line::Released { key, reason, note: &note });
+    tracing::info!(kind = K::LABEL, object = %key, %reason, "{note}");
     context.events.report(object, reason, "Delete", note).await;
     if let Err(error) = finalizer::take(&context.api::<K>(&key.namespace), object).await {
         // The loop reports a 403. Any other refusal means that the finalizers have changed since the read.
         if Verdict::of_refusal(&error).is_none() {
             // `hold` would keep up children that a successor may own by now.
-            _ = K::report_error(
-                object,
-                context,
-                Verdict::failing(AnyReason::ApiServerFails, error.to_string()),
-            )
-            .await;
+            _ = K::report_error(object, context, Verdict::failing(Reason::ApiServerFails, error.to_string()))
+                .await;
         }
         return Err(error);
     }
@@ -100,7 +96,7 @@ pub(crate) async fn current_broker<K: Declarable>(
     match context.api::<Broker>(&broker.namespace).get_opt(&broker.name).await {
         // The Broker's namespace is not watched, or was deleted with the operator's Role in it. A Broker that the watch knows still exists.
         Err(kube::Error::Api(status))
-            if status.is_forbidden() && is_elsewhere && context.brokers().get(broker).is_none() =>
+            if status.is_forbidden() && is_elsewhere && context.brokers.get(broker).is_none() =>
         {
             Ok(None)
         }

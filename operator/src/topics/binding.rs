@@ -1,9 +1,9 @@
 //! The binding Secret of a Topic.
 
 use cmq_admin::topics::TopicRow;
-use cmq_crds::current::Topic;
 use cmq_crds::queue::BindingCredentials;
 use cmq_crds::queue::status::Binding;
+use cmq_crds::topic::Topic;
 
 use super::references::{broker_key, name_in};
 use crate::binding::{self, Bindable, Destination, Standing, Target};
@@ -23,7 +23,7 @@ pub(super) async fn keep(
         return Ok(Standing::noted(topic));
     }
     let Some(at) = broker_key(topic) else { return Ok(Standing::noted(topic)) };
-    let broker = context.brokers().get(&at);
+    let broker = context.brokers.get(&at);
     let arn = row.map(|row| row.arn.as_str()).or_else(|| topic.status.as_ref()?.arn.as_deref());
     let target = match (broker.as_deref(), arn) {
         (Some(broker), Some(arn))

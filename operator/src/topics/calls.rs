@@ -9,7 +9,7 @@ use crate::admin::CallError;
 use crate::coarse::two_digits;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -20,8 +20,7 @@ pub(super) async fn declare<T>(
     request: &Declarations,
     select: fn(Outcomes) -> Vec<Outcome<T>>,
 ) -> Result<T, Verdict> {
-    let mut verdict =
-        Verdict::failing(AnyReason::BrokerRefused, format!("Broker {broker} returned no outcome"));
+    let mut verdict = Verdict::failing(Reason::BrokerRefused, format!("Broker {broker} returned no outcome"));
     for pod in context.pods(broker).await? {
         match context
             .connector
@@ -51,9 +50,9 @@ pub(super) async fn withdraw<K: PubSubKind>(
     let request = |policy| K::withdrawal(Withdrawal::new(object_name(&Key::of(object)), policy));
     match declare(context, broker, &request(Some(policy)), withdrawn).await {
         // A broker that predates topics has nothing to withdraw.
-        Err(verdict) if verdict.reason == AnyReason::EngineWaits => Ok(0),
+        Err(verdict) if verdict.reason == Reason::EngineWaits => Ok(0),
         // A broker of 0.2.0 always drops the backlog, so the operator applies the policy.
-        Err(verdict) if verdict.reason == AnyReason::BrokerTooOld => {
+        Err(verdict) if verdict.reason == Reason::BrokerTooOld => {
             let known = K::subscriptions(object, context)
                 .into_iter()
                 .map(|found| (Key::of(&*found), found))
@@ -87,17 +86,17 @@ fn draining(status: &SubscriptionStatus) -> Verdict {
     let [backlog, parked] = [status.row.backlog, status.parked].map(two_digits);
     let (topic, name) = (&status.row.topic, &status.row.name);
     let detail = format!("undelivered messages: {backlog} waiting, {parked} parked in {topic}/{name}");
-    Verdict::waiting(AnyReason::Draining, detail)
+    Verdict::waiting(Reason::Draining, detail)
 }
 
 /// What a failed call about topics means. Older brokers lack the call, or some of its fields.
 pub(super) fn failed(error: CallError) -> Verdict {
     match &error {
         CallError::Refused { status: 404, pod, .. } => {
-            Verdict::waiting(AnyReason::EngineWaits, format!("{pod} runs a version without topics"))
+            Verdict::waiting(Reason::EngineWaits, format!("{pod} runs a version without topics"))
         }
         CallError::Refused { status: 400, message, .. } if message.contains("unknown field") => {
-            Verdict::waiting(AnyReason::BrokerTooOld, error.to_string())
+            Verdict::waiting(Reason::BrokerTooOld, error.to_string())
         }
         _ => error.into(),
     }

@@ -6,13 +6,13 @@
 //! A deletion waits for undelivered messages, but a namespace never does. Nor does an object whose Broker is deleted too, and keeps its
 //! volumes. Both leave the messages on the broker, where the same object finds them again.
 
-use cmq_crds::current::SubscriptionDeletion;
+use cmq_admin::topics::SubscriptionDeletion;
 
 use super::{PubSubKind, await_renames, calls, is_deleting, references};
 use crate::broker::keeps_volumes;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::deletion::{self, PATIENCE};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -25,21 +25,21 @@ const NAMED_MAX: usize = 5;
 pub(super) async fn withdraw<K: PubSubKind>(
     context: &Context,
     object: &InForce<K>,
-) -> Result<(AnyReason, String), Verdict> {
+) -> Result<(Reason, String), Verdict> {
     let Some(key) = object.bound_broker() else {
-        return Ok((AnyReason::Withdrawn, "it was never declared".into()));
+        return Ok((Reason::Withdrawn, "it was never declared".into()));
     };
     if is_deleting(object) && labels::is_on(object, labels::FORCE_DELETE) {
-        return Ok((AnyReason::ForceDeleted, format!("the {} may remain on Broker {key}", K::LABEL)));
+        return Ok((Reason::ForceDeleted, format!("the {} may remain on Broker {key}", K::LABEL)));
     }
     let Some(broker) = deletion::current_broker::<K>(object, context, &key).await? else {
-        return Ok((AnyReason::BrokerGone, format!("Broker {key} does not exist")));
+        return Ok((Reason::BrokerGone, format!("Broker {key} does not exist")));
     };
     let namespace = Key::of(object).namespace;
     let namespace_ends = namespaces::ends(&context.client, &namespace).await?;
     if namespace_ends && namespace == key.namespace {
         warn_other_teams(context, object).await;
-        return Ok((AnyReason::NamespaceGone, format!("Broker {key} is deleted with the same namespace")));
+        return Ok((Reason::NamespaceGone, format!("Broker {key} is deleted with the same namespace")));
     }
     let mut dependents = object.dependents(context);
     dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
@@ -55,7 +55,7 @@ pub(super) async fn withdraw<K: PubSubKind>(
             references::check_serving(&broker)?;
             let note = succession::hand_over(context, &key, K::KIND, object, &successor).await?;
             K::hand_over_binding(object, &successor, context).await?;
-            return Ok((AnyReason::HandedOver, note));
+            return Ok((Reason::HandedOver, note));
         }
         None if may_be_renamed && object.renaming() && !is_deleting(&broker) => {
             return Err(succession::taken_back::<K>());
@@ -73,28 +73,24 @@ pub(super) async fn withdraw<K: PubSubKind>(
         policy == SubscriptionDeletion::Delete || !object.was_declared() || stays_on_volumes;
     // An object that is not being deleted moves to another Broker, and would miss the publishes there.
     let cannot_wait = leaves_backlog || !is_deleting(object);
-    let is_silent = withdrawn.as_ref().is_err_and(|verdict| verdict.reason != AnyReason::Draining);
+    let is_silent = withdrawn.as_ref().is_err_and(|verdict| verdict.reason != Reason::Draining);
     deletion::note_silence(object, context, is_silent && is_deleting(object));
     let is_overdue = deletion::waited(object, context) >= PATIENCE;
     match withdrawn {
-        Ok(0) => Ok((AnyReason::Withdrawn, format!("the {} was deleted from Broker {key}", K::LABEL))),
+        Ok(0) => Ok((Reason::Withdrawn, format!("the {} was deleted from Broker {key}", K::LABEL))),
         Ok(dropped) => {
             warn_other_teams(context, object).await;
             let note = format!(
                 "the {} was deleted from Broker {key}; undelivered messages dropped: {dropped}",
                 K::LABEL
             );
-            Ok((AnyReason::MessagesDropped, note))
+            Ok((Reason::MessagesDropped, note))
         }
-        Err(verdict) if verdict.reason == AnyReason::Draining && cannot_wait => Ok((
-            AnyReason::Retained,
-            format!("the {} stays on Broker {key} with {}", K::LABEL, verdict.detail),
-        )),
+        Err(verdict) if verdict.reason == Reason::Draining && cannot_wait => {
+            Ok((Reason::Retained, format!("the {} stays on Broker {key} with {}", K::LABEL, verdict.detail)))
+        }
         Err(verdict) if is_overdue && (namespace_ends || (is_deleting(&broker) && has_nothing_to_lose)) => {
-            Ok((
-                AnyReason::BrokerGone,
-                format!("the {} may remain on the broker: {}", K::LABEL, verdict.detail),
-            ))
+            Ok((Reason::BrokerGone, format!("the {} may remain on the broker: {}", K::LABEL, verdict.detail)))
         }
         Err(verdict) => Err(verdict),
     }
@@ -112,14 +108,14 @@ async fn warn_other_teams<K: PubSubKind>(context: &Context, object: &InForce<K>)
         if count != Some(0) && Key::of(&*subscription).namespace != key.namespace {
             let count = count.map_or("unknown".into(), |count| format!("about {count}"));
             let note = format!("{} {key} was deleted; undelivered messages dropped: {count}", K::LABEL);
-            context.events.report(&*subscription, AnyReason::MessagesDropped, "Delete", note).await;
+            context.events.report(&*subscription, Reason::MessagesDropped, "Delete", note).await;
         }
     }
 }
 
 /// Whether a deletion waits for the object to finish its work, and not for its broker.
 pub(super) fn is_in_use(verdict: &Verdict) -> bool {
-    matches!(verdict.reason, AnyReason::InUse | AnyReason::RenameWaits | AnyReason::Draining)
+    matches!(verdict.reason, Reason::InUse | Reason::RenameWaits | Reason::Draining)
 }
 
 fn check_unused(mut dependents: Vec<Key>) -> Result<(), Verdict> {
@@ -131,8 +127,5 @@ fn check_unused(mut dependents: Vec<Key>) -> Result<(), Verdict> {
     if dependents.len() > NAMED_MAX {
         names.push(format!("{} more", dependents.len() - NAMED_MAX));
     }
-    Err(Verdict::waiting(
-        AnyReason::InUse,
-        format!("Subscriptions refer to this Topic: {}", names.join(", ")),
-    ))
+    Err(Verdict::waiting(Reason::InUse, format!("Subscriptions refer to this Topic: {}", names.join(", "))))
 }

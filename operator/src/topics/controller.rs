@@ -12,7 +12,7 @@ use crate::retry::Failures;
 use crate::succession::Renamable;
 use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
-use crate::watch::{Cache, Objects, Scope};
+use crate::watch::{Cache, Scope};
 use crate::{finalizer, reconcile};
 
 /// Concurrent reconciles in one part of the scope.
@@ -20,7 +20,7 @@ const CONCURRENCY: u16 = 32;
 
 /// What the operator keeps in memory about the objects of a kind.
 pub(crate) struct Tracked<K: PubSubKind> {
-    cache: Cache<K>,
+    pub(super) cache: Cache<K>,
     /// A work queue for each part of the scope.
     wakes: Vec<Arc<Wakes>>,
     failures: Failures,
@@ -30,10 +30,6 @@ impl<K: PubSubKind> Tracked<K> {
     pub(super) fn new(scope: &Scope) -> Self {
         let wakes = scope.parts().iter().map(|_| Arc::default()).collect();
         Self { cache: Cache::new(scope), wakes, failures: Failures::default() }
-    }
-
-    pub(super) fn view(&self) -> Objects<'_, K, InForce<K>> {
-        self.cache.objects()
     }
 
     pub(super) fn wakes(&self) -> &[Arc<Wakes>] {
@@ -51,12 +47,12 @@ impl<K: PubSubKind> Tracked<K> {
     }
 
     pub(super) fn namespaces_on(&self, broker: &Key) -> Vec<String> {
-        let objects = self.view().filter(|object| object.bound_broker().as_ref() == Some(broker));
+        let objects = self.cache.filter(|object| object.bound_broker().as_ref() == Some(broker));
         objects.iter().filter_map(|object| object.meta().namespace.clone()).collect()
     }
 
     pub(super) fn has_finalizers_in(&self, namespace: &str) -> bool {
-        self.view()
+        self.cache
             .any(|object| object.meta().namespace.as_deref() == Some(namespace) && finalizer::is_set(object))
     }
 }
@@ -83,5 +79,5 @@ pub(super) async fn run<K: PubSubKind>(
             }
         }
     };
-    reconcile::run(&context, K::tracked(&context).cache.feeds(), CONCURRENCY, observer, stop).await;
+    reconcile::run(&context, &K::tracked(&context).cache, CONCURRENCY, observer, stop).await;
 }

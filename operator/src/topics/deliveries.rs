@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cmq_admin::Realm;
 use cmq_admin::topics::SubscriptionStatus;
-use cmq_crds::current::Subscription;
+use cmq_crds::subscription::Subscription;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
@@ -16,7 +16,7 @@ use super::{PubSubKind, calls, controller, references};
 use crate::admin::{CallError, PodAddress};
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
@@ -49,7 +49,7 @@ pub(super) async fn run(context: &Context) {
     for round in (0..POLLS_PER_REFRESH).cycle() {
         sleep(POLL_INTERVAL).await;
         let mut brokers: HashMap<Key, Subscriptions> = HashMap::new();
-        for subscription in context.pubsub.subscriptions.view().all() {
+        for subscription in context.pubsub.subscriptions.cache.all() {
             if let Some(broker) = subscription.bound_broker() {
                 brokers.entry(broker).or_default().insert(Key::of(&*subscription), subscription);
             }
@@ -77,8 +77,8 @@ async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, re
 
 /// The delivery state is replicated, so the first pod that responds will do.
 pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Verdict> {
-    let mut verdict = Verdict::waiting(AnyReason::BrokerNotFound, format!("Broker {broker} does not exist"));
-    let Some(found) = context.brokers().get(broker) else { return Err(verdict) };
+    let mut verdict = Verdict::waiting(Reason::BrokerNotFound, format!("Broker {broker} does not exist"));
+    let Some(found) = context.brokers.get(broker) else { return Err(verdict) };
     references::check_serving(&found)?;
     for pod in context.pods(broker).await? {
         match list(context, &pod, known).await {

@@ -1,7 +1,6 @@
 //! Finds the trace of a missing pair of quotes in a filter. kubectl has converted the YAML before the API server sees it.
 
-use cmq_crds::current::SubscriptionSpec;
-use cmq_crds::subscription::FilterPolicyScope;
+use cmq_crds::subscription::{FilterPolicyScope, SubscriptionSpec};
 use serde_json::{Map, Value};
 
 /// Says which attribute the filter compares with a boolean. In a body, booleans are too common to doubt.

@@ -10,9 +10,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use super::{PubSubKind, cleanup};
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::reconcile::deletion::Cleanup;
-use crate::reconcile::{Declarable, Line, is_deleting, write_status};
+use crate::reconcile::{Declarable, is_deleting, write_status};
 use crate::retry::{self, Failures};
 use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
@@ -45,14 +45,10 @@ impl<K: PubSubKind> Declarable for K {
         <K as PubSubKind>::conditions(status)
     }
 
-    fn log(line: Line<'_>) {
-        log(<K as PubSubKind>::LABEL, line);
-    }
-
     async fn prepare(_: &InForce<K>, context: &Context) -> kube::Result<Option<Duration>> {
         // Before all kinds are listed, a reference would be reported as missing.
-        let _ = future::join3(context.brokers().filled(), context.queues().filled(), context.pubsub.synced())
-            .await;
+        let _ =
+            future::join3(context.brokers.filled(), context.queues.filled(), context.pubsub.synced()).await;
         Ok(None)
     }
 
@@ -88,18 +84,18 @@ impl<K: PubSubKind> Declarable for K {
             && (!object.renaming() || (K::KIND == HandoverKind::Topic && object.was_declared()))
             && !labels::is_paused(object)
             && let Err(refused) = K::put_in_force(object, context).await
-            && verdict.reason == AnyReason::Draining
+            && verdict.reason == Reason::Draining
             && refused.kind != Kind::Failing
         {
             let detail = format!("{}; an earlier spec is in force: {}", verdict.detail, refused.detail);
-            verdict = Verdict::waiting(AnyReason::Draining, detail);
+            verdict = Verdict::waiting(Reason::Draining, detail);
         }
         report(object, context, Err(verdict)).await
     }
 
     fn released(&self, context: &Context) {
         // The Broker's own deletion may have waited for this object.
-        let broker = self.bound_broker().and_then(|broker| context.brokers().get(&broker));
+        let broker = self.bound_broker().and_then(|broker| context.brokers.get(&broker));
         if let Some(broker) = broker.filter(is_deleting) {
             context.wake_broker(Key::of(&broker));
         }
@@ -135,26 +131,5 @@ fn next_delay<K: PubSubKind>(object: &K, context: &Context, verdict: Option<Verd
         }
         (Kind::Settled, _) if !object.reads_secrets() => retry::jittered(retry::SETTLED),
         _ => retry::jittered(POLL),
-    }
-}
-
-fn log(kind: &str, line: Line<'_>) {
-    let failed =
-        |key: &Key, error: &str| tracing::warn!(kind, object = %key, error, "reconcile failed; retrying");
-    match line {
-        Line::Skipped(error) => {
-            tracing::debug!(target: "cmq_operator::topics::controller", kind, %error, "an object was not reconciled");
-        }
-        Line::TimedOut(key, elapsed) => failed(key, &elapsed.to_string()),
-        Line::Forbidden(key, error) => failed(key, error),
-        Line::Failed { key, error, .. } => failed(key, &error.to_string()),
-        Line::Released { key, reason, note } => tracing::info!(kind, object = %key, %reason, "{note}"),
-        Line::StatusChanges { key, before, after } => {
-            if let Some(Condition { reason, message: detail, .. }) = after.first()
-                && before.into_iter().flatten().all(|old| old.reason != *reason)
-            {
-                tracing::info!(kind, object = %key, reason, detail, "the status changed");
-            }
-        }
     }
 }

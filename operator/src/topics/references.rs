@@ -1,7 +1,9 @@
 //! Resolves what Topics and Subscriptions refer to, and checks that they may use it.
 
-use cmq_crds::current::{Broker, Subscription, Topic};
+use cmq_crds::broker::Broker;
 use cmq_crds::reference::{QueueRef, SecretKeyRef};
+use cmq_crds::subscription::Subscription;
+use cmq_crds::topic::Topic;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
@@ -12,7 +14,7 @@ use crate::context::Context;
 use crate::default_broker::{self, Placeable};
 use crate::namespaces::is_admitted;
 use crate::queue_state::broker_of;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, queue_state};
@@ -31,11 +33,11 @@ pub(super) fn expected_broker(context: &Context, topic: &Topic) -> Option<Key> {
 
 /// The Broker that a Topic names. One that names none gets the default, which counts from its next reconcile on.
 pub(super) async fn place(context: &Context, topic: &Topic) -> Result<Key, Verdict> {
-    match (broker_key(topic), &context.options.default_broker) {
+    match (broker_key(topic), &context.settings.default_broker) {
         (Some(key), _) => Ok(key),
         (None, Some(default)) => Err(default_broker::place(topic, default, context).await),
         (None, None) => Err(Verdict::user_error(
-            AnyReason::Invalid,
+            Reason::Invalid,
             "spec.brokerRef must name a Broker, because the operator's chart has no defaultBroker",
         )),
     }
@@ -51,7 +53,7 @@ impl Placeable for Topic {
     }
 
     fn homonyms(&self, context: &Context) -> Vec<InForce<Self>> {
-        context.pubsub.topics.view().filter(|other| {
+        context.pubsub.topics.cache.filter(|other| {
             other.wire_name() == self.wire_name()
                 && other.metadata.namespace == self.metadata.namespace
                 && other.metadata.name != self.metadata.name
@@ -83,17 +85,17 @@ pub(super) async fn broker(
     key: &Key,
     object: &impl PubSubKind,
 ) -> Result<InForce<Broker>, Verdict> {
-    let broker = context.brokers().get(key);
-    let broker = broker
-        .ok_or_else(|| Verdict::waiting(AnyReason::BrokerNotFound, not_found(context, "Broker", key)))?;
+    let broker = context.brokers.get(key);
+    let broker =
+        broker.ok_or_else(|| Verdict::waiting(Reason::BrokerNotFound, not_found(context, "Broker", key)))?;
     let namespace = Key::of(object).namespace;
     if !is_admitted(&context.client, &broker, &namespace).await? {
         let detail = format!("Broker {key} does not serve objects of namespace {namespace}");
-        return Err(Verdict::user_error(AnyReason::NamespaceNotAllowed, detail));
+        return Err(Verdict::user_error(Reason::NamespaceNotAllowed, detail));
     }
     // A Broker serves on while its deletion waits, but new objects must not prolong that.
     if is_deleting(&*broker) && !finalizer::is_set(object) {
-        return Err(Verdict::waiting(AnyReason::BrokerDeleting, format!("Broker {key} is being deleted")));
+        return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
     check_serving(&broker)?;
     Ok(broker)
@@ -103,7 +105,7 @@ pub(super) async fn broker(
 pub(super) fn check_serving(broker: &Broker) -> Result<(), Verdict> {
     let key = Key::of(broker);
     if is_stopped(broker) {
-        return Err(Verdict::resting(AnyReason::BrokerStopped, format!("Broker {key} is stopped")));
+        return Err(Verdict::resting(Reason::BrokerStopped, format!("Broker {key} is stopped")));
     }
     if !serves(broker) {
         return Err(Verdict::down(&key, broker));
@@ -118,11 +120,11 @@ pub(super) fn address(broker: &Broker) -> Option<String> {
 /// The Topic of a Subscription, if that can subscribe to it now.
 pub(super) fn topic(context: &Context, subscription: &Subscription) -> Result<InForce<Topic>, Verdict> {
     let (key, namespace) = (topic_key(subscription), Key::of(subscription).namespace);
-    let missing = |detail| Err(Verdict::waiting(AnyReason::TopicMissing, detail));
-    match context.pubsub.topics.view().get(&key) {
+    let missing = |detail| Err(Verdict::waiting(Reason::TopicMissing, detail));
+    match context.pubsub.topics.cache.get(&key) {
         None => missing(not_found(context, "Topic", &key)),
         Some(topic) if !topic.admits_subscriber(&namespace) => Err(Verdict::user_error(
-            AnyReason::SubscriberNotAllowed,
+            Reason::SubscriberNotAllowed,
             format!("Topic {key} does not list namespace {namespace}"),
         )),
         Some(topic) if !topic.was_declared() => missing(format!("Topic {key} is not ready")),
@@ -141,15 +143,15 @@ pub(super) fn queue_name(
     broker: &Key,
 ) -> Result<String, Verdict> {
     let key = Key::new(namespace, &*reference.name);
-    let missing = |detail| Err(Verdict::waiting(AnyReason::QueueMissing, detail));
-    match context.queues().get(&key) {
+    let missing = |detail| Err(Verdict::waiting(Reason::QueueMissing, detail));
+    match context.queues.get(&key) {
         None => missing(not_found(context, "Queue", &key)),
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));
             // A new Queue with a Broker of its own may yet inherit that of the Topic.
             match queue.has_own_broker() && !queue_state::was_declared(&queue) {
-                true => Err(Verdict::waiting(AnyReason::QueueOnOtherBroker, detail)),
-                false => Err(Verdict::user_error(AnyReason::QueueOnOtherBroker, detail)),
+                true => Err(Verdict::waiting(Reason::QueueOnOtherBroker, detail)),
+                false => Err(Verdict::user_error(Reason::QueueOnOtherBroker, detail)),
             }
         }
         // Its wire name may belong to another Queue.
@@ -168,14 +170,14 @@ pub(super) async fn secret(
     let secret = context.api::<Secret>(namespace).get_opt(name).await?;
     let Some(value) = secret.and_then(|secret| secret.data?.remove(key)) else {
         return Err(Verdict::waiting(
-            AnyReason::SecretMissing,
+            Reason::SecretMissing,
             format!("Secret {name} with the key {key} does not exist"),
         ));
     };
     match str::from_utf8(&value.0).map(str::trim) {
         Ok(text) if !text.is_empty() => Ok(Some(text.to_owned())),
         _ => Err(Verdict::user_error(
-            AnyReason::SecretInvalid,
+            Reason::SecretInvalid,
             format!("Secret {name}: {key} is empty, or is not UTF-8"),
         )),
     }

@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::topics::{self as admin, FailureCause, SubscriptionRow, TopicRow};
-use cmq_crds::current::{Broker, Subscription, SubscriptionStatus, Topic, TopicStatus};
+use cmq_crds::broker::Broker;
 use cmq_crds::queue::status::Binding;
+use cmq_crds::subscription::{Subscription, SubscriptionStatus};
+use cmq_crds::topic::{Topic, TopicStatus};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -13,8 +15,8 @@ use super::{PubSubKind, cleanup, filter_doubt, is_deleting, references};
 use crate::binding::Standing;
 use crate::broker_state::enforces_grants;
 use crate::coarse::two_digits;
-use crate::condition::{self, AnyFinding, ConditionType, State};
-use crate::reason::AnyReason;
+use crate::condition::{self, ConditionType, Finding, State};
+use crate::reason::Reason;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
 
 /// Bytes of an error in a status.
@@ -54,18 +56,18 @@ pub(super) fn of_topic(
     status.renaming &= is_deleting(topic) || status.arn.is_none();
     status.binding = binding.name.clone().map(|name| Binding { name });
     let generation = topic.metadata.generation.unwrap_or_default();
-    status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
+    status.conditions = condition::merge(&status.conditions, findings, generation, now);
     status.observed_generation = Some(generation);
     status
 }
 
 /// `Ready` of a topic that the broker has accepted.
-fn declared(topic: &Topic, broker: Option<&Broker>) -> AnyFinding {
+fn declared(topic: &Topic, broker: Option<&Broker>) -> Finding {
     if !topic.spec.grants.is_empty() && broker.is_some_and(|broker| !enforces_grants(broker)) {
-        let reason = AnyReason::GrantsNotEnforced;
+        let reason = Reason::GrantsNotEnforced;
         return finding(ConditionType::Ready, State::False, reason, reason.meaning());
     }
-    finding(ConditionType::Ready, State::True, AnyReason::Declared, "The topic is on the broker as declared")
+    finding(ConditionType::Ready, State::True, Reason::Declared, "The topic is on the broker as declared")
 }
 
 /// `path` is what `cmq` calls the subscription.
@@ -104,7 +106,7 @@ pub(super) fn of_subscription(
         status.arn = Some(reported.row.arn.clone());
     }
     status.renaming &= is_deleting(subscription) || status.arn.is_none();
-    status.conditions = condition::merge_any(&status.conditions, findings, generation, now);
+    status.conditions = condition::merge(&status.conditions, findings, generation, now);
     status.observed_generation = Some(generation);
     status
 }
@@ -143,7 +145,7 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
 }
 
 /// These kinds have no `InSync`, so only the newest spec makes them ready.
-fn blocked<K: PubSubKind>(object: &K, verdict: &Verdict, failing_for: Duration) -> Vec<AnyFinding> {
+fn blocked<K: PubSubKind>(object: &K, verdict: &Verdict, failing_for: Duration) -> Vec<Finding> {
     let ready =
         object.status().and_then(|status| condition::find(K::conditions(status), ConditionType::Ready));
     let was_ready = ready.is_some_and(|ready| {
@@ -159,17 +161,17 @@ fn blocked<K: PubSubKind>(object: &K, verdict: &Verdict, failing_for: Duration) 
 }
 
 /// `Delivering`, with the reason that is closest to a loss.
-fn delivering(status: &admin::SubscriptionStatus) -> AnyFinding {
+fn delivering(status: &admin::SubscriptionStatus) -> Finding {
     let target = of_target(&status.row);
     let (state, reason) = if status.suspended_since_ms.is_some() {
-        (State::False, AnyReason::Suspended)
+        (State::False, Reason::Suspended)
     } else if status.blocks_topic {
         return target;
     } else if status.abandoned {
-        (State::False, AnyReason::Abandoned)
+        (State::False, Reason::Abandoned)
     } else if status.parked > 0 && (target.state == State::True || status.row.backlog == 0) {
         // Without a backlog nothing is retried, so a repair of the target is not enough.
-        (target.state, AnyReason::MessagesParked)
+        (target.state, Reason::MessagesParked)
     } else {
         return target;
     };
@@ -177,9 +179,8 @@ fn delivering(status: &admin::SubscriptionStatus) -> AnyFinding {
 }
 
 /// Whether the target takes messages.
-fn of_target(row: &SubscriptionRow) -> AnyFinding {
-    let plain =
-        |state, reason: AnyReason| finding(ConditionType::Delivering, state, reason, reason.meaning());
+fn of_target(row: &SubscriptionRow) -> Finding {
+    let plain = |state, reason: Reason| finding(ConditionType::Delivering, state, reason, reason.meaning());
     // A full backlog fails publishes, so a pause must not hide it.
     let failure =
         row.failure.as_ref().filter(|failure| !row.paused || failure.cause == FailureCause::BacklogFull);
@@ -187,53 +188,53 @@ fn of_target(row: &SubscriptionRow) -> AnyFinding {
         Some(failure) => {
             finding(ConditionType::Delivering, State::False, reason(failure.cause), &failure.last_error)
         }
-        None if row.paused => plain(State::False, AnyReason::DeliveryPaused),
-        None => plain(State::True, AnyReason::Delivering),
+        None if row.paused => plain(State::False, Reason::DeliveryPaused),
+        None => plain(State::True, Reason::Delivering),
     }
 }
 
-fn reason(cause: FailureCause) -> AnyReason {
+fn reason(cause: FailureCause) -> Reason {
     match cause {
-        FailureCause::QueueMissing => AnyReason::QueueMissing,
-        FailureCause::QueueFull => AnyReason::QueueFull,
-        FailureCause::EndpointFailing | FailureCause::Other => AnyReason::EndpointFailing,
-        FailureCause::EndpointNotAllowed => AnyReason::EndpointNotAllowed,
-        FailureCause::BacklogFull => AnyReason::BacklogFull,
-        FailureCause::NamespaceNotAllowed => AnyReason::SubscriberNotAllowed,
+        FailureCause::QueueMissing => Reason::QueueMissing,
+        FailureCause::QueueFull => Reason::QueueFull,
+        FailureCause::EndpointFailing | FailureCause::Other => Reason::EndpointFailing,
+        FailureCause::EndpointNotAllowed => Reason::EndpointNotAllowed,
+        FailureCause::BacklogFull => Reason::BacklogFull,
+        FailureCause::NamespaceNotAllowed => Reason::SubscriberNotAllowed,
     }
 }
 
 /// `Ready` of a declared subscription. An outage of its target leaves it ready, so that the rollout which ends the outage does not wait for it.
-fn ready(row: &SubscriptionRow, delivering: &AnyFinding) -> AnyFinding {
+fn ready(row: &SubscriptionRow, delivering: &Finding) -> Finding {
     let (condition, target) = (ConditionType::Ready, of_target(row));
     match target.reason {
-        AnyReason::QueueMissing | AnyReason::EndpointNotAllowed | AnyReason::SubscriberNotAllowed => {
-            AnyFinding { condition, ..target }
+        Reason::QueueMissing | Reason::EndpointNotAllowed | Reason::SubscriberNotAllowed => {
+            Finding { condition, ..target }
         }
-        _ => AnyFinding { condition, state: State::True, ..delivering.clone() },
+        _ => Finding { condition, state: State::True, ..delivering.clone() },
     }
 }
 
 /// Names a filter that may miss messages, unless `Ready` has more urgent news. It stays true, because the filter may be meant.
-fn with_doubt(ready: AnyFinding, subscription: &Subscription) -> AnyFinding {
-    let is_plain = matches!(ready.reason, AnyReason::Delivering | AnyReason::DeliveryPaused);
+fn with_doubt(ready: Finding, subscription: &Subscription) -> Finding {
+    let is_plain = matches!(ready.reason, Reason::Delivering | Reason::DeliveryPaused);
     match filter_doubt::find(&subscription.spec).filter(|_| is_plain) {
-        Some(doubt) => finding(ready.condition, ready.state, AnyReason::FilterHasBoolean, &printable(&doubt)),
+        Some(doubt) => finding(ready.condition, ready.state, Reason::FilterHasBoolean, &printable(&doubt)),
         None => ready,
     }
 }
 
 /// The `Delivering` condition of a status, unless it is unknown.
-fn last_delivering(status: &SubscriptionStatus) -> Option<AnyFinding> {
+fn last_delivering(status: &SubscriptionStatus) -> Option<Finding> {
     let last = condition::find(&status.conditions, ConditionType::Delivering)?;
     let state = [State::True, State::False].into_iter().find(|state| state.as_str() == last.status)?;
-    let (reason, message) = (AnyReason::named(&last.reason)?, last.message.clone());
-    Some(AnyFinding { condition: ConditionType::Delivering, state, reason, message })
+    let (reason, message) = (Reason::named(&last.reason)?, last.message.clone());
+    Some(Finding { condition: ConditionType::Delivering, state, reason, message })
 }
 
 /// A condition whose message ends with the remedy for its reason.
-fn finding(condition: ConditionType, state: State, reason: AnyReason, detail: &str) -> AnyFinding {
-    AnyFinding::new(condition, state, reason, told(reason, detail))
+fn finding(condition: ConditionType, state: State, reason: Reason, detail: &str) -> Finding {
+    Finding::new(condition, state, reason, told(reason, detail))
 }
 
 /// Errors can quote an endpoint's response, and `kubectl` prints them to a terminal.

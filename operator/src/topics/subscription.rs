@@ -6,8 +6,11 @@ use cmq_admin::topics::{
     self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
     SubscriptionDeclaration, SubscriptionDeletion, Target, Withdrawal,
 };
-use cmq_crds::current::{Broker, Subscription, SubscriptionSpec, SubscriptionStatus, Topic};
-use cmq_crds::subscription::{FilterPolicyScope, Format, Http, Retry};
+use cmq_crds::broker::Broker;
+use cmq_crds::subscription::{
+    FilterPolicyScope, Format, Http, Retry, Subscription, SubscriptionSpec, SubscriptionStatus,
+};
+use cmq_crds::topic::Topic;
 use futures_util::FutureExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::ListParams;
@@ -20,7 +23,7 @@ use super::{PubSubKind, calls, cleanup, is_deleting, object_name, status};
 use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::reason::AnyReason;
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{apply, broker_state, finalizer, succession};
@@ -75,14 +78,14 @@ impl PubSubKind for Subscription {
     /// Compares names on the wire, because the Topic and the Queue may be renamed too.
     fn is_twin(&self, other: &Self, context: &Context) -> bool {
         let topic = |of: &Self| {
-            let found = context.pubsub.topics.view().get(&topic_key(of)).ok_or_else(|| topic_key(of));
+            let found = context.pubsub.topics.cache.get(&topic_key(of)).ok_or_else(|| topic_key(of));
             found.map(|topic| {
                 (expected_broker(context, &topic), topic_key(of).namespace, topic.wire_name().to_owned())
             })
         };
         let queue = |of: &Self| {
             let key = Key::new(Key::of(of).namespace, &*of.spec.queue_ref.as_ref()?.name);
-            Some(context.queues().get(&key).map(|queue| queue.wire_name().to_owned()).ok_or(key))
+            Some(context.queues.get(&key).map(|queue| queue.wire_name().to_owned()).ok_or(key))
         };
         let endpoint = |of: &Self| {
             of.spec
@@ -117,7 +120,7 @@ impl PubSubKind for Subscription {
         let topic = references::topic(context, object)?;
         check_same_topic(context, object, &topic)?;
         let key = broker_key(&topic).ok_or_else(|| {
-            Verdict::waiting(AnyReason::TopicMissing, format!("Topic {} has no Broker", Key::of(&topic)))
+            Verdict::waiting(Reason::TopicMissing, format!("Topic {} has no Broker", Key::of(&topic)))
         })?;
         let broker = references::broker(context, &key, &**object).await?;
         // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
@@ -127,7 +130,7 @@ impl PubSubKind for Subscription {
             && let Some(twin) = succession::predecessor::<Self>(object, context)
         {
             let detail = format!("Subscription {} delivers the same messages to this target", Key::of(&twin));
-            return Err(Verdict::waiting(AnyReason::OtherSubscriptionDeclares, detail));
+            return Err(Verdict::waiting(Reason::OtherSubscriptionDeclares, detail));
         }
         bind(context, object, &key).await?;
         let mut request = Declarations::default();
@@ -152,7 +155,7 @@ impl PubSubKind for Subscription {
             // An earlier declaration may still be delivering.
             Err(_) => context.pubsub.deliveries.last_report(self),
         };
-        let (key, topic) = (Key::of(self), context.pubsub.topics.view().get(&topic_key(self)));
+        let (key, topic) = (Key::of(self), context.pubsub.topics.cache.get(&topic_key(self)));
         let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, stored_name);
         let path = match &report {
             // A subscription that was renamed or adopted keeps its name on the broker.
@@ -183,13 +186,12 @@ fn check_same_topic(context: &Context, subscription: &Subscription, topic: &Topi
             .map(|name| name == subscribed);
         other.renaming() && names.contains(&true) && subscription.bound_broker() == broker_key(other)
     };
-    if !context.pubsub.topics.view().any(|other| is_subscribed(subscription, other) || is_taking_over(other))
-    {
+    if !context.pubsub.topics.cache.any(|other| is_subscribed(subscription, other) || is_taking_over(other)) {
         return Ok(());
     }
     let detail =
         format!("spec.topicRef must name the Topic of {subscribed}; another topic needs a new Subscription");
-    Err(Verdict::user_error(AnyReason::Invalid, detail))
+    Err(Verdict::user_error(Reason::Invalid, detail))
 }
 
 /// Whether the broker has the subscription on the topic that this object declares, whatever `topicRef` says now.
@@ -214,10 +216,10 @@ pub(crate) fn await_renames(
             || succession::rest_of_sync(found, context.clock.now()).is_some()
             || succession::successor(found, context).is_some()
     };
-    let users = context.pubsub.subscriptions.view().filter(|found| finalizer::is_set(found) && refers(found));
+    let users = context.pubsub.subscriptions.cache.filter(|found| finalizer::is_set(found) && refers(found));
     match users.iter().filter(|found| is_renamed(found)).map(|found| Key::of(&**found)).min() {
         Some(key) => Err(Verdict::waiting(
-            AnyReason::Deleting,
+            Reason::Deleting,
             format!("Subscription {key} first completes its own rename"),
         )),
         None => Ok(()),
@@ -237,14 +239,14 @@ pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Resul
             && found.queues().contains(queue)
     };
     let drains = |found: &Subscription| is_deleting(found) && needs(found);
-    let view = context.pubsub.subscriptions.view();
+    let cache = &context.pubsub.subscriptions.cache;
     let rest =
-        context.queues().get(queue).and_then(|queue| succession::rest_of_sync(&*queue, context.clock.now()));
-    if let Some(rest) = rest.filter(|_| view.any(|found| needs(found) && !is_deleting(found))) {
+        context.queues.get(queue).and_then(|queue| succession::rest_of_sync(&*queue, context.clock.now()));
+    if let Some(rest) = rest.filter(|_| cache.any(|found| needs(found) && !is_deleting(found))) {
         sleep(rest).await;
     }
-    if context.pubsub.subscriptions.view().filled().now_or_never().is_some() {
-        return Ok(view.filter(drains).iter().map(|found| Key::of(&**found)).min());
+    if context.pubsub.subscriptions.cache.filled().now_or_never().is_some() {
+        return Ok(cache.filter(drains).iter().map(|found| Key::of(&**found)).min());
     }
     match context.api::<Subscription>(&queue.namespace).list(&ListParams::default()).await {
         // The CRD is not installed, or the operator's Role does not have it.
@@ -285,10 +287,7 @@ async fn declaration(
         (Some(queue), None) => Target::Queue(queue_name(queue)?),
         (None, Some(http)) => Target::Http(http_target(context, &key.namespace, http).await?),
         _ => {
-            return Err(Verdict::user_error(
-                AnyReason::Invalid,
-                "spec needs exactly one of queueRef and http",
-            ));
+            return Err(Verdict::user_error(Reason::Invalid, "spec needs exactly one of queueRef and http"));
         }
     };
     Ok(DeclaredSubscription {

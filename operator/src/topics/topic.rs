@@ -6,8 +6,8 @@ use cmq_admin::topics::{
     self as admin, Declarations, DeclaredTopic, SubscriptionDeletion, TopicDeclaration, TopicRow, Withdrawal,
 };
 use cmq_admin::{GrantsRequest, HandoverKind};
-use cmq_crds::current::{Subscription, Topic, TopicStatus};
-use cmq_crds::topic::FilterType;
+use cmq_crds::subscription::Subscription;
+use cmq_crds::topic::{FilterType, Topic, TopicStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -22,7 +22,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::namespaces::is_admitted;
 use crate::naming::{self, Claim};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{default_broker, finalizer, grants, labels, succession, watch};
@@ -135,7 +135,7 @@ impl PubSubKind for Topic {
         outcome: &Result<TopicRow, Verdict>,
         binding: &Standing,
     ) -> TopicStatus {
-        let broker = broker_key(self).and_then(|key| context.brokers().get(&key));
+        let broker = broker_key(self).and_then(|key| context.brokers.get(&key));
         let failing_for = Self::tracked(context).failing_for(self, outcome);
         status::of_topic(self, outcome, broker.as_deref(), binding, failing_for, context.clock.now())
     }
@@ -144,11 +144,11 @@ impl PubSubKind for Topic {
 fn subscriptions_of(context: &Context, topic: &Topic) -> Vec<InForce<Subscription>> {
     let key = Key::of(topic);
     let follows_rename = |found: &Subscription| {
-        let named = context.pubsub.topics.view().get(&topic_key(found));
+        let named = context.pubsub.topics.cache.get(&topic_key(found));
         named.is_some_and(|named| topic.is_twin(&named, context))
     };
-    let view = context.pubsub.subscriptions.view();
-    let mut all = view.filter(|found| {
+    let cache = &context.pubsub.subscriptions.cache;
+    let mut all = cache.filter(|found| {
         (topic_key(found) == key && found.bound_broker().is_some()) || is_subscribed(found, topic)
     });
     all.retain(|found| topic_key(found) == key || !follows_rename(found));
@@ -164,7 +164,7 @@ async fn declare_whole(context: &Context, topic: &Topic, key: &Key) -> Result<To
     // Message groups stay on the shards that exist when the topic is created.
     if topic.spec.fifo.is_some() && lacks_shards(&broker) && !topic.was_declared() {
         return Err(Verdict::waiting(
-            AnyReason::Scaling,
+            Reason::Scaling,
             format!("Broker {key} does not have all its shards yet"),
         ));
     }
@@ -188,8 +188,7 @@ async fn claim_name(context: &Context, topic: &Topic, broker: &Key) -> Result<()
             && rival.namespace() != topic.namespace()
             && broker_key(rival).as_ref() == Some(broker)
     };
-    let is_taken = match context.brokers().get(broker).filter(|_| context.pubsub.topics.view().any(has_name))
-    {
+    let is_taken = match context.brokers.get(broker).filter(|_| context.pubsub.topics.cache.any(has_name)) {
         // A namespace that the Broker does not serve learns nothing about its names.
         Some(broker) => is_admitted(&context.client, &broker, &Key::of(topic).namespace).await?,
         None => false,
@@ -200,7 +199,7 @@ async fn claim_name(context: &Context, topic: &Topic, broker: &Key) -> Result<()
 
 /// Has a new Topic wait while another one of its namespace has the name, which may be the first half of a correct change.
 fn wait_for_name(context: &Context, topic: &Topic, broker: &Key) -> Result<(), Verdict> {
-    let holders = context.pubsub.topics.view().filter(|other| {
+    let holders = context.pubsub.topics.cache.filter(|other| {
         other.wire_name() == topic.wire_name()
             && other.metadata.namespace == topic.metadata.namespace
             && other.metadata.name != topic.metadata.name
@@ -210,10 +209,7 @@ fn wait_for_name(context: &Context, topic: &Topic, broker: &Key) -> Result<(), V
     let Some(holder) = holders.iter().map(Key::of).min() else { return Ok(()) };
     let detail = format!("Topic {holder} has the name {} on Broker {broker}", topic.wire_name());
     let is_renamed = succession::predecessor(topic, context).is_some();
-    Err(Verdict::waiting(
-        if is_renamed { AnyReason::Renaming } else { AnyReason::OtherTopicDeclares },
-        detail,
-    ))
+    Err(Verdict::waiting(if is_renamed { Reason::Renaming } else { Reason::OtherTopicDeclares }, detail))
 }
 
 fn grants_request(topic: &Topic) -> GrantsRequest {
@@ -256,7 +252,7 @@ pub(crate) async fn topics_on(context: &Context, broker: &Key) -> kube::Result<V
             Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {
                 let is_in_part = |topic: &Topic| part.is_none() || topic.namespace().as_deref() == part;
                 topics.extend(
-                    context.pubsub.topics.view().filter(is_in_part).into_iter().map(InForce::into_object),
+                    context.pubsub.topics.cache.filter(is_in_part).into_iter().map(InForce::into_object),
                 );
             }
             list => topics.extend(list?.items.into_iter().map(Arc::new)),

@@ -7,7 +7,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use cmq_crds::current::{Subscription, Topic};
+use cmq_crds::subscription::Subscription;
+use cmq_crds::topic::Topic;
 use kube::Resource;
 use tokio::time::sleep;
 
@@ -32,7 +33,7 @@ pub(super) async fn run(context: &Context) {
         sleep(TICK).await;
         let subscribers = subscriber_counts(context);
         topics = requeue_changed(context, &topics, |topic: &Topic, hasher| {
-            if let Some(broker) = broker_key(topic).or_else(|| context.options.default_broker.clone()) {
+            if let Some(broker) = broker_key(topic).or_else(|| context.settings.default_broker.clone()) {
                 hash_broker(context, &broker, hasher);
                 hash_rollout(context, &broker, hasher);
             }
@@ -52,7 +53,7 @@ fn requeue_changed<K: PubSubKind>(
     hash: impl Fn(&K, &mut DefaultHasher),
 ) -> Fingerprints {
     let mut fingerprints = Fingerprints::new();
-    let objects = K::tracked(context).view().all();
+    let objects = K::tracked(context).cache.all();
     context.metrics.troubles().set(K::LABEL, &objects, |object| object.status().map(K::conditions));
     for object in objects {
         let (key, mut hasher) = (Key::of(&*object), DefaultHasher::new());
@@ -72,7 +73,7 @@ fn requeue_changed<K: PubSubKind>(
 /// For each Topic, how many Subscriptions refer to it, and how many of those were declared.
 fn subscriber_counts(context: &Context) -> HashMap<Key, (usize, usize)> {
     let mut counts = HashMap::new();
-    for subscription in context.pubsub.subscriptions.view().all() {
+    for subscription in context.pubsub.subscriptions.cache.all() {
         let (all, declared) = counts.entry(topic_key(&subscription)).or_insert((0, 0));
         *all += 1;
         *declared += usize::from(subscription.was_declared());
@@ -88,7 +89,7 @@ fn hash_namesakes<K: PubSubKind>(context: &Context, object: &K, hasher: &mut Def
 }
 
 fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
-    let Some(broker) = context.brokers().get(key) else { return };
+    let Some(broker) = context.brokers.get(key) else { return };
     hash_metadata(&*broker, hasher);
     references::check_serving(&broker).is_ok().hash(hasher);
     is_open(&broker).hash(hasher);
@@ -97,7 +98,7 @@ fn hash_broker(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 
 /// The ARN of a topic has the account and region of the pods, which lag behind the spec until a rollout ends.
 fn hash_rollout(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
-    if let Some(broker) = context.brokers().get(key)
+    if let Some(broker) = context.brokers.get(key)
         && let Some(status) = &broker.status
     {
         let replicas = condition::find(&status.conditions, ConditionType::AllReplicasReady);
@@ -107,7 +108,7 @@ fn hash_rollout(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 
 /// A binding Secret follows the keys and the CAs that the pods have.
 fn hash_binding(context: &Context, topic: &Topic, hasher: &mut DefaultHasher) {
-    if let Some(broker) = broker_key(topic).and_then(|key| context.brokers().get(&key))
+    if let Some(broker) = broker_key(topic).and_then(|key| context.brokers.get(&key))
         && let Some(status) = &broker.status
     {
         let certificates = condition::find(&status.conditions, ConditionType::CertificatesReady);
@@ -116,7 +117,7 @@ fn hash_binding(context: &Context, topic: &Topic, hasher: &mut DefaultHasher) {
 }
 
 fn hash_topic(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
-    let Some(topic) = context.pubsub.topics.view().get(key) else { return };
+    let Some(topic) = context.pubsub.topics.cache.get(key) else { return };
     hash_metadata(&*topic, hasher);
     let ready =
         topic.status.as_ref().and_then(|status| condition::find(&status.conditions, ConditionType::Ready));
@@ -128,7 +129,7 @@ fn hash_topic(context: &Context, key: &Key, hasher: &mut DefaultHasher) {
 
 fn hash_queues(context: &Context, subscription: &Subscription, hasher: &mut DefaultHasher) {
     for key in subscription.queues() {
-        if let Some(queue) = context.queues().get(&key) {
+        if let Some(queue) = context.queues.get(&key) {
             hash_metadata(&*queue, hasher);
             queue_state::was_declared(&queue).hash(hasher);
         }

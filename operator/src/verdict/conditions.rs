@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{Kind, Verdict};
-use crate::condition::{AnyFinding, ConditionType, MESSAGE_BYTES_MAX, State};
-use crate::reason::AnyReason;
+use crate::condition::{ConditionType, Finding, MESSAGE_BYTES_MAX, State};
+use crate::reason::Reason;
 
 /// An object that was ready stays so for this long while its broker does not answer: a pod that restarts is no news.
 pub(crate) const GRACE: Duration = Duration::from_secs(60);
@@ -25,12 +25,12 @@ pub(crate) struct Situation {
 
 impl Verdict {
     /// `Ready`, and those of `Reconciling`, `Stalled`, `Paused` and `DeletionBlocked` that hold.
-    pub(crate) fn findings(&self, situation: Situation, message: &str) -> Vec<AnyFinding> {
+    pub(crate) fn findings(&self, situation: Situation, message: &str) -> Vec<Finding> {
         let holding =
             self.progress().into_iter().chain(situation.deleting.then_some(ConditionType::DeletionBlocked));
         std::iter::once((ConditionType::Ready, self.ready(situation)))
             .chain(holding.map(|condition| (condition, State::True)))
-            .map(|(condition, state)| AnyFinding::new(condition, state, self.reason, message))
+            .map(|(condition, state)| Finding::new(condition, state, self.reason, message))
             .collect()
     }
 
@@ -49,10 +49,10 @@ impl Verdict {
         match (self.kind, self.reason) {
             _ if deleting => State::False,
             (Kind::Settled, _) => State::True,
-            (Kind::Resting, _) | (_, AnyReason::BrokerNotFound | AnyReason::BrokerDeleting) => State::False,
+            (Kind::Resting, _) | (_, Reason::BrokerNotFound | Reason::BrokerDeleting) => State::False,
             (Kind::Down | Kind::Failing, _) if was_ready && failing_for < GRACE => State::True,
             (Kind::Down, _) => State::False,
-            (_, AnyReason::BrokerUnreachable) => State::Unknown,
+            (_, Reason::BrokerUnreachable) => State::Unknown,
             _ if was_ready && serves_earlier_spec => State::True,
             (Kind::Paused, _) => State::Unknown,
             _ => State::False,
@@ -60,8 +60,8 @@ impl Verdict {
     }
 
     /// Puts a problem that only a person ends in front of the findings of an object that otherwise carries on.
-    pub(crate) fn stall(&self, findings: &mut Vec<AnyFinding>) {
-        let finding = |condition, state| AnyFinding::new(condition, state, self.reason, self.message());
+    pub(crate) fn stall(&self, findings: &mut Vec<Finding>) {
+        let finding = |condition, state| Finding::new(condition, state, self.reason, self.message());
         findings
             .retain(|found| !matches!(found.condition, ConditionType::Reconciling | ConditionType::Stalled));
         for found in findings.iter_mut().filter(|found| found.state == State::True) {
@@ -81,7 +81,7 @@ impl Verdict {
 }
 
 /// What a condition is about, and what to do.
-pub(crate) fn told(reason: AnyReason, detail: &str) -> String {
+pub(crate) fn told(reason: Reason, detail: &str) -> String {
     with_remedy(if detail.is_empty() { reason.meaning() } else { detail }, reason.advice())
 }
 

@@ -224,7 +224,7 @@ impl<'de> Visitor<'de> for Budget<'_> {
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::current::Broker;
+    use cmq_crds::broker::Broker;
 
     use super::*;
 

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use cmq_operator::config::Options;
+use cmq_operator::context::Settings;
 use serde_json::{Value, json};
 
 use crate::cluster::api::created;
@@ -19,65 +19,57 @@ use crate::cluster::world::{Snapshot, World};
 
 #[test]
 fn naming() {
-    check("naming", json!({ "naming": "PerNamespace" }), Options::default());
+    check("naming", json!({ "naming": "PerNamespace" }), settings());
 }
 
 #[test]
 fn region() {
-    check("region", json!({ "region": "eu-west-1" }), Options::default());
+    check("region", json!({ "region": "eu-west-1" }), settings());
 }
 
 #[test]
 fn people() {
-    check("people", json!({ "people": people::people(), "networkPolicy": {} }), Options::default());
+    check("people", json!({ "people": people::people(), "networkPolicy": {} }), settings());
 }
 
 #[test]
 fn paused_pushes() {
     let push = json!({ "paused": true, "allowedNetworks": ["10.20.0.0/16"] });
-    check("paused-pushes", json!({ "push": push }), Options::default());
+    check("paused-pushes", json!({ "push": push }), settings());
 }
 
 #[test]
 fn common_metadata() {
     let metadata = json!({ "labels": { "team": "a" }, "annotations": { "example.com/owner": "b" } });
-    check(
-        "common-metadata",
-        json!({ "commonMetadata": metadata, "backup": encrypted_backup() }),
-        Options::default(),
-    );
+    check("common-metadata", json!({ "commonMetadata": metadata, "backup": encrypted_backup() }), settings());
 }
 
 #[test]
 fn iops() {
-    check("iops", json!({ "storage": { "iops": 240 } }), Options::default());
+    check("iops", json!({ "storage": { "iops": 240 } }), settings());
 }
 
 #[test]
 fn generated_keys_on_encrypted_volumes() {
     let spec = json!({ "access": { "anonymous": false }, "storage": { "encrypted": true } });
-    check("generated-keys", spec, Options::default());
+    check("generated-keys", spec, settings());
 }
 
 #[test]
 fn keep_expired() {
     let restore = json!({ "volumeClaimName": "backups", "name": "missing", "keepExpired": true });
-    check("keep-expired", json!({ "restore": restore }), Options::default());
+    check("keep-expired", json!({ "restore": restore }), settings());
 }
 
 #[test]
 fn drop_expired() {
     let restore = json!({ "volumeClaimName": "backups", "name": "missing", "dropExpired": true });
-    check("drop-expired", json!({ "restore": restore }), Options::default());
+    check("drop-expired", json!({ "restore": restore }), settings());
 }
 
 #[test]
 fn encrypted_backups() {
-    check(
-        "encrypted-backups",
-        json!({ "backup": encrypted_backup(), "networkPolicy": {} }),
-        Options::default(),
-    );
+    check("encrypted-backups", json!({ "backup": encrypted_backup(), "networkPolicy": {} }), settings());
 }
 
 /// Pins the order of flags and variables, and that backup Jobs inherit neither the restore's role nor the mark of self-service.
@@ -95,9 +87,7 @@ fn all_features_together() {
         "access": { "serviceAccounts": { "allowPlainHttp": true } }, "backup": encrypted_backup(), "restore": restore,
         "podTemplate": { "spec": { "containers": [container] } },
     });
-    let mut options = Options::default();
-    options.cap_volumes = true;
-    check("all-features", spec, options);
+    check("all-features", spec, Settings { cap_volumes: true, ..settings() });
 }
 
 fn encrypted_backup() -> Value {
@@ -108,13 +98,13 @@ fn encrypted_backup() -> Value {
     })
 }
 
-fn check(name: &str, mut spec: Value, options: Options) {
+fn check(name: &str, mut spec: Value, settings: Settings) {
     // Earlier releases applied these files for open Brokers, whose pods must keep their template and hashes.
     spec.as_object_mut().unwrap().entry("access").or_insert(json!({ "anonymous": true }));
     let applied = simulated(async {
         let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
         create_references(&world);
-        let mut operator = Operator::start_with_options(&world, &faults, settings(), options);
+        let mut operator = Operator::start_with(&world, &faults, settings);
         broker(&world, "bus", spec);
         run_to_rest(&world, &faults, &mut operator).await;
         let child = |kind| get(&world, kind, "bus-cmq");

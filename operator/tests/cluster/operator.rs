@@ -12,8 +12,7 @@ use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress,
     QueueDeclarations, QueuePage, QueueStock,
 };
-use cmq_operator::config::Options;
-use cmq_operator::context::{Clock, Context, Settings, Writers};
+use cmq_operator::context::{Clock, Context, Settings};
 use cmq_operator::metrics::Metrics;
 use cmq_operator::wakes::Key;
 use cmq_operator::watch::Scope;
@@ -65,21 +64,15 @@ pub(crate) struct Operator {
 
 impl Operator {
     pub(crate) fn start(world: &World, faults: &Faults) -> Self {
-        Self::start_with(world, faults, Settings { broker_image: world.image(), ..settings() })
+        let default_broker = default_broker::of_chart(world);
+        Self::start_with(
+            world,
+            faults,
+            Settings { broker_image: world.image(), default_broker, ..settings() },
+        )
     }
 
     pub(crate) fn start_with(world: &World, faults: &Faults, settings: Settings) -> Self {
-        let mut options = Options::default();
-        options.default_broker = default_broker::of_chart(world);
-        Self::start_with_options(world, faults, settings, options)
-    }
-
-    pub(crate) fn start_with_options(
-        world: &World,
-        faults: &Faults,
-        settings: Settings,
-        options: Options,
-    ) -> Self {
         let is_confined = settings.scope != Scope::Cluster;
         let life = Life {
             world: world.clone(),
@@ -92,12 +85,11 @@ impl Operator {
         let client = world.server.client(move |server, request| calls.clone().api_call(server, request));
         let connector = Arc::new(life.clone());
         let clock = Arc::new(life.clone());
-        let (image, default_broker) = (settings.broker_image.clone(), options.default_broker.clone());
+        let (image, default_broker) = (settings.broker_image.clone(), settings.default_broker.clone());
         let metrics = Arc::new(Metrics::new());
-        let (context, writers) =
-            Context::with_options(client, settings, options, connector, clock, metrics.clone());
+        let context = Context::new(client, settings, connector, clock, metrics.clone());
         let never = std::future::pending::<()>().boxed().shared();
-        let task = tokio::spawn(cmq_operator::run(context, writers, never));
+        let task = tokio::spawn(cmq_operator::run(context, never));
         Self { life, task, image, default_broker, metrics }
     }
 
@@ -114,13 +106,6 @@ impl Drop for Operator {
     }
 }
 
-/// A context on which no controller runs yet.
-pub(crate) fn context(world: &World) -> (Arc<Context>, Writers) {
-    let (faults, ended) = Default::default();
-    let life = Arc::new(Life { world: world.clone(), faults, ended, is_confined: false, binding: None });
-    Context::new(world.server.plain_client(), settings(), life.clone(), life, Arc::new(Metrics::new()))
-}
-
 pub(crate) fn settings() -> Settings {
     Settings {
         scope: Scope::Cluster,
@@ -132,6 +117,9 @@ pub(crate) fn settings() -> Settings {
         pod_labels: [("app.kubernetes.io/name".to_owned(), "cmq-operator".to_owned())].into(),
         ipv6: false,
         openshift: false,
+        cap_volumes: false,
+        default_broker: None,
+        cluster_domain: None,
     }
 }
 
@@ -358,7 +346,7 @@ impl BrokerConnector for Life {
     fn declare_in_namespaces<'a>(
         &'a self,
         pod: &'a PodAddress,
-        call: &'a cmq_admin::take_back::DeclareCall<cmq_crds::current::QueueSpec>,
+        call: &'a cmq_admin::take_back::DeclareCall<cmq_crds::queue::QueueSpec>,
     ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
         let write = format!("declare {}/{}", pod.namespace, pod.broker);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, call)).boxed()

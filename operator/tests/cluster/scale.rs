@@ -211,14 +211,14 @@ fn only_the_operator() {
     runtime.block_on(async {
         let client = kube::Client::try_from(kube::Config::new(address.parse().unwrap())).unwrap();
         let connector = Arc::new(Remote(client.clone()));
-        let (context, writers) = Context::new(
+        let context = Context::new(
             client,
             crate::cluster::operator::settings(),
             connector,
             Arc::new(SystemClock),
             Arc::new(Metrics::new()),
         );
-        cmq_operator::run(context, writers, std::future::pending::<()>().boxed().shared()).await;
+        cmq_operator::run(context, std::future::pending::<()>().boxed().shared()).await;
     });
 }
 

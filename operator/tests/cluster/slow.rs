@@ -2,9 +2,6 @@
 
 use std::time::Duration;
 
-use cmq_operator::wakes::Key;
-use cmq_operator::watch::{Scope, View, own_kind};
-use futures_util::StreamExt;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -122,32 +119,6 @@ fn a_refusal_does_not_put_the_status_back_to_what_the_watch_shows() {
         timeout(60 * MINUTE, refused).await.unwrap();
         let broker = get(world, "Broker", "bus");
         assert_eq!(broker["status"]["observedGeneration"], broker["metadata"]["generation"]);
-    });
-}
-
-#[test]
-fn a_second_list_gives_no_queue_that_the_view_lacks() {
-    simulated(async {
-        let world = World::start(Snapshot::empty(), &[]);
-        let on_bus = |name| queue(&world, name, json!({ "brokerRef": { "name": "bus" } }));
-        // Every watch has expired.
-        let client = world.server.client(|server, request| async move {
-            if !request.uri().query().unwrap_or_default().contains("watch=true") {
-                return Ok(server.answer(request));
-            }
-            sleep(MINUTE).await;
-            let gone = json!({ "type": "ERROR", "object": crate::cluster::api::refusal::Refusal::expired().status() });
-            let body = http_body_util::Full::new(bytes::Bytes::from(format!("{gone}\n")));
-            Ok(http::Response::new(http_body_util::BodyExt::boxed_unsync(body)))
-        });
-        let (view, mut writers) = View::<cmq_crds::queue::Queue>::new(&Scope::Cluster);
-        let given = own_kind(&client, None, writers.remove(0), |_| {});
-        let mut given = Box::pin(given.filter_map(|queue| std::future::ready(queue.ok())));
-        on_bus("first");
-        given.next().await.unwrap();
-        on_bus("second");
-        let second = timeout(10 * MINUTE, given.next()).await.unwrap().unwrap();
-        assert!(view.get(&Key::of(&second)).is_some(), "the controller drops what the view lacks");
     });
 }
 

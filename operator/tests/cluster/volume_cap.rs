@@ -1,6 +1,6 @@
 //! An operator with `--cap-volumes`.
 
-use cmq_operator::config::Options;
+use cmq_operator::context::Settings;
 use serde_json::json;
 
 use crate::cluster::faults::Faults;
@@ -25,9 +25,7 @@ fn the_cap_is_opt_in_and_follows_accepted_sizes() {
         run_to_rest(&world, &faults, &mut operator).await;
         assert!(caps(&world).is_empty());
 
-        let mut options = Options::default();
-        options.cap_volumes = true;
-        operator = Operator::start_with_options(&world, &faults, settings(), options);
+        operator = Operator::start_with(&world, &faults, Settings { cap_volumes: true, ..settings() });
         // The volume of a single pod cannot shrink.
         for (size, gib) in [("10Gi", 10_u64), ("5Gi", 10), ("20Gi", 20)] {
             set(&world, "Broker", "bus", "/spec/storage/size", json!(size));

@@ -1,7 +1,7 @@
 //! The decisions between the API calls of a reconcile. Pure.
 
 use cmq_admin::byte_size;
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use kube::ResourceExt;
 
 use crate::broker::cluster::{self, Known};

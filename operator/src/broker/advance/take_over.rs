@@ -1,7 +1,7 @@
 //! Takes over the claims of a former Broker: unasked those that the same manifest has left, and others on order.
 
 use cmq_crds::annotation::ALLOW_REMOVAL;
-use cmq_crds::current::Broker;
+use cmq_crds::broker::Broker;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use serde_json::json;
@@ -12,7 +12,7 @@ use crate::broker::status::Outcome;
 use crate::broker::volumes::{self, ClaimView};
 use crate::context::Context;
 use crate::labels::{self, ADOPT, ADOPTED, BROKER_UID, VOLUME, is_on};
-use crate::reason::{AnyReason, Reason};
+use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::{apply, consent};
 
@@ -54,7 +54,7 @@ pub(super) async fn claims(
         return retained(ways + &surplus.map(|surplus| format!("; {surplus}")).unwrap_or_default());
     };
     if let Some(detail) = lacking {
-        outcome.pending_consent = Some(Verdict::user_error(AnyReason::ConsentRequired, detail.clone()));
+        outcome.pending_consent = Some(Verdict::user_error(Reason::ConsentRequired, detail.clone()));
         return retained(detail);
     }
     let api = context.api::<PersistentVolumeClaim>(&broker.namespace().unwrap_or_default());

@@ -3,7 +3,8 @@
 //! Its version does not tell, because feature gates decide, so a dry run does. A real apply would not do: a field that the server drops
 //! still renews the time in `managedFields`, and that change of the Service would start the next reconcile.
 
-use cmq_crds::current::{Broker, TrafficDistribution};
+use cmq_crds::broker::Broker;
+use cmq_crds::broker::network::TrafficDistribution;
 use k8s_openapi::api::core::v1::Service;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt};
@@ -16,7 +17,9 @@ const FALLBACK: TrafficDistribution = TrafficDistribution::PreferClose;
 
 /// The Service with the value that the Broker asks for, or else with the fallback, or else without the field.
 pub(super) async fn supported(api: &Api<Service>, broker: &Broker, mut service: Service) -> Service {
-    let Some(wanted) = broker.spec.traffic_distribution() else { return service };
+    let Some(wanted) = broker.spec.service.as_ref().and_then(|service| service.traffic_distribution) else {
+        return service;
+    };
     // Admission must see the dry run as it sees the apply.
     service.metadata.owner_references = Some(vec![apply::owner_reference(broker)]);
     for value in [wanted].into_iter().chain((wanted != FALLBACK).then_some(FALLBACK)) {

@@ -1,8 +1,7 @@
 //! The claim, Secrets and ServiceAccount that a backup or a restore names: whether they exist, and may be used.
 
 use cmq_crds::annotation::BACKUPS_OF;
-use cmq_crds::broker::backup::Place;
-use cmq_crds::current::backup::{Restore, Store};
+use cmq_crds::broker::backup::{Place, Restore};
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Secret, ServiceAccount};
 use kube::ResourceExt;
@@ -18,14 +17,14 @@ use crate::reason::Reason;
 pub(crate) async fn check_restore(context: &Context, model: &Model<'_>) -> kube::Result<Option<Refusal>> {
     let Some(restore) = model.restore else { return Ok(None) };
     let key = restore.decryption_key_secret_ref.as_ref();
-    let missing = missing(context, model.namespace, &restore.place, &restore.store, key).await?;
-    Ok(check_role(context, model, &restore.store).await?.or(missing))
+    let missing = missing(context, model.namespace, &restore.place, key).await?;
+    Ok(check_role(context, model, &restore.place).await?.or(missing))
 }
 
 /// The restore that pods begin with, without a role that is refused.
 pub(crate) async fn permitted_restore(context: &Context, model: &Model<'_>) -> kube::Result<Option<Restore>> {
     let Some(mut restore) = model.restore.cloned() else { return Ok(None) };
-    drop_refused_role(context, model, &mut restore.store).await?;
+    drop_refused_role(context, model, &mut restore.place).await?;
     Ok(Some(restore))
 }
 
@@ -33,23 +32,23 @@ pub(crate) async fn permitted_restore(context: &Context, model: &Model<'_>) -> k
 pub(super) async fn drop_refused_role(
     context: &Context,
     model: &Model<'_>,
-    store: &mut Store,
+    place: &mut Place,
 ) -> kube::Result<Option<Refusal>> {
-    let refusal = check_role(context, model, store).await?;
+    let refusal = check_role(context, model, place).await?;
     if refusal.is_some() {
-        store.service_account_name = None;
-        store.instance_metadata = false;
+        place.service_account_name = None;
+        place.instance_metadata = false;
     }
     Ok(refusal)
 }
 
 /// The operator can run a pod as any ServiceAccount. So the account's owner must allow that, and not the author of the spec.
-async fn check_role(context: &Context, model: &Model<'_>, store: &Store) -> kube::Result<Option<Refusal>> {
-    if let Some(key) = store.pod_labels.keys().find(|key| overrides::is_own_key(key)) {
+async fn check_role(context: &Context, model: &Model<'_>, place: &Place) -> kube::Result<Option<Refusal>> {
+    if let Some(key) = place.pod_labels.keys().find(|key| overrides::is_own_key(key)) {
         let message = format!("podLabels[{key}] is the operator's; allowed are other keys");
         return Ok(Some(Refusal::new(Reason::Invalid, message)));
     }
-    let Some(name) = &store.service_account_name else { return Ok(None) };
+    let Some(name) = &place.service_account_name else { return Ok(None) };
     let account = context.api::<ServiceAccount>(model.namespace).get_opt(name).await?;
     let brokers = account.as_ref().and_then(|account| account.annotations().get(BACKUPS_OF));
     let is_listed = brokers.is_some_and(|list| list.split(',').any(|broker| broker.trim() == model.name));
@@ -65,7 +64,6 @@ pub(super) async fn missing(
     context: &Context,
     namespace: &str,
     place: &Place,
-    store: &Store,
     decryption_key: Option<&SecretKeyRef>,
 ) -> kube::Result<Option<Refusal>> {
     if let Some(name) = &place.volume_claim_name {
@@ -77,7 +75,7 @@ pub(super) async fn missing(
         }
     }
     let secrets = context.api::<Secret>(namespace);
-    for (name, keys) in needed_secrets(place, store, decryption_key) {
+    for (name, keys) in needed_secrets(place, decryption_key) {
         let data = secrets.get_opt(name).await?.and_then(|secret| secret.data).unwrap_or_default();
         if !keys.iter().any(|key| data.contains_key(*key)) {
             let message =
@@ -91,21 +89,20 @@ pub(super) async fn missing(
 /// Names of Secrets, each with keys of which it must have one.
 fn needed_secrets<'a>(
     place: &'a Place,
-    store: &'a Store,
     decryption_key: Option<&'a SecretKeyRef>,
 ) -> Vec<(&'a str, Vec<&'a str>)> {
     let mut needed = Vec::new();
-    if let Some(secret) = place.s3.as_ref().and_then(|s3| s3.credentials()) {
+    if let Some(secret) = place.s3.as_ref().and_then(|s3| s3.credentials_secret_ref.as_ref()) {
         needed.extend(CREDENTIALS.map(|key| (secret.name.as_str(), vec![key])));
     }
-    if let Some(secret) = store.gcs.as_ref().and_then(|gcs| gcs.credentials_secret_ref.as_ref()) {
+    if let Some(secret) = place.gcs.as_ref().and_then(|gcs| gcs.credentials_secret_ref.as_ref()) {
         needed.push((secret.name.as_str(), vec![GCS_KEY]));
     }
-    if let Some(secret) = store.azure.as_ref().and_then(|azure| azure.credentials_secret_ref.as_ref()) {
+    if let Some(secret) = place.azure.as_ref().and_then(|azure| azure.credentials_secret_ref.as_ref()) {
         needed.push((secret.name.as_str(), AZURE_KEYS.to_vec()));
     }
     let authorities = place.s3.as_ref().and_then(|s3| s3.ca_secret_ref.as_ref());
-    for secret in [authorities, store.proxy_secret_ref.as_ref(), decryption_key].into_iter().flatten() {
+    for secret in [authorities, place.proxy_secret_ref.as_ref(), decryption_key].into_iter().flatten() {
         needed.push((secret.name.as_str(), vec![secret.key.as_str()]));
     }
     needed

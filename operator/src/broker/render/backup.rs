@@ -1,6 +1,6 @@
 //! The CronJob that makes backups.
 
-use cmq_crds::current::backup::Backup;
+use cmq_crds::broker::backup::Backup;
 use k8s_openapi::api::batch::v1::{
     CronJob, CronJobSpec, JobSpec, JobTemplateSpec, PodFailurePolicy, PodFailurePolicyOnExitCodesRequirement,
     PodFailurePolicyRule,
@@ -79,7 +79,7 @@ fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Res
     let service_account_name = regular.service_account_name.clone();
     let brokers = served.cloned().unwrap_or(spec);
     metadata.labels.get_or_insert_default().extend(labels::of_backups(model.name));
-    let Reach { folder, flag, variables, volume, mount } = reach(&backup.place, &backup.store, BACKUP);
+    let Reach { folder, flag, variables, volume, mount } = reach(&backup.place, BACKUP);
     let tls_dir = format!("{CONFIG_DIR}/{TLS_VOLUME}");
     let mut args = vec![
         "backup".into(),
@@ -130,6 +130,6 @@ fn template(model: &Model<'_>, backup: &Backup, served: Option<&PodSpec>) -> Res
         ..PodSpec::default()
     };
     let mut template = PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) };
-    assume_role(&backup.store, &mut template);
+    assume_role(&backup.place, &mut template);
     Ok(template)
 }

@@ -55,7 +55,7 @@ fn certificate(
             "dnsNames": dns_names,
             "usages": usages,
             "privateKey": { "algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always" },
-            "issuerRef": { "group": group, "kind": issuer.kind_name(), "name": issuer.name },
+            "issuerRef": { "group": group, "kind": issuer.kind, "name": issuer.name },
         },
     }));
     // Vault and Venafi require a common name by default. ACME accepts one only if it is among the DNS names.

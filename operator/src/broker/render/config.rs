@@ -58,7 +58,7 @@ pub(crate) fn optional_settings(
         ("CMQ_PURGE_WAIT", wait(spec.purge_wait_seconds)),
         ("CMQ_RECREATE_WAIT", wait(spec.recreate_wait_seconds)),
         ("CMQ_UNDO_SECONDS", spec.undo_seconds.map(|seconds| seconds.to_string())),
-        ("CMQ_DISK_IOPS", spec.storage_iops().map(|iops| iops.to_string())),
+        ("CMQ_DISK_IOPS", spec.storage.iops.map(|iops| iops.to_string())),
         ("CMQ_VOLUMES_ENCRYPTED", spec.storage.encrypted.then(|| "true".to_owned())),
     ]
     .into_iter()

@@ -1,10 +1,9 @@
 //! A Broker as `render` sees it: checked, with what the cluster adds.
 
 use cmq_admin::byte_size;
-use cmq_crds::broker::DisruptionBudget;
+use cmq_crds::broker::backup::Restore;
 use cmq_crds::broker::pods::Quantity;
-use cmq_crds::current::backup::Restore;
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec, DisruptionBudget};
 use kube::ResourceExt;
 
 use super::{overrides, people, pod};
@@ -149,21 +148,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::watch::Scope;
-
-    fn settings() -> Settings {
-        Settings {
-            scope: Scope::Cluster,
-            cleanup_binding: None,
-            broker_image: "cmq-broker:1".into(),
-            broker_image_pull_policy: None,
-            namespace: "cmq-system".into(),
-            lease_name: "cmq-operator".into(),
-            pod_labels: Default::default(),
-            ipv6: false,
-            openshift: false,
-        }
-    }
+    use crate::fixtures::settings;
 
     fn validate<'a>(broker: &'a Broker, settings: &'a Settings, told: Told) -> Result<Model<'a>, Refusal> {
         check(&broker.spec).map(|()| Model::unchecked(broker, settings, told))

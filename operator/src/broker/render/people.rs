@@ -3,8 +3,8 @@
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use cmq_admin::access::Jwk;
+use cmq_crds::broker::BrokerSpec;
 use cmq_crds::broker::people::People;
-use cmq_crds::current::BrokerSpec;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;

@@ -88,7 +88,7 @@ pub(crate) fn template(model: &Model<'_>) -> Result<PodTemplateSpec, String> {
     }
     let mut template = PodTemplateSpec { metadata: Some(metadata), spec: Some(spec) };
     if let Some(restore) = model.restore {
-        store::assume_role(&restore.store, &mut template);
+        store::assume_role(&restore.place, &mut template);
     }
     Ok(template)
 }

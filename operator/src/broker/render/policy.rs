@@ -4,7 +4,7 @@
 
 use cmq_crds::broker::security::Audit;
 use cmq_crds::broker::sharing::Naming;
-use cmq_crds::current::{Broker, BrokerSpec};
+use cmq_crds::broker::{Broker, BrokerSpec};
 use k8s_openapi::api::core::v1::PodSpec;
 
 use super::pod::{CONFIG_DIR, broker_of};

@@ -13,7 +13,7 @@ pub(super) const SIGNING_VOLUME: &str = "sns-signing";
 
 /// The variables that the spec sets. In the pod template, they take precedence over the ConfigMap.
 pub(super) fn variables(model: &Model<'_>) -> impl Iterator<Item = (&'static str, Option<String>)> {
-    let push = model.spec.push.as_deref().cloned().unwrap_or_default();
+    let push = model.spec.push.clone().unwrap_or_default();
     let list = |items: &[String]| (!items.is_empty()).then(|| items.join(","));
     let namespaces = if push.allowed_namespaces.iter().any(|name| name == "*") {
         Some("*".to_owned())

@@ -1,6 +1,6 @@
 //! `spec.region` as a flag of the broker. An older image exits on it, and so never sends other ARNs than the spec asks for.
 
-use cmq_crds::current::BrokerSpec;
+use cmq_crds::broker::BrokerSpec;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 
 use super::pod::broker_of;

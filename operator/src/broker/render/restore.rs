@@ -1,6 +1,6 @@
 //! The init container that restores a backup, and its volumes.
 
-use cmq_crds::current::backup::Restore;
+use cmq_crds::broker::backup::Restore;
 use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, ObjectFieldSelector, Volume, VolumeMount};
 
 use super::Model;
@@ -13,7 +13,7 @@ const KEY_VOLUME: &str = "cmq-restore-key";
 
 /// Puts a backup into the empty volume of the first pod, whose broker starts when that is done. The others get the data from there.
 pub(super) fn container(model: &Model<'_>, restore: &Restore) -> Container {
-    let Reach { folder, flag, mut variables, mount, .. } = reach(&restore.place, &restore.store, RESTORE);
+    let Reach { folder, flag, mut variables, mount, .. } = reach(&restore.place, RESTORE);
     // The name of its host may be another one.
     let name = ObjectFieldSelector { field_path: "metadata.name".into(), api_version: Some("v1".into()) };
     let name = EnvVarSource { field_ref: Some(name), ..EnvVarSource::default() };
@@ -50,5 +50,5 @@ pub(super) fn container(model: &Model<'_>, restore: &Restore) -> Container {
 pub(super) fn volumes(restore: &Restore) -> Vec<Volume> {
     let key = restore.decryption_key_secret_ref.clone();
     let key = key.map(|secret| pod::secret_volume(KEY_VOLUME, secret.name, Some(secret.key)));
-    reach(&restore.place, &restore.store, RESTORE).volume.into_iter().chain(key).collect()
+    reach(&restore.place, RESTORE).volume.into_iter().chain(key).collect()
 }

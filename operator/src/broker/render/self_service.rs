@@ -2,7 +2,7 @@
 
 use cmq_admin::access::CONSOLE_ACCOUNT;
 use cmq_crds::bounds::REPLICAS;
-use cmq_crds::current::BrokerSpec;
+use cmq_crds::broker::BrokerSpec;
 use k8s_openapi::api::core::v1::{Container, EnvVar, Secret};
 use k8s_openapi::api::rbac::v1::{PolicyRule, Role, RoleBinding, RoleRef, Subject};
 use kube::core::ObjectMeta;

@@ -48,7 +48,7 @@ pub(crate) fn client(model: &Model<'_>) -> Service {
             type_: Some(kind.into()),
             load_balancer_class: wanted.load_balancer_class,
             load_balancer_source_ranges: (!ranges.is_empty()).then_some(ranges),
-            traffic_distribution: model.spec.traffic_distribution().map(|value| value.as_str().to_owned()),
+            traffic_distribution: wanted.traffic_distribution.map(|value| value.as_str().to_owned()),
             selector: Some(labels::selector(model.name)),
             ports: Some(vec![port(CLIENT_PORT_NAME, CLIENT_PORT)]),
             ..ServiceSpec::default()

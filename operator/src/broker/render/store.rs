@@ -1,7 +1,6 @@
 //! How a pod reaches the volume or object store of backups.
 
 use cmq_crds::broker::backup::Place;
-use cmq_crds::current::backup::Store;
 use cmq_crds::reference::SecretRef;
 use k8s_openapi::api::core::v1::{
     EnvVar, EnvVarSource, PersistentVolumeClaimVolumeSource, PodTemplateSpec, SecretKeySelector, Volume,
@@ -31,7 +30,7 @@ pub(super) struct Reach {
 }
 
 /// How a place is reached, by a volume of this name if it takes one.
-pub(super) fn reach(place: &Place, store: &Store, name: &str) -> Reach {
+pub(super) fn reach(place: &Place, name: &str) -> Reach {
     let claim = place.volume_claim_name.clone().map(|claim_name| Volume {
         name: name.into(),
         persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource { claim_name, read_only: None }),
@@ -39,7 +38,7 @@ pub(super) fn reach(place: &Place, store: &Store, name: &str) -> Reach {
     });
     let authorities = place.s3.as_ref().and_then(|s3| s3.ca_secret_ref.clone());
     let volume = claim.or(authorities.map(|secret| pod::secret_volume(name, secret.name, Some(secret.key))));
-    let top = match (&place.s3, &store.gcs, &store.azure) {
+    let top = match (&place.s3, &place.gcs, &place.azure) {
         (Some(s3), ..) => format!("s3://{}", s3.bucket),
         (_, Some(gcs), _) => format!("gs://{}", gcs.bucket),
         (.., Some(azure)) => format!("az://{}", azure.container),
@@ -48,24 +47,24 @@ pub(super) fn reach(place: &Place, store: &Store, name: &str) -> Reach {
     let mount = VolumeMount { name: name.into(), mount_path: PLACE_DIR.into(), ..VolumeMount::default() };
     Reach {
         folder: [&top].into_iter().chain(&place.folder).flat_map(|part| [part.as_str(), "/"]).collect(),
-        flag: store.instance_metadata.then(|| "--instance-metadata".into()),
-        variables: variables(place, store),
+        flag: place.instance_metadata.then(|| "--instance-metadata".into()),
+        variables: variables(place),
         mount: volume.is_some().then_some(mount),
         volume,
     }
 }
 
 /// Gives a pod the ServiceAccount and labels of its cloud role. The cloud injects its own token, so none for the API server is mounted.
-pub(super) fn assume_role(store: &Store, template: &mut PodTemplateSpec) {
-    let Some(account) = &store.service_account_name else { return };
+pub(super) fn assume_role(place: &Place, template: &mut PodTemplateSpec) {
+    let Some(account) = &place.service_account_name else { return };
     let pod = template.spec.get_or_insert_default();
     pod.service_account_name = Some(account.clone());
     pod.automount_service_account_token = Some(false);
-    template.metadata.get_or_insert_default().labels.get_or_insert_default().extend(store.pod_labels.clone());
+    template.metadata.get_or_insert_default().labels.get_or_insert_default().extend(place.pod_labels.clone());
 }
 
 /// Key by key, so that whoever writes a Secret cannot set other variables, such as an endpoint.
-fn variables(place: &Place, store: &Store) -> Vec<EnvVar> {
+fn variables(place: &Place) -> Vec<EnvVar> {
     let mut all = Vec::new();
     if let Some(s3) = &place.s3 {
         let authorities = s3.ca_secret_ref.as_ref().map(|secret| format!("{PLACE_DIR}/{}", secret.key));
@@ -73,23 +72,23 @@ fn variables(place: &Place, store: &Store) -> Vec<EnvVar> {
             plain("AWS_ENDPOINT_URL_S3", s3.endpoint.as_deref()),
             plain("AWS_REGION", s3.region.as_deref()),
             plain("AWS_CA_BUNDLE", authorities.as_deref()),
-            plain("AWS_EC2_METADATA_DISABLED", (!store.instance_metadata).then_some("true")),
+            plain("AWS_EC2_METADATA_DISABLED", (!place.instance_metadata).then_some("true")),
         ]);
-        all.extend(CREDENTIALS.map(|key| required(s3.credentials(), key)));
-        all.push(optional(s3.credentials(), "AWS_SESSION_TOKEN"));
+        all.extend(CREDENTIALS.map(|key| required(s3.credentials_secret_ref.as_ref(), key)));
+        all.push(optional(s3.credentials_secret_ref.as_ref(), "AWS_SESSION_TOKEN"));
     }
-    if let Some(gcs) = &store.gcs {
+    if let Some(gcs) = &place.gcs {
         all.push(plain("GOOGLE_BASE_URL", gcs.endpoint.as_deref()));
         all.push(required(gcs.credentials_secret_ref.as_ref(), GCS_KEY));
     }
-    if let Some(azure) = &store.azure {
+    if let Some(azure) = &place.azure {
         all.push(plain("AZURE_STORAGE_ACCOUNT_NAME", Some(azure.account.as_str())));
         all.push(plain("AZURE_STORAGE_ENDPOINT", azure.endpoint.as_deref()));
         all.extend(AZURE_KEYS.map(|key| optional(azure.credentials_secret_ref.as_ref(), key)));
     }
-    all.push(plain(PROXY, store.proxy.as_deref()));
+    all.push(plain(PROXY, place.proxy.as_deref()));
     all.push(
-        store.proxy_secret_ref.as_ref().map(|secret| from_secret(PROXY, &secret.name, &secret.key, false)),
+        place.proxy_secret_ref.as_ref().map(|secret| from_secret(PROXY, &secret.name, &secret.key, false)),
     );
     all.into_iter().flatten().collect()
 }
@@ -114,7 +113,7 @@ fn from_secret(name: &str, secret: &str, key: &str, is_optional: bool) -> EnvVar
 
 #[cfg(test)]
 mod tests {
-    use cmq_crds::current::backup::Backup;
+    use cmq_crds::broker::backup::Backup;
     use serde_json::{Value, json};
 
     use super::*;
@@ -122,7 +121,7 @@ mod tests {
     /// The folder, the flag and the variables. `SECRET/KEY` stands for the value of a Secret.
     fn reached(backup: Value) -> String {
         let backup: Backup = serde_json::from_value(backup).unwrap();
-        let Reach { folder, flag, variables, .. } = reach(&backup.place, &backup.store, "backup");
+        let Reach { folder, flag, variables, .. } = reach(&backup.place, "backup");
         let variables = variables.into_iter().map(|variable| {
             let secret = variable.value_from.and_then(|source| source.secret_key_ref);
             let value = variable.value.or(secret.map(|secret| format!("{}/{}", secret.name, secret.key)));

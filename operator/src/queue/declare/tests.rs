@@ -42,10 +42,7 @@ fn a_queue_without_its_dead_letter_queue_waits() {
     assert!(fallback(&request(&orders, true), None).spec.dead_letter.is_none());
     let missing = Some("Queue shop/dead does not exist".into());
     let waits = outcome(&orders, true, missing, &Declared::Changed(Change::Created));
-    assert_eq!(
-        (waits.verdict.kind, waits.verdict.reason),
-        (Kind::Waiting, Reason::DeadLetterQueueMissing.into())
-    );
+    assert_eq!((waits.verdict.kind, waits.verdict.reason), (Kind::Waiting, Reason::DeadLetterQueueMissing));
     assert_eq!(waits.news.unwrap().0, Reason::Declared);
 }
 
@@ -67,18 +64,18 @@ fn a_broker_is_asked_only_when_it_can_answer() {
     let reason = |broker: &Broker| gate(&orders, broker).map_err(|verdict| verdict.reason);
     assert_eq!(reason(&main), Ok(()));
     let status = main.status.take().unwrap();
-    assert_eq!(reason(&main), Err(Reason::BrokerNotReady.into()));
+    assert_eq!(reason(&main), Err(Reason::BrokerNotReady));
     let ready = Condition {
         status: "False".into(),
         reason: "ImagePullFailed".into(),
         ..status.conditions[0].clone()
     };
     main.status = Some(BrokerStatus { conditions: vec![ready], ready_replicas: Some(0), ..status });
-    assert_eq!(reason(&main), Err(Reason::ImagePullFailed.into()), "the cause comes along");
+    assert_eq!(reason(&main), Err(Reason::ImagePullFailed), "the cause comes along");
     main.spec.stopped = true;
-    assert_eq!(reason(&main), Err(Reason::BrokerStopped.into()));
+    assert_eq!(reason(&main), Err(Reason::BrokerStopped));
     main.metadata.deletion_timestamp = serde_json::from_value(json!("2026-01-01T00:00:00Z")).unwrap();
-    assert_eq!(reason(&main), Err(Reason::BrokerDeleting.into()));
+    assert_eq!(reason(&main), Err(Reason::BrokerDeleting));
 }
 
 #[test]

@@ -97,10 +97,7 @@ fn of_two_objects_with_one_name_the_older_has_it_unless_the_other_has_it_already
     let named = |name: &str, second| queue(name, second, json!({ "queueName": "Orders" }));
     assert_eq!(reason(check(&[named("a", 1), named("b", 2)])), "fine");
     let refused = check(&[named("b", 2), named("a", 1)]).unwrap_err();
-    assert_eq!(
-        (refused.reason, refused.kind),
-        (Reason::OtherQueueDeclares.into(), crate::verdict::Kind::Waiting)
-    );
+    assert_eq!((refused.reason, refused.kind), (Reason::OtherQueueDeclares, crate::verdict::Kind::Waiting));
     assert!(refused.detail.contains("shop/a"), "{}", refused.detail);
     assert_eq!(reason(check(&[named("a", 1), declared(named("b", 2))])), "OtherQueueDeclares");
     assert_eq!(reason(check(&[declared(named("b", 2)), named("a", 1)])), "fine");
@@ -117,10 +114,7 @@ fn brokers_that_are_not_there_or_do_not_admit_the_namespace() {
     assert_eq!(reason(validate(&queues[0], &world)), "NamespaceNotAllowed");
     world.broker = None;
     let missing = validate(&queues[0], &world).unwrap_err();
-    assert_eq!(
-        (missing.reason, missing.kind),
-        (Reason::BrokerNotFound.into(), crate::verdict::Kind::Waiting)
-    );
+    assert_eq!((missing.reason, missing.kind), (Reason::BrokerNotFound, crate::verdict::Kind::Waiting));
     world.broker_in_scope = false;
     assert!(validate(&queues[0], &world).unwrap_err().detail.contains("does not watch"));
 }
