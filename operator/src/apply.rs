@@ -18,7 +18,7 @@ use crate::watch::Watchable;
 
 /// Why a child was not applied or removed.
 #[derive(Debug, thiserror::Error)]
-pub enum ApplyError {
+pub(crate) enum ApplyError {
     /// An object of that name belongs to somebody else.
     #[error("{} {owner}", Remembered::StoppedAt { kind, name })]
     NotOurs {
@@ -46,7 +46,7 @@ pub enum ApplyError {
 ///
 /// # Errors
 /// [`ApplyError::NotOurs`] for an object of somebody else, which is not touched; else as the API server says.
-pub async fn child<O, K>(client: &Client, owner: &O, object: K) -> Result<K, ApplyError>
+pub(crate) async fn child<O, K>(client: &Client, owner: &O, object: K) -> Result<K, ApplyError>
 where
     O: Resource<DynamicType = ()>,
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
@@ -60,7 +60,7 @@ where
 ///
 /// # Errors
 /// As [`child`].
-pub async fn child_at<O, K>(api: &Api<K>, kind: &str, owner: &O, object: K) -> Result<K, ApplyError>
+pub(crate) async fn child_at<O, K>(api: &Api<K>, kind: &str, owner: &O, object: K) -> Result<K, ApplyError>
 where
     O: Resource<DynamicType = ()>,
     K: Resource + Clone + Debug + DeserializeOwned + Serialize,
@@ -143,7 +143,7 @@ fn drop_undeclared(status: &mut Value, error: &kube::Error) -> Option<&'static s
 ///
 /// # Errors
 /// As the API server says.
-pub async fn merge<K>(api: &Api<K>, name: &str, patch: Value) -> kube::Result<()>
+pub(crate) async fn merge<K>(api: &Api<K>, name: &str, patch: Value) -> kube::Result<()>
 where
     K: Clone + Debug + DeserializeOwned,
 {
@@ -155,7 +155,7 @@ where
 ///
 /// # Errors
 /// As the API server says.
-pub async fn operations<K>(api: &Api<K>, object: &K, operations: Value) -> kube::Result<()>
+pub(crate) async fn operations<K>(api: &Api<K>, object: &K, operations: Value) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -170,7 +170,7 @@ where
 ///
 /// # Panics
 /// For an owner without a name or a UID, which none has that was read from the API server.
-pub fn owner_reference<O: Resource<DynamicType = ()>>(owner: &O) -> OwnerReference {
+pub(crate) fn owner_reference<O: Resource<DynamicType = ()>>(owner: &O) -> OwnerReference {
     owner.controller_owner_ref(&()).expect("an object read from the API server has a name and a UID")
 }
 
@@ -178,7 +178,7 @@ pub fn owner_reference<O: Resource<DynamicType = ()>>(owner: &O) -> OwnerReferen
 ///
 /// # Errors
 /// As the API server says.
-pub async fn remove<O, K>(api: &Api<K>, owner: &O, name: &str) -> kube::Result<()>
+pub(crate) async fn remove<O, K>(api: &Api<K>, owner: &O, name: &str) -> kube::Result<()>
 where
     O: Resource<DynamicType = ()>,
     K: Resource + Clone + Debug + DeserializeOwned,
@@ -196,7 +196,7 @@ where
 ///
 /// # Errors
 /// As the API server says.
-pub async fn metadata<K>(api: &Api<K>, name: &str) -> kube::Result<Option<PartialObjectMeta<K>>>
+pub(crate) async fn metadata<K>(api: &Api<K>, name: &str) -> kube::Result<Option<PartialObjectMeta<K>>>
 where
     K: Clone + Debug + DeserializeOwned,
 {
@@ -208,7 +208,7 @@ where
 }
 
 /// Whether an error says that there is no such object or no such kind. For a kind the API server answers without a reason.
-pub fn is_absent(error: &kube::Error) -> bool {
+pub(crate) fn is_absent(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == 404)
 }
 
@@ -216,7 +216,7 @@ pub fn is_absent(error: &kube::Error) -> bool {
 ///
 /// # Errors
 /// As the API server says.
-pub async fn delete<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
+pub(crate) async fn delete<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -228,7 +228,7 @@ where
 ///
 /// # Errors
 /// As the API server says.
-pub async fn delete_orphaning<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
+pub(crate) async fn delete_orphaning<K>(api: &Api<K>, name: &str, uid: &str) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -249,7 +249,12 @@ where
 ///
 /// # Errors
 /// As the API server says.
-pub async fn delete_unchanged<K>(api: &Api<K>, name: &str, uid: &str, version: &str) -> kube::Result<bool>
+pub(crate) async fn delete_unchanged<K>(
+    api: &Api<K>,
+    name: &str,
+    uid: &str,
+    version: &str,
+) -> kube::Result<bool>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -285,7 +290,7 @@ where
 ///
 /// # Errors
 /// When the controller is somebody else, or nobody.
-pub fn owned(meta: &ObjectMeta, kind: &str, reference: &OwnerReference) -> Result<String, ApplyError> {
+pub(crate) fn owned(meta: &ObjectMeta, kind: &str, reference: &OwnerReference) -> Result<String, ApplyError> {
     let marked =
         |flag: bool| meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(flag));
     // `broker::rollback_guard` hides a ConfigMap from the operator of 0.2.0 with `controller: false`.

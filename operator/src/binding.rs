@@ -229,7 +229,7 @@ async fn write(
     standing.trouble = match wanted(object, target, offer, existing.as_ref()) {
         Err(verdict) => Some(verdict),
         Ok((wanted, lack)) => {
-            match store::write_for(&secrets, object, target.broker, existing.as_ref(), wanted).await {
+            match store::write(&secrets, object, target.broker, existing.as_ref(), wanted).await {
                 Ok(()) => {
                     is_there = true;
                     lack

@@ -6,11 +6,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use crate::reason::Reason;
 
 /// Bytes of a condition's message at most.
-pub const MESSAGE_BYTES_MAX: usize = 1_024;
+pub(crate) const MESSAGE_BYTES_MAX: usize = 1_024;
 
 /// Types of conditions, in the order in which they are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ConditionType {
+pub(crate) enum ConditionType {
     /// Usable now. Always there.
     Ready,
     /// On the way to what the spec asks for. Only there while true.
@@ -45,7 +45,7 @@ pub enum ConditionType {
 
 impl ConditionType {
     /// The name as it stands in a condition.
-    pub const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "Ready",
             Self::Reconciling => "Reconciling",
@@ -68,7 +68,7 @@ impl ConditionType {
 
 /// Whether a condition holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub(crate) enum State {
     /// It holds.
     True,
     /// It does not.
@@ -79,7 +79,7 @@ pub enum State {
 
 impl State {
     /// The word as it stands in a condition.
-    pub const fn as_str(self) -> &'static str {
+    pub(crate) const fn as_str(self) -> &'static str {
         match self {
             Self::True => "True",
             Self::False => "False",
@@ -90,7 +90,7 @@ impl State {
 
 /// A condition as it is found now.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub(crate) struct Finding {
     /// Its type.
     pub condition: ConditionType,
     /// Whether it holds.
@@ -103,24 +103,29 @@ pub struct Finding {
 
 impl Finding {
     /// A condition as it is found now.
-    pub fn new(condition: ConditionType, state: State, reason: Reason, message: impl Into<String>) -> Self {
+    pub(crate) fn new(
+        condition: ConditionType,
+        state: State,
+        reason: Reason,
+        message: impl Into<String>,
+    ) -> Self {
         Self { condition, state, reason, message: message.into() }
     }
 }
 
 /// The condition of a type, if it is there.
-pub fn find(conditions: &[Condition], kind: ConditionType) -> Option<&Condition> {
+pub(crate) fn find(conditions: &[Condition], kind: ConditionType) -> Option<&Condition> {
     conditions.iter().find(|condition| condition.type_ == kind.as_str())
 }
 
 /// Whether a condition is there and true.
-pub fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
+pub(crate) fn is_true(conditions: &[Condition], kind: ConditionType) -> bool {
     find(conditions, kind).is_some_and(|condition| condition.status == State::True.as_str())
 }
 
 /// The conditions to write, in the order of their types. A condition that is not found is dropped; of several findings of one
 /// type the first counts. `lastTransitionTime` moves only when `status` does.
-pub fn merge(
+pub(crate) fn merge(
     before: &[Condition],
     mut found: Vec<Finding>,
     generation: i64,

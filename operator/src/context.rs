@@ -31,7 +31,7 @@ use crate::watch::{Cache, Scope};
 pub struct Settings {
     /// Namespaces whose objects are looked after.
     pub scope: Scope,
-    /// The RoleBinding in each of them that [outlasts its deletion](crate::rights).
+    /// The RoleBinding in each of them that outlasts its deletion.
     pub cleanup_binding: Option<String>,
     /// Image of brokers whose spec names none.
     pub broker_image: String,
@@ -74,13 +74,13 @@ impl Clock for SystemClock {
 /// What every reconcile is given.
 pub struct Context {
     /// The API server.
-    pub client: Client,
+    pub(crate) client: Client,
     /// What the operator is configured with.
-    pub settings: Settings,
+    pub(crate) settings: Settings,
     /// The time.
-    pub clock: Arc<dyn Clock>,
+    pub(crate) clock: Arc<dyn Clock>,
     /// The brokers' admin API.
-    pub connector: Arc<dyn BrokerConnector>,
+    pub(crate) connector: Arc<dyn BrokerConnector>,
     /// Brokers as last seen by the watch.
     pub(crate) brokers: Cache<Broker>,
     /// Queues as last seen by the watch.
@@ -88,23 +88,23 @@ pub struct Context {
     /// Topics and Subscriptions.
     pub(crate) pubsub: PubSub,
     /// Declares and withdraws queues, many in one call.
-    pub batcher: Batcher,
+    pub(crate) batcher: Batcher,
     /// The operator's certificates for the Brokers.
     pub(crate) identities: Identities,
     /// The issuer of ServiceAccount tokens.
     pub(crate) issuer: IssuerCache,
     /// What Queues have to do with each other.
-    pub neighbours: Neighbours,
+    pub(crate) neighbours: Neighbours,
     /// What is in the queues, coarsely.
-    pub counts: Counts,
+    pub(crate) counts: Counts,
     /// Brokers to be looked at, a set for each part of the scope.
-    pub broker_wakes: Vec<Arc<Wakes>>,
+    pub(crate) broker_wakes: Vec<Arc<Wakes>>,
     /// Queues to be looked at, a set for each part of the scope.
-    pub queue_wakes: Vec<Arc<Wakes>>,
+    pub(crate) queue_wakes: Vec<Arc<Wakes>>,
     /// Which Broker takes what came with the operator.
     pub(crate) turns: tokio::sync::Mutex<Turns>,
     /// Brokers that fail.
-    pub broker_failures: Failures,
+    pub(crate) broker_failures: Failures,
     /// Brokers that lack a pod, which the cluster does not create.
     pub(crate) absences: Failures,
     /// Brokers with a pod that waits only for a sidecar or a readiness gate.
@@ -114,7 +114,7 @@ pub struct Context {
     /// Brokers that are known to have no Role for self-service.
     pub(crate) without_roles: Failures,
     /// Queues that fail.
-    pub queue_failures: Failures,
+    pub(crate) queue_failures: Failures,
     /// Queues, Topics and Subscriptions that are being deleted, and whose broker does not answer; by UID.
     pub(crate) silences: Failures,
     /// Renames that are complete, but can still be taken back.
@@ -125,9 +125,9 @@ pub struct Context {
     /// What binding Secrets have read lately.
     pub(crate) bindings: binding::Memory,
     /// Tells users about changes.
-    pub events: Events,
+    pub(crate) events: Events,
     /// What is counted.
-    pub metrics: Arc<Metrics>,
+    pub(crate) metrics: Arc<Metrics>,
 }
 
 impl Context {
@@ -185,7 +185,7 @@ impl Context {
     ///
     /// # Errors
     /// When the Broker or its certificates are not there.
-    pub async fn pods(&self, broker: &Key) -> Result<Vec<PodAddress>, CallError> {
+    pub(crate) async fn pods(&self, broker: &Key) -> Result<Vec<PodAddress>, CallError> {
         let known = self.brokers.get(broker);
         let (replicas, source) =
             known.map_or((1, Source::Authority), |broker| (broker.spec.replicas, Source::of(&broker.spec)));
@@ -214,7 +214,7 @@ impl Context {
     }
 
     /// A call to a Broker failed: where that may be for its certificates, they are read anew before the next.
-    pub fn call_failed(&self, broker: &Key, error: &CallError) {
+    pub(crate) fn call_failed(&self, broker: &Key, error: &CallError) {
         // A connection that is open outlasts the trust in its certificate, and its calls get 403.
         if let CallError::Unreachable { .. } | CallError::Refused { status: 403, .. } = error {
             self.identities.forget(broker);
@@ -239,18 +239,18 @@ impl Context {
     }
 
     /// Has everything looked at that a change concerns.
-    pub fn tell(&self, concerned: Concerned) {
+    pub(crate) fn tell(&self, concerned: Concerned) {
         concerned.queues.into_iter().for_each(|queue| self.wake_queue(queue));
         concerned.brokers.into_iter().for_each(|broker| self.wake_broker(broker));
     }
 
     /// Has a Broker looked at.
-    pub fn wake_broker(&self, broker: Key) {
+    pub(crate) fn wake_broker(&self, broker: Key) {
         self.wake(&self.broker_wakes, broker);
     }
 
     /// Has a Queue looked at.
-    pub fn wake_queue(&self, queue: Key) {
+    pub(crate) fn wake_queue(&self, queue: Key) {
         self.wake(&self.queue_wakes, queue);
     }
 

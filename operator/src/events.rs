@@ -13,20 +13,20 @@ use crate::reason::Reason;
 const PUBLISHED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Publishes events; repeats of one are folded.
-pub struct Events {
+pub(crate) struct Events {
     recorder: Recorder,
 }
 
 impl Events {
     /// Publishes by this client.
-    pub fn new(client: Client) -> Self {
+    pub(crate) fn new(client: Client) -> Self {
         let reporter =
             Reporter { controller: "cmq-operator".into(), instance: std::env::var("HOSTNAME").ok() };
         Self { recorder: Recorder::new(client, reporter) }
     }
 
     /// Something happened as it should. Never fails: a lost event is logged.
-    pub async fn normal(
+    pub(crate) async fn normal(
         &self,
         object: &impl Resource<DynamicType = ()>,
         reason: Reason,
@@ -37,7 +37,7 @@ impl Events {
     }
 
     /// Something wants attention. Never fails: a lost event is logged.
-    pub async fn warning(
+    pub(crate) async fn warning(
         &self,
         object: &impl Resource<DynamicType = ()>,
         reason: Reason,
@@ -48,7 +48,7 @@ impl Events {
     }
 
     /// One event for each reason that is new in the conditions of an object and needs a person.
-    pub async fn troubles(
+    pub(crate) async fn troubles(
         &self,
         object: &impl Resource<DynamicType = ()>,
         before: &[Condition],

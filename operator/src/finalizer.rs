@@ -11,12 +11,12 @@ use crate::apply;
 use crate::labels::FINALIZER;
 
 /// Whether an object has our finalizer.
-pub fn is_set<K: Resource>(object: &K) -> bool {
+pub(crate) fn is_set<K: Resource>(object: &K) -> bool {
     object.meta().finalizers.iter().flatten().any(|name| name == FINALIZER)
 }
 
 /// Whether the garbage collector has yet to set the children of an object free, as `--cascade=orphan` asks.
-pub fn orphans<K: Resource>(object: &K) -> bool {
+pub(crate) fn orphans<K: Resource>(object: &K) -> bool {
     object.finalizers().iter().any(|name| name == "orphan")
 }
 
@@ -24,7 +24,7 @@ pub fn orphans<K: Resource>(object: &K) -> bool {
 ///
 /// # Errors
 /// As the API server says; a conflict of any form means that the object changed, and is to be looked at again.
-pub async fn put<K>(api: &Api<K>, object: &K) -> kube::Result<()>
+pub(crate) async fn put<K>(api: &Api<K>, object: &K) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -52,7 +52,7 @@ where
 ///
 /// # Errors
 /// As the API server says; a conflict of any form means that the object changed, and is to be looked at again.
-pub async fn take<K>(api: &Api<K>, object: &K) -> kube::Result<()>
+pub(crate) async fn take<K>(api: &Api<K>, object: &K) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {
@@ -64,7 +64,7 @@ where
 ///
 /// # Errors
 /// As [`take`].
-pub async fn take_from_foreground<K>(api: &Api<K>, object: &K) -> kube::Result<()>
+pub(crate) async fn take_from_foreground<K>(api: &Api<K>, object: &K) -> kube::Result<()>
 where
     K: Resource + Clone + Debug + DeserializeOwned,
 {

@@ -23,7 +23,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(2 * crate::watch::WATCH_SECOND
 
 /// What `/livez` and `/readyz` say.
 #[derive(Clone)]
-pub struct Health(Arc<State>);
+pub(crate) struct Health(Arc<State>);
 
 struct State {
     /// When each watched path was answered last, or was asked for first.
@@ -34,22 +34,22 @@ struct State {
 
 impl Health {
     /// Not ready, nothing watched.
-    pub fn new(metrics: Arc<Metrics>) -> Self {
+    pub(crate) fn new(metrics: Arc<Metrics>) -> Self {
         Self(Arc::new(State { watches: Mutex::default(), ready: AtomicBool::new(false), metrics }))
     }
 
     /// The operator can do its work, or stands by to do it.
-    pub fn set_ready(&self, ready: bool) {
+    pub(crate) fn set_ready(&self, ready: bool) {
         self.0.ready.store(ready, Ordering::Relaxed);
     }
 
     /// Whether it can.
-    pub fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.0.ready.load(Ordering::Relaxed)
     }
 
     /// The watches that were not opened for too long; the process should be restarted if there is one.
-    pub fn broken_watches(&self) -> Vec<String> {
+    pub(crate) fn broken_watches(&self) -> Vec<String> {
         let watches = self.0.watches.lock();
         let broken = watches.iter().filter(|(_, last)| last.elapsed() > SILENCE_MAX);
         broken.map(|(path, _)| path.clone()).collect()
@@ -105,7 +105,7 @@ impl<S> Layer<S> for Health {
 
 /// A client's service whose watches are noted.
 #[derive(Clone)]
-pub struct Observed<S> {
+pub(crate) struct Observed<S> {
     inner: S,
     health: Health,
 }

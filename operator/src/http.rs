@@ -28,7 +28,7 @@ const HEAD_TIME: Duration = Duration::from_secs(5);
 const CONNECTION_TIME: Duration = Duration::from_secs(300);
 
 /// Serves until the future is dropped.
-pub async fn serve(listener: TcpListener, health: Health, metrics: Arc<Metrics>) {
+pub(crate) async fn serve(listener: TcpListener, health: Health, metrics: Arc<Metrics>) {
     let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
         let Ok(permit) = connections.clone().acquire_owned().await else { return };

@@ -11,7 +11,7 @@ const OURS: [&str; 2] = ["brokers", "queues"];
 ///
 /// # Errors
 /// When the API server fails.
-pub async fn missing(client: &Client) -> kube::Result<Vec<&'static str>> {
+pub(crate) async fn missing(client: &Client) -> kube::Result<Vec<&'static str>> {
     let known = match client.list_api_group_resources("cmq.dev/v1alpha1").await {
         Ok(list) => list.resources,
         Err(error) if is_absent(&error) => Vec::new(),

@@ -16,9 +16,9 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 /// Time for which a Lease is held without being renewed.
 pub const DURATION: Duration = Duration::from_secs(15);
 /// The holder stops when it could not renew for so long.
-pub const RENEW_DEADLINE: Duration = Duration::from_secs(10);
+pub(crate) const RENEW_DEADLINE: Duration = Duration::from_secs(10);
 /// Time between two attempts, to take or to renew.
-pub const RETRY: Duration = Duration::from_secs(2);
+pub(crate) const RETRY: Duration = Duration::from_secs(2);
 /// Time for one call.
 const CALL_TIME: Duration = Duration::from_secs(5);
 
@@ -36,7 +36,7 @@ pub struct Candidate {
 ///
 /// # Errors
 /// As the API server says.
-pub async fn seize(
+pub(crate) async fn seize(
     client: &Client,
     namespace: &str,
     name: &str,

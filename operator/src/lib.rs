@@ -6,21 +6,21 @@
 //!
 //! | Module | What |
 //! |---|---|
-//! | [`names`], [`labels`], `common_metadata` | how children are called, found and labelled; every annotation and finalizer |
-//! | [`reason`], [`condition`] | why a condition is as it is, with the remedy; how conditions are merged |
+//! | `names`, `labels`, `common_metadata` | how children are called, found and labelled; every annotation and finalizer |
+//! | `reason`, `condition` | why a condition is as it is, with the remedy; how conditions are merged |
 //! | `verdict`, `consent`, `succession` | the status rule of declared objects; which spec is in force; renames |
 //! | `binding`, `grants`, `naming`, `default_broker` | for Queues and Topics alike: the Secret for programs, revocation, who gets a name, the Broker of those that name none |
-//! | [`context`], [`watch`], [`namespaces`] | what every reconcile is given; the objects that are watched, and namespaces |
+//! | `context`, `watch`, `namespaces` | what every reconcile is given; the objects that are watched, and namespaces |
 //! | `broker_state`, `queue_state`, `neighbours` | what all controllers read from a Broker or a Queue; who shares a Broker, a name or a dead-letter queue |
 //! | `reconcile`, `remembered` | the loop of Queues, Topics and Subscriptions; what is read back from a status message |
-//! | [`wakes`], [`retry`], [`finalizer`], [`rights`] | who is looked at again and when; our finalizer, and the right to take it off |
-//! | [`apply`](mod@apply) | ownership check and server-side apply of one child; the status |
-//! | [`pki`] | authorities, certificates and their rotation |
-//! | [`admin`] | the brokers' admin API as a trait and its types |
-//! | [`broker`], [`queue`], `topics` | the controllers |
-//! | [`events`], [`metrics`], [`health`], [`http`] | what the operator tells about itself |
-//! | [`config`], [`process`], [`kinds`], [`lease`] | the process: flags, start and stop, one at a time |
-//! | [`action`], [`preflight`], [`permissions`], [`uninstall`], [`helm`] | what the chart runs beside it: a check, and the end |
+//! | `wakes`, `retry`, `finalizer`, `rights` | who is looked at again and when; our finalizer, and the right to take it off |
+//! | `apply` | ownership check and server-side apply of one child; the status |
+//! | `pki` | authorities, certificates and their rotation |
+//! | `admin` | the brokers' admin API as a trait and its types |
+//! | `broker`, `queue`, `topics` | the controllers |
+//! | `events`, `metrics`, `health`, `http` | what the operator tells about itself |
+//! | `config`, `process`, `kinds`, `lease` | the process: flags, start and stop, one at a time |
+//! | `action`, `preflight`, `permissions`, `uninstall`, `helm` | what the chart runs beside it: a check, and the end |
 //!
 //! It never handles a message. Start at `operator/README.md`, which has the steps of each controller and the invariants.
 
@@ -31,46 +31,46 @@ use futures_util::future;
 
 pub mod action;
 pub mod admin;
-pub mod apply;
+mod apply;
 mod binding;
-pub mod broker;
+mod broker;
 mod broker_state;
 mod cluster_domain;
 mod coarse;
 mod common_metadata;
-pub mod condition;
+mod condition;
 pub mod config;
 mod consent;
 pub mod context;
 mod default_broker;
-pub mod events;
-pub mod finalizer;
+mod events;
+mod finalizer;
 #[cfg(test)]
 mod fixtures;
 mod grants;
-pub mod health;
+mod health;
 pub mod helm;
-pub mod http;
+mod http;
 mod issuer;
-pub mod kinds;
+mod kinds;
 pub mod labels;
 pub mod lease;
 pub mod metrics;
 pub mod names;
-pub mod namespaces;
+mod namespaces;
 mod naming;
 mod neighbours;
-pub mod permissions;
+mod permissions;
 pub mod pki;
-pub mod preflight;
+mod preflight;
 pub mod process;
-pub mod queue;
+mod queue;
 mod queue_state;
-pub mod reason;
+mod reason;
 mod reconcile;
 mod remembered;
-pub mod retry;
-pub mod rights;
+mod retry;
+mod rights;
 mod succession;
 mod topics;
 pub mod uninstall;

@@ -154,23 +154,23 @@ impl Metrics {
     }
 
     /// A look at an object of a kind (`broker`, `queue`) begins. Dropped without a word, it was cut off.
-    pub fn reconcile(self: &Arc<Self>, kind: &'static str) -> Reconcile {
+    pub(crate) fn reconcile(self: &Arc<Self>, kind: &'static str) -> Reconcile {
         self.in_flight.with_label_values(&[kind]).inc();
         Reconcile { metrics: self.clone(), kind, begun: Instant::now(), result: "cut_off" }
     }
 
     /// A watch of this resource (`queues`) was opened.
-    pub fn watch_opened(&self, resource: &str) {
+    pub(crate) fn watch_opened(&self, resource: &str) {
         self.watch_last_success.with_label_values(&[resource]).set(unix_time().as_secs_f64());
     }
 
     /// A watch of this resource could not be opened.
-    pub fn watch_failed(&self, resource: &str) {
+    pub(crate) fn watch_failed(&self, resource: &str) {
         self.watch_errors.with_label_values(&[resource]).inc();
     }
 
     /// So many objects of a kind are known.
-    pub fn set_objects(&self, kind: &str, objects: usize) {
+    pub(crate) fn set_objects(&self, kind: &str, objects: usize) {
         self.objects.with_label_values(&[kind]).set(i64::try_from(objects).unwrap_or(i64::MAX));
     }
 
@@ -223,17 +223,17 @@ impl Metrics {
     }
 
     /// Whether this process leads.
-    pub fn set_leader(&self, leads: bool) {
+    pub(crate) fn set_leader(&self, leads: bool) {
         self.leader.set(leads.into());
     }
 
     /// A call of a broker's admin API ended: `ok`, `refused`, `unreachable`.
-    pub fn broker_called(&self, operation: &str, result: &str) {
+    pub(crate) fn broker_called(&self, operation: &str, result: &str) {
         self.broker_calls.with_label_values(&[operation, result]).inc();
     }
 
     /// A rolling change has ended a pod of this Broker.
-    pub fn roll_step(&self, namespace: &str, broker: &str) {
+    pub(crate) fn roll_step(&self, namespace: &str, broker: &str) {
         self.rollout_steps.with_label_values(&["step"]).inc();
         let labels = [namespace, broker].map(str::to_owned);
         let mut shown = self.brokers.lock();
@@ -242,12 +242,12 @@ impl Metrics {
     }
 
     /// A rolling change came to an end: `done`, `stuck`.
-    pub fn rollout(&self, result: &str) {
+    pub(crate) fn rollout(&self, result: &str) {
         self.rollout_steps.with_label_values(&[result]).inc();
     }
 
     /// A growth of volumes: `begun`, `done`, `refused`.
-    pub fn resize(&self, result: &str) {
+    pub(crate) fn resize(&self, result: &str) {
         self.resizes.with_label_values(&[result]).inc();
     }
 }
@@ -259,7 +259,7 @@ impl Default for Metrics {
 }
 
 /// A look at an object that is under way.
-pub struct Reconcile {
+pub(crate) struct Reconcile {
     metrics: Arc<Metrics>,
     kind: &'static str,
     begun: Instant,
@@ -268,12 +268,12 @@ pub struct Reconcile {
 
 impl Reconcile {
     /// It did what could be done.
-    pub fn done(mut self) {
+    pub(crate) fn done(mut self) {
         self.result = "ok";
     }
 
     /// It failed: `api`, `forbidden`, `timeout`.
-    pub fn failed(mut self, reason: &str) {
+    pub(crate) fn failed(mut self, reason: &str) {
         self.metrics.errors.with_label_values(&[self.kind, reason]).inc();
         self.result = "error";
     }

@@ -16,7 +16,10 @@ use crate::queue_state::was_declared;
 ///
 /// # Errors
 /// When the API server fails or refuses.
-pub async fn metadata(client: &Client, name: &str) -> kube::Result<Option<PartialObjectMeta<Namespace>>> {
+pub(crate) async fn metadata(
+    client: &Client,
+    name: &str,
+) -> kube::Result<Option<PartialObjectMeta<Namespace>>> {
     Api::<Namespace>::all(client.clone()).get_metadata_opt(name).await
 }
 
@@ -24,7 +27,7 @@ pub async fn metadata(client: &Client, name: &str) -> kube::Result<Option<Partia
 ///
 /// # Errors
 /// When the API server fails.
-pub async fn ends(client: &Client, name: &str) -> kube::Result<bool> {
+pub(crate) async fn ends(client: &Client, name: &str) -> kube::Result<bool> {
     match metadata(client, name).await {
         Ok(found) => Ok(found.is_none_or(|namespace| namespace.metadata.deletion_timestamp.is_some())),
         Err(kube::Error::Api(status)) if status.is_forbidden() => Ok(false),

@@ -23,7 +23,7 @@ use crate::{broker_state, finalizer, labels};
 
 /// What neighbours need to know of a Queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Facts {
+pub(crate) struct Facts {
     /// UID of the object.
     pub uid: String,
     /// When it was made; of two objects that want the same the older has it.
@@ -132,7 +132,7 @@ impl BrokerFacts {
 
 /// Whom a change concerns.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Concerned {
+pub(crate) struct Concerned {
     /// Queues.
     pub queues: BTreeSet<Key>,
     /// Brokers.
@@ -141,7 +141,7 @@ pub struct Concerned {
 
 /// All Queues by what they share. Bounded by the number of objects.
 #[derive(Debug, Default)]
-pub struct Neighbours(RwLock<Index>);
+pub(crate) struct Neighbours(RwLock<Index>);
 
 #[derive(Debug, Default)]
 struct Index {
@@ -157,14 +157,14 @@ struct Index {
 
 /// The part of the scope that a watch covers, and what its current list has named so far.
 #[derive(Debug, Default)]
-pub struct Part {
+pub(crate) struct Part {
     namespace: Option<String>,
     listed: HashSet<Key>,
 }
 
 impl Part {
     /// A watch of one namespace, or of all.
-    pub fn new(namespace: Option<&str>) -> Self {
+    pub(crate) fn new(namespace: Option<&str>) -> Self {
         Self { namespace: namespace.map(str::to_owned), listed: HashSet::new() }
     }
 
@@ -232,47 +232,42 @@ impl Neighbours {
     }
 
     /// What is known of a Queue.
-    pub fn get(&self, key: &Key) -> Option<Facts> {
+    pub(crate) fn get(&self, key: &Key) -> Option<Facts> {
         self.0.read().queues.get(key).cloned()
     }
 
     /// Queues on a Broker.
-    pub fn on_broker(&self, broker: &Key) -> Vec<(Key, Facts)> {
+    pub(crate) fn on_broker(&self, broker: &Key) -> Vec<(Key, Facts)> {
         let index = self.0.read();
         index.facts(index.by_broker.get(broker))
     }
 
     /// The Queue whose own Broker this is. If the names of several map to it, the one that got it has the finalizer.
-    pub fn owner_of(&self, broker: &Key) -> Option<(Key, Facts)> {
+    pub(crate) fn owner_of(&self, broker: &Key) -> Option<(Key, Facts)> {
         let index = self.0.read();
         index.facts(index.by_own_broker.get(broker)).into_iter().max_by_key(|(_, facts)| facts.bound)
     }
 
     /// Queues whose dead letters go to this one.
-    pub fn sources(&self, target: &Key) -> Vec<(Key, Facts)> {
+    pub(crate) fn sources(&self, target: &Key) -> Vec<(Key, Facts)> {
         let index = self.0.read();
         index.facts(index.by_dead_letter.get(target))
     }
 
     /// Whether the dead letters of `from` reach `to`, directly or through other Queues.
-    pub fn leads_to(&self, from: &Key, to: &Key) -> bool {
+    pub(crate) fn leads_to(&self, from: &Key, to: &Key) -> bool {
         self.0.read().downstream(from).contains(to)
     }
 
     /// Queues that want the same name on the wire of the same Broker.
-    pub fn of_wire_name(&self, broker: &Key, wire_name: &str) -> Vec<(Key, Facts)> {
+    pub(crate) fn of_wire_name(&self, broker: &Key, wire_name: &str) -> Vec<(Key, Facts)> {
         let index = self.0.read();
         index.facts(index.by_wire_name.get(&(broker.clone(), wire_name.to_owned())))
     }
 
     /// Queues of a namespace that want this name on the wire, on whichever Broker.
-    pub fn homonyms(&self, namespace: &str, wire_name: &str) -> BTreeSet<Key> {
+    pub(crate) fn homonyms(&self, namespace: &str, wire_name: &str) -> BTreeSet<Key> {
         self.0.read().by_homonym.get(&Key::new(namespace, wire_name)).cloned().unwrap_or_default()
-    }
-
-    /// Brokers that have Queues.
-    pub fn brokers(&self) -> HashSet<Key> {
-        self.0.read().by_broker.keys().cloned().collect()
     }
 }
 

@@ -2,7 +2,7 @@
 
 /// Where a right is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Place {
+pub(crate) enum Place {
     /// In each namespace that is looked after.
     Watched,
     /// On the cluster; done without where only some namespaces are looked after.
@@ -13,7 +13,7 @@ pub enum Place {
 
 /// Verbs on a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Permission {
+pub(crate) struct Permission {
     /// Where.
     pub place: Place,
     /// API group; empty for the core.
@@ -33,7 +33,7 @@ const CHILD: &[&str] = &["get", "create", "patch", "delete"];
 
 /// All of them. The Lease and the resource definitions are touched by name only. So is the binding of [`crate::rights`], which
 /// itself gives the right to that. The rights for `spec.selfService` are optional, and not listed.
-pub const PERMISSIONS: &[Permission] = &[
+pub(crate) const PERMISSIONS: &[Permission] = &[
     // Changing the owner of a Broker in a rename needs `delete`, where the API server checks owner references.
     watched("cmq.dev", "brokers", WATCHED_CHILD),
     watched("cmq.dev", "queues", &["get", "list", "watch", "patch"]),

@@ -27,7 +27,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 ///
 /// # Errors
 /// When the API server fails.
-pub async fn findings(
+pub(crate) async fn findings(
     client: &Client,
     installation: &Installation,
     namespace: &str,

@@ -32,7 +32,7 @@ const KINDS_TIME: Duration = Duration::from_secs(10);
 
 /// What went wrong before or while the operator worked.
 #[derive(Debug, thiserror::Error)]
-pub enum ProcessError {
+pub(crate) enum ProcessError {
     /// No API server to be found.
     #[error("no API server: {0}")]
     NoCluster(String),

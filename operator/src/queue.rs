@@ -30,7 +30,7 @@ use status::Found;
 
 mod binding;
 mod cleanup;
-pub mod counts;
+pub(crate) mod counts;
 mod declare;
 mod dereference;
 mod drift;
@@ -145,7 +145,7 @@ impl Declarable for Queue {
         match reconcile::write_status(queue, context, &with_schedules(queue, context, status)).await {
             // A report of this refusal would replace the conditions, which alone record that the paused spec is in force.
             Err(kube::Error::Api(refusal)) if refusal.is_forbidden() => {
-                tracing::warn!(queue = %Key::of(queue), error = refusal.message, "the API server refuses a call");
+                tracing::warn!(kind = Queue::LABEL, object = %Key::of(queue), error = refusal.message, "the API server refuses a call");
                 Ok(retry::FORBIDDEN)
             }
             written => written.map(|()| retry::jittered(retry::SETTLED)),
@@ -309,7 +309,7 @@ async fn advance(
     let held = grace::hold(context, queue, stock.as_ref()).await;
     let outcome = declare::declare(context, queue, &broker, &dead_letters, namespace_uid, stored_name).await;
     if let Some((reason, note)) = outcome.news {
-        tracing::info!(queue = %Key::of(queue), %reason, "{note}");
+        tracing::info!(kind = Queue::LABEL, object = %Key::of(queue), %reason, "{note}");
         context.events.normal(&*queue, reason, "Declare", note).await;
     }
     if declare::is_applied(&outcome.verdict) {

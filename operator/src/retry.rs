@@ -14,22 +14,22 @@ const FIRST: Duration = Duration::from_secs(1);
 const MOST: Duration = Duration::from_secs(300);
 
 /// Wait before an object that is as it should be is looked at again: what watches miss is found then.
-pub const SETTLED: Duration = Duration::from_secs(300);
+pub(crate) const SETTLED: Duration = Duration::from_secs(300);
 /// Wait for something that comes by itself, and whose coming is watched.
-pub const WAITING: Duration = Duration::from_secs(5);
+pub(crate) const WAITING: Duration = Duration::from_secs(5);
 /// Wait for a person to change something; the change itself wakes the object at once.
-pub const USER_ERROR: Duration = Duration::from_secs(3_600);
+pub(crate) const USER_ERROR: Duration = Duration::from_secs(3_600);
 /// Wait after the API server refused for lack of a right.
-pub const FORBIDDEN: Duration = Duration::from_secs(300);
+pub(crate) const FORBIDDEN: Duration = Duration::from_secs(300);
 
 /// One to two times a wait, so that objects do not come in step.
-pub fn jittered(wait: Duration) -> Duration {
+pub(crate) fn jittered(wait: Duration) -> Duration {
     wait.mul_f64(1.0 + fastrand::f64())
 }
 
 /// Failures of an object in a row.
 #[derive(Clone, Copy, Debug)]
-pub struct Failing {
+pub(crate) struct Failing {
     /// How many.
     pub attempts: u32,
     /// When the first was.
@@ -41,7 +41,7 @@ pub struct Failing {
 impl Failing {
     /// Wait before the next attempt: from a second on doubling to five minutes, with jitter downwards. It is at most twice as long as the
     /// failures have lasted: changes bring more attempts, also those that an attempt makes to the status.
-    pub fn backoff(&self) -> Duration {
+    pub(crate) fn backoff(&self) -> Duration {
         let doubled = FIRST.saturating_mul(1 << self.attempts.saturating_sub(1).min(16)).min(MOST);
         doubled.min((2 * self.since.elapsed()).max(FIRST)).mul_f64(0.5 + fastrand::f64() / 2.0)
     }
@@ -49,11 +49,11 @@ impl Failing {
 
 /// Objects of a kind that fail. As many entries as objects at most: one goes with its object.
 #[derive(Debug, Default)]
-pub struct Failures(Mutex<HashMap<Key, Failing>>);
+pub(crate) struct Failures(Mutex<HashMap<Key, Failing>>);
 
 impl Failures {
     /// Notes one more failure. After an outage the count begins anew: the end of the outage no longer wakes the object.
-    pub fn note(&self, key: &Key) -> Failing {
+    pub(crate) fn note(&self, key: &Key) -> Failing {
         self.update(key, |last| {
             let attempts = if last.is_outage { 1 } else { last.attempts.saturating_add(1) };
             Failing { attempts, is_outage: false, ..last }
@@ -61,7 +61,7 @@ impl Failures {
     }
 
     /// Notes one more failure, of a call that the Broker did not serve.
-    pub fn note_outage(&self, key: &Key) -> Failing {
+    pub(crate) fn note_outage(&self, key: &Key) -> Failing {
         self.update(key, |last| Failing {
             attempts: last.attempts.saturating_add(1),
             is_outage: true,
@@ -70,27 +70,27 @@ impl Failures {
     }
 
     /// Whether the last failure of an object was that its Broker did not serve.
-    pub fn met_outage(&self, key: &Key) -> bool {
+    pub(crate) fn met_outage(&self, key: &Key) -> bool {
         self.0.lock().get(key).is_some_and(|failing| failing.is_outage)
     }
 
     /// Notes that an object waits for something that should come by itself: since when is kept, failures begin anew.
-    pub fn waits(&self, key: &Key) -> Failing {
+    pub(crate) fn waits(&self, key: &Key) -> Failing {
         self.update(key, |last| Failing { attempts: 0, is_outage: false, ..last })
     }
 
     /// How often an object failed in a row.
-    pub fn attempts(&self, key: &Key) -> u32 {
+    pub(crate) fn attempts(&self, key: &Key) -> u32 {
         self.0.lock().get(key).map_or(0, |failing| failing.attempts)
     }
 
     /// Since when an object fails or waits.
-    pub fn since(&self, key: &Key) -> Option<Instant> {
+    pub(crate) fn since(&self, key: &Key) -> Option<Instant> {
         self.0.lock().get(key).map(|failing| failing.since)
     }
 
     /// Forgets the failures of an object that does well, or is gone.
-    pub fn forget(&self, key: &Key) {
+    pub(crate) fn forget(&self, key: &Key) {
         self.0.lock().remove(key);
     }
 

@@ -25,7 +25,7 @@ impl Key {
     }
 
     /// The key of an object.
-    pub fn of(object: &impl ResourceExt) -> Self {
+    pub(crate) fn of(object: &impl ResourceExt) -> Self {
         Self::new(ResourceExt::namespace(object).unwrap_or_default(), object.name_any())
     }
 }
@@ -38,14 +38,14 @@ impl std::fmt::Display for Key {
 
 /// A set of objects to be looked at; each is in it once, however often it is woken. Bounded by the number of objects.
 #[derive(Debug, Default)]
-pub struct Wakes {
+pub(crate) struct Wakes {
     pending: Mutex<BTreeSet<Key>>,
     woken: Notify,
 }
 
 impl Wakes {
     /// Has an object looked at.
-    pub fn wake(&self, key: Key) {
+    pub(crate) fn wake(&self, key: Key) {
         self.pending.lock().insert(key);
         self.woken.notify_one();
     }
@@ -61,7 +61,7 @@ impl Wakes {
     }
 
     /// The objects as a trigger of a controller. Only one stream may be read at a time.
-    pub fn stream<K>(self: Arc<Self>) -> impl Stream<Item = ObjectRef<K>> + Send
+    pub(crate) fn stream<K>(self: Arc<Self>) -> impl Stream<Item = ObjectRef<K>> + Send
     where
         K: Lookup<DynamicType = ()> + 'static,
     {

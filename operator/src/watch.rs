@@ -23,7 +23,7 @@ pub(crate) use cache::Cache;
 pub(crate) use guarded::Guarded;
 
 /// Seconds after which a watch is opened anew: some load balancers drop idle connections silently after four minutes.
-pub const WATCH_SECONDS: u32 = 200;
+pub(crate) const WATCH_SECONDS: u32 = 200;
 
 /// Which objects the operator looks after.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub enum Scope {
 
 impl Scope {
     /// Whether objects of a namespace belong to it.
-    pub fn covers(&self, namespace: &str) -> bool {
+    pub(crate) fn covers(&self, namespace: &str) -> bool {
         match self {
             Self::Cluster => true,
             Self::Namespaces(names) => names.iter().any(|name| name == namespace),
@@ -44,7 +44,7 @@ impl Scope {
     }
 
     /// The parts of the scope, each with a watch of its own; nothing stands for every namespace.
-    pub fn parts(&self) -> Vec<Option<&str>> {
+    pub(crate) fn parts(&self) -> Vec<Option<&str>> {
         match self {
             Self::Cluster => vec![None],
             Self::Namespaces(names) => names.iter().map(|name| Some(name.as_str())).collect(),
@@ -53,7 +53,7 @@ impl Scope {
 }
 
 /// The API of a kind in one part of a scope.
-pub fn api<K>(client: &Client, part: Option<&str>) -> Api<K>
+pub(crate) fn api<K>(client: &Client, part: Option<&str>) -> Api<K>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
 {
@@ -191,7 +191,7 @@ pub(crate) fn map_event<'a, A, B>(event: &'a Event<A>, map: impl FnOnce(&'a A) -
 }
 
 /// Metadata of the children of a kind, whenever one changes or goes.
-pub fn children<K>(
+pub(crate) fn children<K>(
     client: &Client,
     part: Option<&str>,
 ) -> impl Stream<Item = watcher::Result<PartialObjectMeta<K>>> + Send + use<K>

@@ -87,7 +87,7 @@ pub(super) async fn ensure_secret(
     ];
     let data = files.into_iter().filter_map(|(file, content)| Some((file.to_owned(), content?))).collect();
     let wanted = Wanted { name, kind: "Opaque", data, annotations: BTreeMap::new() };
-    store::write_for(&secrets, broker, broker, existing.as_ref(), wanted).await?;
+    store::write(&secrets, broker, broker, existing.as_ref(), wanted).await?;
     Ok(state)
 }
 

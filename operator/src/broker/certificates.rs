@@ -273,7 +273,7 @@ impl Keeper<'_> {
             data: authorities.data(),
             annotations: [(ROTATE_CERTIFICATES.to_owned(), authorities.order.clone())].into(),
         };
-        store::write_for(&self.secrets, self.broker, self.broker, existing.as_ref(), wanted).await?;
+        store::write(&self.secrets, self.broker, self.broker, existing.as_ref(), wanted).await?;
         Ok(Some(authorities))
     }
 
@@ -362,7 +362,7 @@ impl Keeper<'_> {
             // If the Secret of the authorities is lost, this tells an old order from a new one.
             annotations: [(ROTATE_CERTIFICATES.to_owned(), authorities.order.clone())].into(),
         };
-        store::write_for(&self.secrets, self.broker, self.broker, existing.as_ref(), wanted).await?;
+        store::write(&self.secrets, self.broker, self.broker, existing.as_ref(), wanted).await?;
         Ok(end)
     }
 

@@ -24,7 +24,7 @@ pub(super) struct Known<'a> {
 
 /// What pods are told.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Told {
+pub(crate) struct Told {
     /// The id.
     pub id: Option<String>,
     /// The last order that was followed.

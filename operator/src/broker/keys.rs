@@ -103,7 +103,7 @@ pub(super) async fn ensure(context: &Context, broker: &Broker) -> Result<(), App
         *file = appended(file, &entries, &new);
     }
     let wanted = Wanted { name, kind: "Opaque", data, annotations: BTreeMap::new() };
-    store::write_for(&secrets, broker, broker, existing.as_ref(), wanted).await?;
+    store::write(&secrets, broker, broker, existing.as_ref(), wanted).await?;
     if !lacking.is_empty() {
         tracing::info!(broker = %at, keys = lacking.len(), "generated access keys");
         wake_bindings(context, &at, &lacking);

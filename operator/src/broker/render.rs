@@ -34,7 +34,7 @@ pub(super) mod store;
 mod volume_cap;
 
 /// The children that are applied as they are; the StatefulSet, the CronJob and the Secrets have rules of their own.
-pub struct Children {
+pub(crate) struct Children {
     /// Whom the pods run as, without a token.
     pub service_account: ServiceAccount,
     /// Settings of the broker.

@@ -19,11 +19,11 @@ use x509_parser::pem::Pem;
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
 /// Life of an authority.
-pub const AUTHORITY_LIFE: Duration = DAY.saturating_mul(1_095);
+pub(crate) const AUTHORITY_LIFE: Duration = DAY.saturating_mul(1_095);
 /// Life of a pod's certificate.
 pub const LEAF_LIFE: Duration = DAY.saturating_mul(90);
 /// Life of the operator's own certificate.
-pub const OPERATOR_LIFE: Duration = DAY;
+pub(crate) const OPERATOR_LIFE: Duration = DAY;
 /// By how much a certificate begins before it is made, for clocks that are behind.
 const BACKDATED: Duration = Duration::from_secs(3_600);
 
@@ -139,7 +139,7 @@ pub struct Facts {
 
 impl Facts {
     /// Whether two thirds of its life are over.
-    pub fn renewable(&self, now: Timestamp) -> bool {
+    pub(crate) fn renewable(&self, now: Timestamp) -> bool {
         let (begin, end) = (self.not_before.as_second(), self.not_after.as_second());
         now.as_second() >= begin + (end - begin) / 3 * 2
     }
@@ -185,7 +185,7 @@ pub fn signed_by(leaf: &str, authority: &str) -> bool {
 }
 
 /// Whether a broker could serve with a pair that somebody else has made. Unlike [`belongs`], it takes keys in any form.
-pub fn can_serve(pair: &Pair) -> bool {
+pub(crate) fn can_serve(pair: &Pair) -> bool {
     let (Ok(key), Ok(leaf)) = (
         PrivateKeyDer::from_pem_slice(pair.key.as_bytes()),
         CertificateDer::from_pem_slice(pair.certificate.as_bytes()),
@@ -196,7 +196,7 @@ pub fn can_serve(pair: &Pair) -> bool {
 }
 
 /// Whether a key belongs to a certificate.
-pub fn belongs(pair: &Pair) -> bool {
+pub(crate) fn belongs(pair: &Pair) -> bool {
     let (Ok(key), Ok(pem)) = (KeyPair::from_pem(&pair.key), first(&pair.certificate)) else { return false };
     parse(&pem)
         .is_ok_and(|certificate| *certificate.public_key().subject_public_key.data == *key.public_key_raw())

@@ -8,11 +8,11 @@ use crate::names;
 const PREFIX: &str = "cmq-cluster-name.";
 
 /// The name of a Broker. It is in the domain of the pods, which an issuer of their certificate allows already.
-pub fn name(broker: &str, namespace: &str) -> String {
+pub(crate) fn name(broker: &str, namespace: &str) -> String {
     format!("{PREFIX}{}.{namespace}.svc", names::pods_service(broker))
 }
 
 /// Whether a broker would take a DNS name for that of a cluster.
-pub fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     name.to_ascii_lowercase().starts_with(PREFIX)
 }

@@ -17,7 +17,7 @@ use crate::wakes::Key;
 
 /// Why the operator has no certificate for a Broker.
 #[derive(Debug, thiserror::Error)]
-pub enum IdentityError {
+pub(crate) enum IdentityError {
     /// The Secret is not there yet.
     #[error("Secret {0} does not exist")]
     Missing(String),
@@ -36,7 +36,7 @@ pub enum IdentityError {
 
 /// Where the certificates come from by which the pods of a Broker and the operator know each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub(crate) enum Source {
     /// The Broker's own authority.
     Authority,
     /// An issuer of cert-manager.
@@ -45,7 +45,7 @@ pub enum Source {
 
 impl Source {
     /// As a Broker's spec says.
-    pub fn of(spec: &BrokerSpec) -> Self {
+    pub(crate) fn of(spec: &BrokerSpec) -> Self {
         if spec.tls.internal_issuer_ref.is_some() { Self::Issuer } else { Self::Authority }
     }
 }
@@ -54,7 +54,7 @@ impl Source {
 ///
 /// # Errors
 /// While there is no authority, or it cannot be read.
-pub async fn identity(
+pub(crate) async fn identity(
     client: &Client,
     broker: &Key,
     source: Source,
@@ -100,7 +100,7 @@ fn from_issued(secret: &Secret) -> Result<Identity, String> {
 ///
 /// # Errors
 /// When it is not there or is not text; says which.
-pub fn text(secret: &Secret, key: &str) -> Result<String, String> {
+pub(crate) fn text(secret: &Secret, key: &str) -> Result<String, String> {
     text_of(secret.data.as_ref(), key)
 }
 

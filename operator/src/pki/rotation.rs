@@ -27,7 +27,7 @@ pub(crate) const NOTICE: Duration = Duration::from_secs(90 * 24 * 3_600);
 
 /// The authorities of a Broker, as its Secret holds them.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Authorities {
+pub(crate) struct Authorities {
     /// Signs every leaf.
     pub current: Pair,
     /// Will sign, once every pod trusts it.
@@ -42,7 +42,7 @@ pub struct Authorities {
 
 /// The next step of a rotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub(crate) enum Step {
     /// Nothing to do now.
     Keep,
     /// Make the next authority and have it trusted.
@@ -55,7 +55,7 @@ pub enum Step {
 
 impl Authorities {
     /// A single authority.
-    pub fn new(current: Pair, order: Option<String>) -> Self {
+    pub(crate) fn new(current: Pair, order: Option<String>) -> Self {
         Self { current, next: None, notice_ends: None, previous: None, order }
     }
 
@@ -63,7 +63,7 @@ impl Authorities {
     ///
     /// # Errors
     /// When a part of the current one is missing or cannot be read; says which.
-    pub fn read(secret: &Secret) -> Result<Self, String> {
+    pub(crate) fn read(secret: &Secret) -> Result<Self, String> {
         let pair = |certificate: &str, key: &str| -> Result<Pair, String> {
             let pair = Pair { certificate: text(secret, certificate)?, key: text(secret, key)? };
             certificate::read(&pair.certificate).map_err(|error| format!("{certificate}: {error}"))?;
@@ -88,7 +88,7 @@ impl Authorities {
     }
 
     /// What the Secret should hold.
-    pub fn data(&self) -> BTreeMap<String, String> {
+    pub(crate) fn data(&self) -> BTreeMap<String, String> {
         let mut data = BTreeMap::from([
             ("ca.crt".to_owned(), self.current.certificate.clone()),
             ("ca.key".to_owned(), self.current.key.clone()),
@@ -107,13 +107,13 @@ impl Authorities {
     }
 
     /// The authorities that pods and operator trust, oldest first.
-    pub fn bundle(&self) -> String {
+    pub(crate) fn bundle(&self) -> String {
         let next = self.next.as_ref().map(|pair| pair.certificate.as_str());
         self.previous.as_deref().into_iter().chain([self.current.certificate.as_str()]).chain(next).collect()
     }
 
     /// Whether the user's annotation is an order that was not followed yet.
-    pub fn is_ordered(&self, order: Option<&str>) -> bool {
+    pub(crate) fn is_ordered(&self, order: Option<&str>) -> bool {
         order.is_some() && order != self.order.as_deref()
     }
 
@@ -121,14 +121,14 @@ impl Authorities {
     ///
     /// # Errors
     /// When the current one cannot be read.
-    pub fn give_notice(&mut self, now: Timestamp) -> Result<(), certificate::CertificateError> {
+    pub(crate) fn give_notice(&mut self, now: Timestamp) -> Result<(), certificate::CertificateError> {
         let left = certificate::read(&self.current.certificate)?.not_after.duration_since(now);
         self.notice_ends = Some(now + NOTICE.min(Duration::try_from(left / 2).unwrap_or_default()));
         Ok(())
     }
 
     /// Whether the next authority waits for clients. An order ends that, and is followed afterwards: the next key may be known too.
-    pub fn waits_for_clients(&self, order: Option<&str>, now: Timestamp) -> bool {
+    pub(crate) fn waits_for_clients(&self, order: Option<&str>, now: Timestamp) -> bool {
         self.notice_ends.is_some_and(|end| now < end) && !self.is_ordered(order)
     }
 
@@ -138,7 +138,7 @@ impl Authorities {
     }
 
     /// The authorities after a step. A step for which a part is missing changes nothing: it is decided again.
-    pub fn after(self, step: Step, announced: Option<Pair>, order: Option<&str>) -> Self {
+    pub(crate) fn after(self, step: Step, announced: Option<Pair>, order: Option<&str>) -> Self {
         if step == Step::Promote && self.replaces_lost() {
             // The order that ended the notice must not start another rotation, which clients have not prepared for.
             return Self { notice_ends: None, order: order.map(str::to_owned), ..self };
@@ -165,7 +165,7 @@ impl Authorities {
 ///
 /// # Errors
 /// When an authority cannot be read.
-pub fn step(
+pub(crate) fn step(
     authorities: &Authorities,
     order: Option<&str>,
     leaf: Option<&str>,
@@ -197,7 +197,12 @@ fn all(pods: &[Option<LoadedCertificate>], holds: impl Fn(&LoadedCertificate) ->
 
 /// Whether a leaf must be made anew: it is not of the current authority, is for other names, cannot be read, has lived for
 /// two thirds of its life, or was made by a clock that was far ahead.
-pub fn leaf_is_due(leaf: &Pair, authorities: &Authorities, dns_names: &[String], now: Timestamp) -> bool {
+pub(crate) fn leaf_is_due(
+    leaf: &Pair,
+    authorities: &Authorities,
+    dns_names: &[String],
+    now: Timestamp,
+) -> bool {
     let fits =
         |facts: Facts| facts.not_before <= now && !facts.renewable(now) && facts.dns_names == dns_names;
     !(certificate::read(&leaf.certificate).is_ok_and(fits)

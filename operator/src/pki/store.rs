@@ -16,7 +16,7 @@ use crate::common_metadata;
 use crate::labels::{self, FIELD_MANAGER};
 
 /// A Secret as it should be.
-pub struct Wanted {
+pub(crate) struct Wanted {
     /// Its name.
     pub name: String,
     /// Its type; cannot be changed.
@@ -31,7 +31,7 @@ pub struct Wanted {
 ///
 /// # Errors
 /// [`ApplyError::NotOurs`] for a Secret of somebody else; else as the API server says.
-pub async fn get<O>(api: &Api<Secret>, owner: &O, name: &str) -> Result<Option<Secret>, ApplyError>
+pub(crate) async fn get<O>(api: &Api<Secret>, owner: &O, name: &str) -> Result<Option<Secret>, ApplyError>
 where
     O: Resource<DynamicType = ()>,
 {
@@ -44,24 +44,11 @@ where
 }
 
 /// Writes a Secret: creates it, or changes the one that was read.
+/// The `spec.commonMetadata` of its `broker` does not reach the namespaces of other teams.
 ///
 /// # Errors
 /// A conflict when somebody else was faster; else as the API server says.
-pub async fn write<O>(
-    api: &Api<Secret>,
-    owner: &O,
-    broker: &str,
-    read: Option<&Secret>,
-    wanted: Wanted,
-) -> kube::Result<()>
-where
-    O: Resource<DynamicType = ()>,
-{
-    write_labelled(api, owner, labels::of_children(broker), read, wanted).await
-}
-
-/// [`write()`] for a Secret that belongs to `broker`. Its `spec.commonMetadata` does not reach the namespaces of other teams.
-pub(crate) async fn write_for(
+pub(crate) async fn write(
     api: &Api<Secret>,
     owner: &impl Resource<DynamicType = ()>,
     broker: &Broker,

@@ -34,7 +34,7 @@ const WALK_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// What the last walks found. Bounded by the number of Brokers and Queues.
 #[derive(Debug, Default)]
-pub struct Counts(Mutex<HashMap<Key, Walk>>);
+pub(crate) struct Counts(Mutex<HashMap<Key, Walk>>);
 
 #[derive(Debug)]
 struct Walk {
@@ -96,7 +96,7 @@ impl Counts {
 }
 
 /// Walks until the future is dropped.
-pub async fn keep(context: Arc<Context>) {
+pub(crate) async fn keep(context: Arc<Context>) {
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

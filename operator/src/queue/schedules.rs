@@ -61,13 +61,13 @@ fn status(found: &schedules::ScheduleStatus) -> ScheduleStatus {
         String::from_iter(text.chars().filter(|it| !it.is_control()).take(STRING_LENGTH_MAX as usize))
     };
     let time = |ms: u64| Timestamp::from_second((ms / 1_000).cast_signed()).ok().map(Time);
-    let mut status = ScheduleStatus::default();
-    status.name = text(&found.schedule.name);
-    status.last_tick = found.last_tick_ms.and_then(time);
-    status.next_tick = found.next_tick_ms.and_then(time);
-    status.missed = i64::try_from(found.missed).ok().filter(|missed| *missed > 0);
-    status.problem = found.problem.as_deref().map(text);
-    status
+    ScheduleStatus {
+        name: text(&found.schedule.name),
+        last_tick: found.last_tick_ms.and_then(time),
+        next_tick: found.next_tick_ms.and_then(time),
+        missed: i64::try_from(found.missed).ok().filter(|missed| *missed > 0),
+        problem: found.problem.as_deref().map(text),
+    }
 }
 
 /// Warns of what the status does not show yet. A schedule that is new to it may bring old misses, as after a rename.

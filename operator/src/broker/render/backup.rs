@@ -17,7 +17,7 @@ use crate::names::{self, ADMIN_PORT};
 use crate::{common_metadata, labels};
 
 /// Keys that the Secret of a bucket must have, and the variables that they become.
-pub const CREDENTIALS: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
+pub(crate) const CREDENTIALS: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
 /// The container of a Job, and the volume of its place.
 const BACKUP: &str = "backup";
 /// Pods of a Job after the first. The last one starts about five minutes later, when a broker that restarted is back.

@@ -14,7 +14,7 @@ use crate::{common_metadata, names};
 const COMMON_NAME_BYTES_MAX: usize = 64;
 
 /// The kind.
-pub fn resource() -> ApiResource {
+pub(crate) fn resource() -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("cert-manager.io", "v1", "Certificate"))
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn in_cluster(model: &Model<'_>, mut holder: Vec<String>) -> Vec<Stri
 
 /// DNS names of the pods, sorted: every pod by its name, however many there are, the Service of all of them, and the
 /// client Service, by which Prometheus checks a pod that it reached by address.
-pub fn pod_names(broker: &str, namespace: &str) -> Vec<String> {
+pub(crate) fn pod_names(broker: &str, namespace: &str) -> Vec<String> {
     let pods = format!("{}.{namespace}.svc", names::pods_service(broker));
     vec![format!("*.{pods}"), pods, names::client_host(broker, namespace)]
 }

@@ -11,9 +11,9 @@ use super::{annotated_meta, console, push};
 use crate::labels::REPLACE_VOLUME;
 
 /// The setting that says which cluster a volume must be of. It is in a ConfigMap, so that learning it restarts nothing.
-pub const CLUSTER_ID: &str = "CMQ_CLUSTER_ID";
+pub(crate) const CLUSTER_ID: &str = "CMQ_CLUSTER_ID";
 /// The setting that makes the pod with a certain volume found a new cluster when it starts.
-pub const FORCED_VOLUME: &str = "CMQ_FORCE_NEW_CLUSTER";
+pub(crate) const FORCED_VOLUME: &str = "CMQ_FORCE_NEW_CLUSTER";
 /// The setting without which a pod that has no keys does not start. One that has keys checks them all the same. It is in a ConfigMap,
 /// so that open pods have the template and the hashes that 0.5.0 gave them.
 const ALLOW_ANONYMOUS: &str = "CMQ_ALLOW_ANONYMOUS";

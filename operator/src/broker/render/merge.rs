@@ -13,7 +13,7 @@ const DIRECTIVE: &str = "$patch";
 ///
 /// # Errors
 /// With what is wrong in the patch: an entry without its key, an unknown directive, a list where there is a map.
-pub fn merge(target: &mut Value, patch: Value, at: &str) -> Result<(), String> {
+pub(crate) fn merge(target: &mut Value, patch: Value, at: &str) -> Result<(), String> {
     match (target, patch) {
         (Value::Object(target), Value::Object(patch)) => merge_map(target, patch, at),
         (target @ (Value::Object(_) | Value::Array(_)), patch) if !same_form(target, &patch) => {
@@ -107,7 +107,7 @@ fn without_directives(value: Value, at: &str) -> Result<Value, String> {
 }
 
 /// The field by which entries of a list of a pod's `spec` are told apart; nothing for a list that is replaced as a whole.
-pub fn list_key(field: &str) -> Option<&'static str> {
+pub(crate) fn list_key(field: &str) -> Option<&'static str> {
     match field {
         "containers" | "initContainers" | "volumes" | "imagePullSecrets" | "env" | "resourceClaims"
         | "schedulingGates" => Some("name"),

@@ -9,7 +9,7 @@ use crate::names::ADMIN_PORT_NAME;
 use crate::{labels, names};
 
 /// The kind.
-pub fn resource() -> ApiResource {
+pub(crate) fn resource() -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("monitoring.coreos.com", "v1", "PodMonitor"))
 }
 

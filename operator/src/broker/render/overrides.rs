@@ -15,7 +15,7 @@ const AT: &str = "spec.podTemplate.spec";
 /// Fields of a pod that follow from what the StatefulSet is.
 const FIXED_FIELDS: [&str; 3] = ["hostname", "restartPolicy", "subdomain"];
 /// Volumes that the operator makes.
-pub const OWN_VOLUMES: [&str; 5] =
+pub(crate) const OWN_VOLUMES: [&str; 5] =
     [DATA_VOLUME, pod::TLS_VOLUME, pod::CLIENT_TLS_VOLUME, pod::ACCESS_VOLUME, pod::RESTORE];
 /// Where the operator mounts them; nothing else may be mounted there, below, or above.
 const OWN_PATHS: [&str; 2] = [pod::DATA_DIR, pod::CONFIG_DIR];
@@ -24,7 +24,7 @@ const OWN_PATHS: [&str; 2] = [pod::DATA_DIR, pod::CONFIG_DIR];
 ///
 /// # Errors
 /// With the field that is wrong, and what is allowed.
-pub fn check(spec: &BrokerSpec) -> Result<(), String> {
+pub(crate) fn check(spec: &BrokerSpec) -> Result<(), String> {
     let Some(template) = &spec.pod_template else { return Ok(()) };
     for (map, values) in
         template.metadata.iter().flat_map(|m| [("labels", &m.labels), ("annotations", &m.annotations)])
@@ -129,7 +129,7 @@ fn name(value: &Value) -> Option<&str> {
 ///
 /// # Errors
 /// With what cannot be merged, or is not a field of a pod.
-pub fn apply(base: &Map<String, Value>, patch: &Map<String, Value>) -> Result<Value, String> {
+pub(crate) fn apply(base: &Map<String, Value>, patch: &Map<String, Value>) -> Result<Value, String> {
     let mut merged = Value::Object(base.clone());
     merge(&mut merged, Value::Object(patch.clone()), AT)?;
     // A pod without containers cannot be read; an override by itself may have none.

@@ -28,20 +28,20 @@ use crate::names::{
 };
 
 /// Where the data is mounted.
-pub const DATA_DIR: &str = "/data";
+pub(crate) const DATA_DIR: &str = "/data";
 /// Below which everything else is mounted.
-pub const CONFIG_DIR: &str = "/etc/cmq";
+pub(crate) const CONFIG_DIR: &str = "/etc/cmq";
 /// Volume of the certificates of the admin and peer ports.
-pub const TLS_VOLUME: &str = "tls";
+pub(crate) const TLS_VOLUME: &str = "tls";
 /// Volume of the client port's certificate.
-pub const CLIENT_TLS_VOLUME: &str = "client-tls";
+pub(crate) const CLIENT_TLS_VOLUME: &str = "client-tls";
 /// Volume of the access keys.
-pub const ACCESS_VOLUME: &str = "access";
+pub(crate) const ACCESS_VOLUME: &str = "access";
 /// Container that begins with a backup, and the volume that has it.
-pub const RESTORE: &str = "restore";
+pub(crate) const RESTORE: &str = "restore";
 
 /// Environment variables that are the operator's.
-pub const OWN_VARIABLES: [&str; 15] = [
+pub(crate) const OWN_VARIABLES: [&str; 15] = [
     "CMQ_ACCESS_KEYS",
     "CMQ_ADMIN_ADDR",
     "CMQ_ADMIN_TLS",
@@ -60,7 +60,7 @@ pub const OWN_VARIABLES: [&str; 15] = [
 ];
 
 /// Memory of a pod whose spec does not say, in bytes: the broker's budget of 512 MiB is half of it.
-pub const MEMORY_DEFAULT: u64 = 1 << 30;
+pub(crate) const MEMORY_DEFAULT: u64 = 1 << 30;
 /// Processor time that a pod asks for where the spec does not say.
 const CPU_DEFAULT: &str = "500m";
 /// User and group of the images.
@@ -209,12 +209,12 @@ fn spec(model: &Model<'_>) -> PodSpec {
 }
 
 /// The container of a pod in which the broker runs.
-pub fn broker_of(pod: &PodSpec) -> Option<&Container> {
+pub(crate) fn broker_of(pod: &PodSpec) -> Option<&Container> {
     pod.containers.iter().find(|container| container.name == CONTAINER)
 }
 
 /// Whether the pods of a template begin with a backup.
-pub fn restores(template: &PodTemplateSpec) -> bool {
+pub(crate) fn restores(template: &PodTemplateSpec) -> bool {
     template.spec.as_ref().is_some_and(has_restore)
 }
 

@@ -26,11 +26,11 @@ const REVISIONS: i32 = 5;
 /// On the claim template: hash of the `spec.commonMetadata` that it was built from.
 const ASKED_METADATA: &str = "cmq.dev/asked-metadata";
 /// The update strategy of a StatefulSet that is [open](Form::open).
-pub const ON_DELETE: &str = "OnDelete";
+pub(crate) const ON_DELETE: &str = "OnDelete";
 
 /// What the members, a rolling change and a growth of volumes decide about the StatefulSet.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Form {
+pub(crate) struct Form {
     /// Number of pods.
     pub pods: i32,
     /// The pod template.
