@@ -56,18 +56,16 @@ pub(crate) async fn place<K: Placeable>(object: &K, default: &Key, context: &Con
     written.await.unwrap_or_else(|verdict| verdict)
 }
 
-/// Holds up a deletion while the new name of the object lacks its Broker. Until then a rename looks like a plain deletion.
-pub(crate) fn await_successor<K: Placeable>(object: &K, context: &Context) -> Result<(), Verdict> {
+/// The new name of an object, while that lacks its Broker.
+pub(crate) fn successor<K: Placeable>(object: &K, context: &Context) -> Option<Key> {
     if context.settings.default_broker.is_none() || object.named_broker().is_none() {
-        return Ok(());
+        return None;
     }
     let key = Key::of(object);
     let follows = |other: &InForce<K>| {
         !is_deleting(other) && predecessor::<K>(other, context).is_some_and(|it| Key::of(&it) == key)
     };
-    let Some(successor) = object.homonyms(context).into_iter().find(follows) else { return Ok(()) };
-    let detail = format!("{} {} takes over once it has a brokerRef", K::kind(&()), Key::of(&successor));
-    Err(Verdict::waiting(Reason::Deleting, detail))
+    object.homonyms(context).into_iter().find(follows).map(|successor| Key::of(&successor))
 }
 
 async fn check_admission(object: &impl Placeable, default: &Key, context: &Context) -> Result<(), Verdict> {

@@ -15,7 +15,7 @@ use kube::runtime::watcher::Event;
 use parking_lot::RwLock;
 
 use crate::condition::{self, ConditionType};
-use crate::queue_state::{broker_of, is_on_broker};
+use crate::queue_state::{Home, is_on_broker};
 use crate::reason::Reason;
 use crate::wakes::Key;
 use crate::watch::map_event;
@@ -51,12 +51,13 @@ pub(crate) struct Facts {
 impl Facts {
     fn of(queue: &Queue) -> Self {
         let namespace = queue.namespace().unwrap_or_default();
+        let home = Home::of(queue);
         Self {
             uid: queue.uid().unwrap_or_default(),
             created: queue.creation_timestamp().map(|time| time.0),
             deleting: queue.metadata.deletion_timestamp.is_some(),
-            broker: broker_of(queue),
-            own_broker: queue.has_own_broker(),
+            broker: home.broker().clone(),
+            own_broker: home.is_own(),
             wire_name: queue.wire_name().to_owned(),
             fifo: queue.spec.fifo.is_some(),
             dead_letter: queue

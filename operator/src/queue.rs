@@ -17,12 +17,12 @@ use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::neighbours::Part;
-use crate::queue_state::{broker_of, was_declared};
+use crate::queue_state::{Home, broker_of, was_declared};
 use crate::reason::Reason;
 use crate::reconcile::deletion::Cleanup;
 use crate::reconcile::{self, Declarable, is_deleting};
 use crate::retry::{self, Failures};
-use crate::succession::Renamable;
+use crate::succession::{Lineage, Renamable};
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
 use crate::{broker_state, default_broker, finalizer, labels, naming};
@@ -112,7 +112,11 @@ impl Declarable for Queue {
         Ok(None)
     }
 
-    async fn declare(queue: &mut InForce<Self>, context: &Context) -> kube::Result<Duration> {
+    async fn declare(
+        queue: &mut InForce<Self>,
+        lineage: &Lineage<Self>,
+        context: &Context,
+    ) -> kube::Result<Duration> {
         let mut name = status::stored_name(queue).to_owned();
         if let Some(verdict) = placement::place(context, queue).await? {
             let wait = report(queue, context, &verdict, None, Standing::noted(queue), &name).await?;
@@ -121,11 +125,13 @@ impl Declarable for Queue {
                 _ => wait,
             });
         }
-        let (mut verdict, broker) = advance(queue, context, &mut name).await?;
+        let home = &Home::of(queue);
+        let (mut verdict, broker) = advance(queue, home, lineage, context, &mut name).await?;
         let is_applied = declare::is_applied(&verdict);
         if !is_applied {
-            declare::enforce_grants(context, queue, &mut verdict).await;
+            declare::enforce_grants(context, queue, lineage, &mut verdict).await;
         } else if verdict.reason != Reason::ConsentRequired
+            && home.is_own()
             && let Some(missed) = missed_rename::find(context, queue).await?
         {
             verdict = missed;
@@ -156,19 +162,19 @@ impl Declarable for Queue {
         Ok(successor::is_possible(context, self))
     }
 
-    async fn withdraw(queue: &InForce<Self>, context: &Context) -> kube::Result<Cleanup> {
+    async fn withdraw(
+        queue: &InForce<Self>,
+        lineage: &Lineage<Self>,
+        context: &Context,
+    ) -> kube::Result<Cleanup> {
         // Once the Queue is gone, only its Broker says what becomes of the volumes.
         own_broker::pass_on_retain(context, queue).await?;
-        if !labels::is_on(queue, labels::FORCE_DELETE)
-            && let Err(verdict) = default_broker::await_successor::<Self>(queue, context)
-        {
-            return Ok(Cleanup::Blocked(verdict));
-        }
-        cleanup::clean_up(context, queue).await
+        cleanup::clean_up(context, queue, lineage).await
     }
 
     async fn hold(
         queue: &mut InForce<Self>,
+        lineage: &Lineage<Self>,
         context: &Context,
         mut verdict: Verdict,
     ) -> kube::Result<Duration> {
@@ -190,7 +196,7 @@ impl Declarable for Queue {
                 Err(ChildError::Api(error)) => return Err(error),
             }
         }
-        declare::enforce_grants(context, queue, &mut verdict).await;
+        declare::enforce_grants(context, queue, lineage, &mut verdict).await;
         // Its consumers have yet to empty it.
         let known = dereference::admitting_broker(context, queue).await?.filter(|_| was_declared(queue));
         let target = known.as_deref().map(|broker| binding::target(queue, broker, name));
@@ -229,12 +235,14 @@ impl Declarable for Queue {
 /// Does what can be done now, and says how far the queue is.
 async fn advance(
     queue: &mut InForce<Queue>,
+    home: &Home,
+    lineage: &Lineage<Queue>,
     context: &Context,
     stored_name: &mut String,
 ) -> kube::Result<(Verdict, Option<Arc<Broker>>)> {
-    let former_broker = match finalizer::is_set(queue) {
-        true => None,
-        false => take_back::former_broker(context, queue).await?,
+    let former_broker = match home {
+        Home::Own(_) if !finalizer::is_set(queue) => take_back::former_broker(context, queue).await?,
+        _ => None,
     };
     if let Some(name) = former_broker.as_ref().filter(|name| **name != queue.own_broker_name())
         && inheritance::is_unassigned(context, queue)
@@ -245,26 +253,28 @@ async fn advance(
             None,
         ));
     }
-    if let Some(verdict) = successor::wait(context, queue) {
+    if let Some(verdict) = successor::wait(context, queue, home, lineage) {
         return Ok((verdict, None));
     }
     let world = dereference::dereference(context, queue).await?;
     // A namespace that the Broker does not serve learns nothing about its names.
     if world.is_admitted
-        && let Err(verdict) = declare::claim_name(context, queue)
+        && let Home::Shared(broker) = home
+        && let Err(verdict) = declare::claim_name(context, queue, broker)
     {
         return Ok((verdict, world.broker));
     }
     // Without the finalizer, a deletion would take the volumes and ask nobody.
-    let has_data = former_broker.is_some()
-        || queue.has_own_broker() && finalizer::is_set(queue)
-        || own_broker::may_have_data(queue, world.broker.as_deref());
+    let has_data = home.is_own()
+        && (former_broker.is_some()
+            || finalizer::is_set(queue)
+            || own_broker::may_have_data(queue, world.broker.as_deref()));
     if has_data {
         finalizer::put::<Queue>(&api(queue, context), queue).await?;
     }
-    let checked = match validate::validate(queue, &world) {
+    let checked = match validate::validate(queue, home, &world) {
         // Pods that have messages still follow their part of the spec.
-        Err(verdict) if !queue.has_own_broker() || !(has_data || was_declared(queue)) => {
+        Err(verdict) if !home.is_own() || !(has_data || was_declared(queue)) => {
             return Ok((verdict, world.broker));
         }
         checked => checked,
@@ -275,10 +285,10 @@ async fn advance(
         Err(ChildError::Api(error)) => return Err(error),
     };
     let Some(broker) = own.or(world.broker) else {
-        let detail = format!("Broker {} does not exist", broker_of(queue));
+        let detail = format!("Broker {} does not exist", home.broker());
         return Ok((Verdict::waiting(Reason::BrokerNotFound, detail), None));
     };
-    let dead_letters = match (checked, declare::gate(queue, &broker)) {
+    let dead_letters = match (checked, declare::gate(queue, home, &broker)) {
         (Ok(dead_letters), Ok(())) => dead_letters,
         (Err(verdict), _) | (_, Err(verdict)) => return Ok((verdict, Some(broker))),
     };

@@ -7,13 +7,39 @@ use kube::ResourceExt;
 use crate::condition::{self, ConditionType};
 use crate::wakes::Key;
 
-/// The Broker that a Queue is on: the one that it refers to, or its own.
-pub(crate) fn broker_of(queue: &Queue) -> Key {
-    let namespace = queue.namespace().unwrap_or_default();
-    match &queue.spec.broker_ref {
-        Some(broker) => Key::new(broker.namespace.clone().unwrap_or(namespace), broker.name.clone()),
-        None => Key::new(namespace, queue.own_broker_name()),
+/// The Broker that a Queue is on.
+pub(crate) enum Home {
+    /// It refers to this one.
+    Shared(Key),
+    /// It makes this one for itself.
+    Own(Key),
+}
+
+impl Home {
+    pub(crate) fn of(queue: &Queue) -> Self {
+        let namespace = queue.namespace().unwrap_or_default();
+        match &queue.spec.broker_ref {
+            Some(broker) => {
+                Self::Shared(Key::new(broker.namespace.clone().unwrap_or(namespace), broker.name.clone()))
+            }
+            None => Self::Own(Key::new(namespace, queue.own_broker_name())),
+        }
     }
+
+    pub(crate) fn broker(&self) -> &Key {
+        let (Self::Shared(broker) | Self::Own(broker)) = self;
+        broker
+    }
+
+    pub(crate) fn is_own(&self) -> bool {
+        matches!(self, Self::Own(_))
+    }
+}
+
+/// The Broker of a Queue, where it does not matter whose it is.
+pub(crate) fn broker_of(queue: &Queue) -> Key {
+    let (Home::Shared(broker) | Home::Own(broker)) = Home::of(queue);
+    broker
 }
 
 /// Whether a broker has ever taken the queue. Unlike the conditions, this outlasts an outage.

@@ -19,7 +19,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
 use crate::retry::{self, Failures};
-use crate::succession::{self, Renamable};
+use crate::succession::{Lineage, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::{Key, Wakes};
 use crate::watch::{self, Cache};
@@ -59,7 +59,8 @@ pub(crate) trait Declarable: Renamable {
     fn prepare(cached: &InForce<Self>, context: &Context) -> impl Step<Option<Duration>>;
 
     /// Puts the spec into force, and reports how far that came.
-    fn declare(object: &mut InForce<Self>, context: &Context) -> impl Step<Duration>;
+    fn declare(object: &mut InForce<Self>, lineage: &Lineage<Self>, context: &Context)
+    -> impl Step<Duration>;
 
     /// Reports that the object is paused.
     fn pause(object: &InForce<Self>, context: &Context) -> impl Step<Duration>;
@@ -68,10 +69,15 @@ pub(crate) trait Declarable: Renamable {
     fn may_be_renamed(&self, context: &Context) -> impl Step<bool>;
 
     /// Takes a deleted object off its broker, as far as that is possible now.
-    fn withdraw(object: &InForce<Self>, context: &Context) -> impl Step<Cleanup>;
+    fn withdraw(object: &InForce<Self>, lineage: &Lineage<Self>, context: &Context) -> impl Step<Cleanup>;
 
     /// Looks after an object whose deletion waits, and reports the `verdict` that says why.
-    fn hold(object: &mut InForce<Self>, context: &Context, verdict: Verdict) -> impl Step<Duration>;
+    fn hold(
+        object: &mut InForce<Self>,
+        lineage: &Lineage<Self>,
+        context: &Context,
+        verdict: Verdict,
+    ) -> impl Step<Duration>;
 
     /// Wakes the objects that waited for this one to lose its finalizer.
     fn released(&self, context: &Context);
@@ -180,37 +186,41 @@ async fn try_reconcile<K: Declarable>(
         K::failures(context).forget(&Key::of(&object));
         return Ok(None);
     }
-    record_rename(&mut object, context).await?;
-    if let Some(rest) = context.handovers.rest_of_sync::<K>(&object, context) {
+    let lineage = &record_rename(&mut object, context).await?;
+    if let Some(rest) = context.handovers.rest_of_sync::<K>(&object, lineage) {
         return Ok(Some(rest));
     }
     if is_deleting(&object) {
-        deletion::finalize(&mut object, context).await
+        deletion::finalize(&mut object, lineage, context).await
     } else if labels::is_paused(&object) {
         K::pause(&object, context).await.map(Some)
     } else {
-        K::declare(&mut object, context).await.map(Some)
+        K::declare(&mut object, lineage, context).await.map(Some)
     }
 }
 
-/// Writes `status.renaming` before any step that relies on it, and wakes the predecessor that waits for it.
-async fn record_rename<K: Declarable>(object: &mut InForce<K>, context: &Context) -> kube::Result<()> {
-    let predecessor = succession::predecessor::<K>(object, context);
-    let is_renaming = succession::is_renaming::<K>(object, predecessor.as_deref(), context);
+/// Finds the lineage of an object. Writes `status.renaming` before any step relies on it, and wakes the predecessor that waits for it.
+async fn record_rename<K: Declarable>(
+    object: &mut InForce<K>,
+    context: &Context,
+) -> kube::Result<Lineage<K>> {
+    let lineage = Lineage::<K>::of(object, context);
+    let is_renaming = lineage.is_renaming(object, context);
     if is_renaming == object.is_renaming() {
-        return Ok(());
+        return Ok(lineage);
     }
     let mut recorded = object.clone();
-    recorded.set_renaming(is_renaming, predecessor.as_deref());
+    recorded.set_renaming(is_renaming, lineage.predecessor());
     match apply::write_status(&context.client, &recorded, &recorded.stored_status()).await {
         // Under the CRDs of an earlier release a rename still works, but cannot be taken back.
         Err(kube::Error::Api(status)) if status.message.contains(".renaming: field not declared") => {}
         written => *object = written.map(|()| recorded)?,
     }
-    if let Some(predecessor) = predecessor {
-        context.wake(K::wakes(context), Key::of(&predecessor));
+    if let Some(predecessor) = lineage.predecessor() {
+        context.wake(K::wakes(context), Key::of(predecessor));
     }
-    Ok(())
+    // The record is a part of what makes the lineage.
+    Ok(Lineage::<K>::of(object, context))
 }
 
 /// Writes a status unless the object has it already, and tells of the change in the log and in Events.

@@ -49,6 +49,67 @@ pub(crate) trait Renamable: Watchable + Serialize {
     fn can_pass_to(&self, _: &Self, _: &Context) -> bool {
         true
     }
+
+    /// The new name of a deleted object, while that waits for its Broker, and so is no namesake yet.
+    fn unplaced_successor(&self, context: &Context) -> Option<Key>;
+}
+
+/// The part that an object has in a rename. A reconcile finds it once, so that all its steps agree.
+pub(crate) enum Lineage<K> {
+    Alone,
+    /// It takes over from this object, once that is deleted.
+    Inherits(InForce<K>),
+    /// It is deleted, and this object takes over.
+    HandsOver(InForce<K>),
+    /// It is deleted, and this object takes over once it has a Broker.
+    AwaitsSuccessor(Key),
+    /// It was deleted in a rename, and has no successor any more.
+    TakenBack,
+}
+
+impl<K: Renamable> Lineage<K> {
+    pub(crate) fn of(object: &K, context: &Context) -> Self {
+        if let Some(predecessor) = predecessor(object, context) {
+            Self::Inherits(predecessor)
+        } else if !is_deleted(object) {
+            Self::Alone
+        } else if let Some(successor) = object.unplaced_successor(context) {
+            Self::AwaitsSuccessor(successor)
+        } else if let Some(successor) = successor(object, context) {
+            Self::HandsOver(successor)
+        } else if object.is_renaming() {
+            Self::TakenBack
+        } else {
+            Self::Alone
+        }
+    }
+
+    pub(crate) fn predecessor(&self) -> Option<&K> {
+        match self {
+            Self::Inherits(predecessor) => Some(predecessor),
+            _ => None,
+        }
+    }
+
+    /// What `status.renaming` of the object should be.
+    pub(crate) fn is_renaming(&self, object: &K, context: &Context) -> bool {
+        let can_hand_over = |holder: &K| {
+            let broker = holder.declared_on().and_then(|broker| context.brokers.get(&broker));
+            broker.is_some_and(|broker| broker_state::supports_handover(&broker))
+        };
+        match (is_deleted(object), object.is_declared()) {
+            (false, true) => false,
+            (false, false) => {
+                self.predecessor().is_some_and(can_hand_over)
+                    || (object.is_renaming() && finalizer::is_set(object))
+            }
+            (true, true) => {
+                object.is_renaming() || (can_hand_over(object) && matches!(self, Self::HandsOver(_)))
+            }
+            // Nothing was handed over by a predecessor that stays.
+            (true, false) => object.is_renaming() && self.predecessor().is_none_or(is_deleted),
+        }
+    }
 }
 
 /// How much longer a deleted object waits for the other changes of its sync.
@@ -64,11 +125,11 @@ pub(crate) struct Handovers(Mutex<HashMap<String, Instant>>);
 impl Handovers {
     /// How much longer a successor waits before it is declared, which ends its rename. A rollback that has just found the predecessor
     /// does not create it again, so its deletion of the successor must still meet the record.
-    pub(crate) fn rest_of_sync<K: Renamable>(&self, object: &K, context: &Context) -> Option<Duration> {
+    pub(crate) fn rest_of_sync<K: Renamable>(&self, object: &K, lineage: &Lineage<K>) -> Option<Duration> {
         let has_taken_over = object.is_renaming()
             && !object.is_declared()
             && !is_deleted(object)
-            && predecessor(object, context).is_none();
+            && lineage.predecessor().is_none();
         let uid = object.uid()?;
         let mut all = self.0.lock();
         if !has_taken_over {
@@ -89,7 +150,7 @@ pub(crate) fn precedes<K: Renamable>(holder: &K, other: &K) -> bool {
 }
 
 /// The object that `object` takes over from, once that is deleted.
-pub(crate) fn predecessor<K: Renamable>(object: &K, context: &Context) -> Option<InForce<K>> {
+fn predecessor<K: Renamable>(object: &K, context: &Context) -> Option<InForce<K>> {
     if object.is_declared() {
         return None;
     }
@@ -109,23 +170,10 @@ pub(crate) fn successor<K: Renamable>(object: &K, context: &Context) -> Option<I
     candidates.min_by_key(|found| (!has_begun(found), found.creation_timestamp(), found.name_any()))
 }
 
-/// What `status.renaming` of an object should be, given its predecessor.
-pub(crate) fn is_renaming<K: Renamable>(object: &K, predecessor: Option<&K>, context: &Context) -> bool {
-    let can_hand_over = |holder: &K| {
-        let broker = holder.declared_on().and_then(|broker| context.brokers.get(&broker));
-        broker.is_some_and(|broker| broker_state::supports_handover(&broker))
-    };
-    match (is_deleted(object), object.is_declared()) {
-        (false, true) => false,
-        (false, false) => {
-            predecessor.is_some_and(can_hand_over) || (object.is_renaming() && finalizer::is_set(object))
-        }
-        (true, true) => {
-            object.is_renaming() || (can_hand_over(object) && successor(object, context).is_some())
-        }
-        // Nothing was handed over by a predecessor that stays.
-        (true, false) => object.is_renaming() && predecessor.is_none_or(is_deleted),
-    }
+/// Why a deleted object stays while its successor has no Broker. Until then a rename looks like a plain deletion.
+pub(crate) fn awaited<K: Renamable>(successor: &Key) -> Verdict {
+    let detail = format!("{} {successor} takes over once it has a brokerRef", K::kind(&()));
+    Verdict::waiting(Reason::Deleting, detail)
 }
 
 /// Why an object stays that was deleted in a rename, and has no successor any more.

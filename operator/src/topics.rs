@@ -20,7 +20,7 @@ use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reconcile::is_deleting;
-use crate::succession::Renamable;
+use crate::succession::{Lineage, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::{Scope, Watchable};
@@ -131,9 +131,9 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
     /// Whether another object of its namespace declares the same thing, and so could be this one under another name.
     fn is_twin(&self, other: &Self, context: &Context) -> bool;
 
-    /// Fails while a deletion cannot tell yet whether it is a part of a rename.
-    fn await_successor(&self, _: &Context) -> Result<(), Verdict> {
-        Ok(())
+    /// See [`Renamable::unplaced_successor`].
+    fn unplaced_twin(&self, _: &Context) -> Option<Key> {
+        None
     }
 
     /// Objects that must be deleted before this one.
@@ -155,6 +155,7 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
     /// Puts the spec into force. `object` is updated with any status that has to be written first.
     fn put_in_force(
         object: &mut InForce<Self>,
+        lineage: &Lineage<Self>,
         context: &Context,
     ) -> impl Future<Output = Result<Self::Row, Verdict>> + Send;
 
@@ -217,6 +218,10 @@ impl<K: PubSubKind> Renamable for K {
         let mut others = K::tracked(context).cache.filter(is_other);
         others.retain(|other| self.is_twin(other, context));
         others
+    }
+
+    fn unplaced_successor(&self, context: &Context) -> Option<Key> {
+        self.unplaced_twin(context)
     }
 }
 

@@ -8,14 +8,9 @@ use crate::bounds::BROKER_NAME_LENGTH_MAX;
 use crate::broker::BrokerSpec;
 
 impl Queue {
-    /// Whether this Queue creates its Broker instead of referring to one.
-    pub fn has_own_broker(&self) -> bool {
-        self.spec.broker_ref.is_none()
-    }
-
     /// The spec of the Queue's own Broker: `spec.broker`, or all defaults. `None` for a Queue with `brokerRef`.
     pub fn own_broker_spec(&self) -> Option<BrokerSpec> {
-        self.has_own_broker().then(|| self.spec.broker.clone().unwrap_or_default())
+        self.spec.broker_ref.is_none().then(|| self.spec.broker.clone().unwrap_or_default())
     }
 
     /// The name of the Queue's own Broker, from [`BROKER_NAME`] or its own.

@@ -16,6 +16,7 @@ use super::refusal::Refusal;
 use crate::context::Context;
 use crate::labels::{FORCE_DELETE, KEPT, MANAGED_BY, MANAGED_BY_VALUE, VOLUME, is_on, is_paused};
 use crate::namespaces::is_shut_out;
+use crate::queue_state::Home;
 use crate::reason::Reason;
 use crate::topics::topics_on;
 use crate::wakes::Key;
@@ -103,7 +104,7 @@ pub(super) async fn advance(context: &Context, broker: &Broker, observed: &Obser
     // A Queue that stays makes a Broker of its name. It needs the volumes also if it does not own this one, as after a restore of objects.
     let is_made_anew = namesake
         .as_ref()
-        .is_some_and(|queue| queue.has_own_broker() && queue.metadata.deletion_timestamp.is_none());
+        .is_some_and(|queue| Home::of(queue).is_own() && queue.metadata.deletion_timestamp.is_none());
     let maker = namesake.as_ref().filter(|queue| {
         broker.owner_references().iter().any(|owner| Some(&owner.uid) == queue.metadata.uid.as_ref())
     });

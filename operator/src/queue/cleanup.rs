@@ -13,11 +13,11 @@ use crate::admin::{CallError, PodAddress, WaitReason, Withdrawal, Withdrawn, Wit
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::namespaces::is_shut_out;
-use crate::queue_state::{broker_of, was_declared};
+use crate::queue_state::{Home, was_declared};
 use crate::reason::Reason;
 use crate::reconcile::deletion::{self, Cleanup, PATIENCE};
 use crate::reconcile::is_deleting;
-use crate::succession::{self, Renamable};
+use crate::succession::{self, Lineage};
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{binding, broker_state, finalizer, labels, namespaces, topics};
@@ -104,16 +104,24 @@ enum Step {
 ///
 /// # Errors
 /// When the API server fails or refuses.
-pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube::Result<Cleanup> {
-    let next = succession::successor::<Queue>(queue, context);
-    let mut facts = facts(context, queue, next.is_some()).await?;
-    match &next {
-        None if queue.is_renaming() && can_serve_on(context, &facts) => {
+pub(super) async fn clean_up(
+    context: &Context,
+    queue: &InForce<Queue>,
+    lineage: &Lineage<Queue>,
+) -> kube::Result<Cleanup> {
+    if let Lineage::AwaitsSuccessor(successor) = lineage
+        && !labels::is_on(queue, labels::FORCE_DELETE)
+    {
+        return Ok(Cleanup::Blocked(succession::awaited::<Queue>(successor)));
+    }
+    let mut facts = facts(context, queue, matches!(lineage, Lineage::HandsOver(_))).await?;
+    match lineage {
+        Lineage::TakenBack if can_serve_on(context, &facts) => {
             deletion::note_silence(queue, context, false);
             return Ok(Cleanup::Blocked(succession::taken_back::<Queue>()));
         }
         // Nobody will point it at a successor that is deleted already.
-        Some(next) if is_deleting(next) => facts.draining = None,
+        Lineage::HandsOver(next) if is_deleting(next) => facts.draining = None,
         _ => {}
     }
     let hold = missed_rename::hold(context, queue).filter(|_| !facts.is_renamed && !facts.namespace_goes);
@@ -122,12 +130,14 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
     }
     let cleanup = match plan(&facts) {
         Step::Finish(cleanup) => cleanup,
-        Step::Withdraw => match next.filter(|_| facts.is_renamed) {
-            Some(next) => match successor::hand_over(context, queue, &next).await {
+        Step::Withdraw => match lineage {
+            Lineage::HandsOver(next) if facts.is_renamed => match successor::hand_over(context, queue, next)
+                .await
+            {
                 Ok(note) => {
-                    binding::hand_over(context, queue, &next).await?;
+                    binding::hand_over(context, queue, next).await?;
                     if facts.own_broker {
-                        inheritance::transfer(context, queue, &next).await?;
+                        inheritance::transfer(context, queue, next).await?;
                     }
                     Cleanup::Done(Reason::HandedOver, note)
                 }
@@ -139,7 +149,7 @@ pub(super) async fn clean_up(context: &Context, queue: &InForce<Queue>) -> kube:
                 }
                 Err(verdict) => Cleanup::Blocked(verdict),
             },
-            None => withdraw(context, &facts, queue).await,
+            _ => withdraw(context, &facts, queue).await,
         },
     };
     // A deletion that has given up stays so, in case its finalizer cannot be removed at once.
@@ -170,9 +180,9 @@ fn can_serve_on(context: &Context, facts: &Facts) -> bool {
 
 /// Reads what decides; the Broker and the namespace from the API server, for a view may be behind.
 async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::Result<Facts> {
-    let (key, broker_key) = (Key::of(queue), broker_of(queue));
+    let home = Home::of(queue);
+    let (key, broker_key, own_broker) = (Key::of(queue), home.broker().clone(), home.is_own());
     let forced = labels::is_on(queue, labels::FORCE_DELETE);
-    let own_broker = queue.has_own_broker();
     let broker = if forced { None } else { deletion::current_broker(queue, context, &broker_key).await? };
     let namespace_goes = !forced && namespaces::ends(&context.client, &key.namespace).await?;
     let mut guests = Vec::new();

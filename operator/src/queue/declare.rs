@@ -12,9 +12,9 @@ use crate::admin::{CallError, Change, Declared, PodAddress, Problem, ProblemCode
 use crate::broker_state::{is_stopped, lacks_shards, serves};
 use crate::context::Context;
 use crate::naming::Claim;
-use crate::queue_state::{broker_of, has_schedules, was_declared};
+use crate::queue_state::{Home, broker_of, has_schedules, was_declared};
 use crate::reason::Reason;
-use crate::succession::{self, Renamable};
+use crate::succession::Lineage;
 use crate::verdict::{Kind, Verdict};
 use crate::wakes::Key;
 use crate::{finalizer, grants, labels};
@@ -34,10 +34,10 @@ pub(super) struct Outcome {
 ///
 /// # Errors
 /// Why it cannot.
-pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
-    let key = broker_of(queue);
+pub(super) fn gate(queue: &Queue, home: &Home, broker: &Broker) -> Result<(), Verdict> {
+    let key = home.broker();
     // A Broker serves on while its deletion waits for the Queues that refer to it.
-    let holds_deletion = (was_declared(queue) || finalizer::is_set(queue)) && !queue.has_own_broker();
+    let holds_deletion = (was_declared(queue) || finalizer::is_set(queue)) && !home.is_own();
     if broker.metadata.deletion_timestamp.is_some() && !holds_deletion {
         return Err(Verdict::waiting(Reason::BrokerDeleting, format!("Broker {key} is being deleted")));
     }
@@ -45,7 +45,7 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
         return Err(Verdict::resting(Reason::BrokerStopped, format!("Broker {key} is stopped")));
     }
     if !serves(broker) {
-        return Err(Verdict::down(&key, broker));
+        return Err(Verdict::down(key, broker));
     }
     // Its message groups stay for good on the shards that there are when it is created.
     let has_groups = queue.spec.fifo.is_some() || queue.spec.groups.is_some();
@@ -56,12 +56,12 @@ pub(super) fn gate(queue: &Queue, broker: &Broker) -> Result<(), Verdict> {
     Ok(())
 }
 
-/// Keeps a new Queue from the name of another namespace.
-pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict> {
-    if was_declared(queue) || queue.has_own_broker() {
+/// Keeps a new Queue from the name that another namespace has on a shared Broker.
+pub(super) fn claim_name(context: &Context, queue: &Queue, broker: &Key) -> Result<(), Verdict> {
+    if was_declared(queue) {
         return Ok(());
     }
-    let (name, broker, namespace) = (queue.wire_name(), &broker_of(queue), Key::of(queue).namespace);
+    let (name, namespace) = (queue.wire_name(), Key::of(queue).namespace);
     let is_taken = context.neighbours.of_wire_name(broker, name).iter().any(|(rival, facts)| {
         rival.namespace != namespace
             && (facts.declared || context.queues.get(rival).is_some_and(|rival| was_declared(&rival)))
@@ -71,12 +71,15 @@ pub(super) fn claim_name(context: &Context, queue: &Queue) -> Result<(), Verdict
 }
 
 /// Declares only the grants of a queue that drains, or whose spec is refused. Schedules end if the Queue is deleted or shut out.
-pub(super) async fn enforce_grants(context: &Context, queue: &Queue, verdict: &mut Verdict) {
+pub(super) async fn enforce_grants(
+    context: &Context,
+    queue: &Queue,
+    lineage: &Lineage<Queue>,
+    verdict: &mut Verdict,
+) {
     let (key, broker) = (Key::of(queue), broker_of(queue));
     // The successor of a renamed Queue carries its schedules on.
-    let is_ending = queue.metadata.deletion_timestamp.is_some()
-        && !queue.is_renaming()
-        && succession::successor(queue, context).is_none();
+    let is_ending = queue.metadata.deletion_timestamp.is_some() && matches!(lineage, Lineage::Alone);
     let end_schedules = has_schedules(queue) && (is_ending || verdict.reason == Reason::NamespaceNotAllowed);
     if was_declared(queue)
         && (end_schedules || context.brokers.get(&broker).is_some_and(|broker| !broker.spec.is_anonymous()))

@@ -10,7 +10,7 @@ use super::own_broker::is_own;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::Placeable;
-use crate::queue_state::broker_of;
+use crate::queue_state::{Home, broker_of};
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -26,11 +26,6 @@ pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     })
 }
 
-/// Whether a namesake of a Queue wants a Broker of its own too, and has no other one.
-pub(super) fn is_heir(context: &Context, heir: &Queue, queue: &Queue) -> bool {
-    heir.has_own_broker() && (broker_of(heir) == broker_of(queue) || is_unassigned(context, heir))
-}
-
 /// Whether this Broker exists, and belongs to the Queue.
 pub(super) fn owns(context: &Context, queue: &Queue, broker: &Key) -> bool {
     context.brokers.get(broker).is_some_and(|broker| is_own(queue, &broker))
@@ -38,7 +33,7 @@ pub(super) fn owns(context: &Context, queue: &Queue, broker: &Key) -> bool {
 
 /// Reports an annotation that cannot name a Broker.
 pub(super) fn invalid_name(queue: &Queue) -> Option<Verdict> {
-    let name = queue.annotations().get(BROKER_NAME).filter(|_| queue.has_own_broker())?;
+    let name = queue.annotations().get(BROKER_NAME).filter(|_| Home::of(queue).is_own())?;
     let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
     let is_valid = name.starts_with(is_alphanumeric)
         && name.ends_with(is_alphanumeric)
@@ -60,10 +55,11 @@ pub(super) async fn transfer(context: &Context, queue: &Queue, heir: &Queue) -> 
 /// Points the annotation at the Broker that a Queue owns, because losing or changing it would abandon the messages there. Returns whether
 /// that was needed.
 pub(super) async fn restore_name(context: &Context, queue: &Queue) -> kube::Result<bool> {
-    if !queue.has_own_broker() || owns(context, queue, &broker_of(queue)) {
+    let Home::Own(named) = Home::of(queue) else { return Ok(false) };
+    if owns(context, queue, &named) {
         return Ok(false);
     }
-    let is_other = |broker: &Broker| is_own(queue, broker) && broker.name_any() != queue.own_broker_name();
+    let is_other = |broker: &Broker| is_own(queue, broker) && broker.name_any() != *named.name;
     let Some(owned) = context.brokers.filter(is_other).pop() else { return Ok(false) };
     assign(context, queue, &owned.name_any()).await.map(|()| true)
 }
@@ -77,6 +73,12 @@ pub(super) fn is_unassigned(context: &Context, queue: &Queue) -> bool {
     !queue.annotations().contains_key(BROKER_NAME) && context.brokers.get(&broker_of(queue)).is_none()
 }
 
+/// The other Queues of its name on the wire, if both have a Broker of their own.
 pub(super) fn namesakes(context: &Context, queue: &Queue) -> Vec<InForce<Queue>> {
-    queue.homonyms(context).into_iter().filter(|other| other.has_own_broker()).collect()
+    match Home::of(queue) {
+        Home::Own(_) => {
+            queue.homonyms(context).into_iter().filter(|other| Home::of(other).is_own()).collect()
+        }
+        Home::Shared(_) => Vec::new(),
+    }
 }

@@ -48,11 +48,8 @@ pub(super) async fn mark_volumes(context: &Context, queue: &Queue) -> kube::Resu
     Ok(())
 }
 
-/// The verdict of a Queue that serves, if a predecessor has left messages on another Broker.
+/// The verdict of a Queue that serves on its own Broker, if a predecessor has left messages on another Broker.
 pub(super) async fn find(context: &Context, queue: &Queue) -> kube::Result<Option<Verdict>> {
-    if !queue.has_own_broker() {
-        return Ok(None);
-    }
     let draining = namesakes(context, queue)
         .into_iter()
         .filter(|old| replaces(context, queue, old))
@@ -85,9 +82,6 @@ pub(super) async fn retained_broker(context: &Context, queue: &Queue) -> kube::R
 }
 
 fn successors(context: &Context, queue: &Queue) -> Vec<Key> {
-    if !queue.has_own_broker() {
-        return Vec::new();
-    }
     namesakes(context, queue)
         .iter()
         .filter(|new| replaces(context, new, queue))

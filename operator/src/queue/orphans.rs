@@ -6,7 +6,7 @@ use cmq_crds::queue::Queue;
 
 use crate::context::Context;
 use crate::namespaces::is_admitted;
-use crate::queue_state::{broker_of, was_declared};
+use crate::queue_state::{Home, was_declared};
 use crate::wakes::Key;
 use crate::watch::{self, Guarded};
 use crate::{grants, labels};
@@ -71,7 +71,10 @@ async fn is_orphan(context: &Context, key: &Key, owner: &Key) -> kube::Result<bo
 fn is_elsewhere(queue: &Queue, broker: &Key) -> bool {
     let shown = queue.status.as_ref().and_then(|status| status.broker.as_deref());
     let is_settled = was_declared(queue) && shown.is_some_and(|shown| shown != broker.to_string());
-    broker_of(queue) != *broker && (is_settled || !queue.has_own_broker())
+    match Home::of(queue) {
+        Home::Shared(other) => other != *broker,
+        Home::Own(other) => other != *broker && is_settled,
+    }
 }
 
 /// Whether a text from a pod is safe as a segment of a path at the API server.

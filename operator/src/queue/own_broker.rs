@@ -159,8 +159,7 @@ pub(super) async fn pass_on_retain(context: &Context, queue: &Queue) -> kube::Re
 /// Whether volumes that go with a Queue may hold messages, also while no pod serves. Pure.
 pub(super) fn may_have_data(queue: &Queue, broker: Option<&Broker>) -> bool {
     let has_data = |broker: &Broker| is_on(broker, ADOPT) || former::has_served(broker);
-    queue.has_own_broker()
-        && (is_on(queue, ADOPT) || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker)))
+    is_on(queue, ADOPT) || broker.is_some_and(|broker| is_own(queue, broker) && has_data(broker))
 }
 
 pub(super) fn is_own(queue: &Queue, broker: &Broker) -> bool {

@@ -9,7 +9,7 @@ use super::{inheritance, missed_rename, take_back};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::{self, Placeable};
-use crate::queue_state::{broker_of, was_declared};
+use crate::queue_state::{Home, broker_of, was_declared};
 use crate::reason::Reason;
 use crate::reconcile::is_deleting;
 use crate::verdict::Verdict;
@@ -27,7 +27,10 @@ impl Placeable for Queue {
     }
 
     fn named_broker(&self) -> Option<Key> {
-        (!self.has_own_broker()).then(|| broker_of(self))
+        match Home::of(self) {
+            Home::Shared(broker) => Some(broker),
+            Home::Own(_) => None,
+        }
     }
 
     fn homonyms(&self, context: &Context) -> Vec<InForce<Self>> {
@@ -54,7 +57,7 @@ pub(super) async fn place(context: &Context, queue: &Queue) -> kube::Result<Opti
 /// Whether there may be messages for a Queue that only a Broker of its own can reach.
 async fn needs_own_broker(context: &Context, queue: &Queue) -> kube::Result<bool> {
     Ok(inheritance::owns(context, queue, &broker_of(queue))
-        || default_broker::predecessor(queue, context).is_some_and(|it| it.has_own_broker())
+        || default_broker::predecessor(queue, context).is_some_and(|it| Home::of(&it).is_own())
         || take_back::former_broker(context, queue).await?.is_some()
         || missed_rename::retained_broker(context, queue).await?.is_some()
         || has_volume_to_adopt(context, queue).await?)

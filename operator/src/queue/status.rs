@@ -14,7 +14,7 @@ use crate::broker_state;
 use crate::broker_state::{backup_trouble, enforces_grants, is_closing, ready_reason, volume_trouble};
 use crate::coarse::Coarse;
 use crate::condition::{self, ConditionType, Finding, State};
-use crate::queue_state::{broker_of, was_declared};
+use crate::queue_state::{Home, was_declared};
 use crate::reason::Reason;
 use crate::succession::Renamable;
 use crate::verdict::{FORCE, Kind, Situation, Verdict, told, with_remedy};
@@ -48,12 +48,13 @@ pub(super) struct Found<'a> {
 pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueStatus {
     let before = queue.status.clone().unwrap_or_default();
     let generation = queue.metadata.generation.unwrap_or_default();
+    let home = &Home::of(queue);
     let broker = found.broker.filter(|_| found.verdict.reason != Reason::NamespaceNotAllowed);
-    let own = broker.filter(|_| queue.has_own_broker()).and_then(|broker| broker.status.as_ref());
+    let own = broker.filter(|_| home.is_own()).and_then(|broker| broker.status.as_ref());
     let coarse = found.coarse.clone().or_else(|| {
         Some(Coarse { backlog: before.backlog?, oldest: before.oldest.clone(), late_work_seconds: None })
     });
-    let mut findings = findings(queue, &before.conditions, found);
+    let mut findings = findings(queue, home, &before.conditions, found);
     findings
         .extend(own.and_then(|status| condition::recorded(&status.conditions, ConditionType::FaultTolerant)));
     let late = match &found.coarse {
@@ -76,8 +77,8 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
     QueueStatus {
         observed_generation: Some(generation),
         conditions: condition::merge(&before.conditions, findings, generation, now),
-        broker: broker.map(|_| broker_of(queue).to_string()),
-        address: broker.map(|broker| address(broker, &broker_of(queue))),
+        broker: broker.map(|_| home.broker().to_string()),
+        address: broker.map(|broker| address(broker, home.broker())),
         queue_name: (broker.is_some() || was_declared(queue)).then(|| found.stored_name.to_owned()),
         binding: found.binding.name.clone().map(|name| Binding { name }),
         renaming: queue.is_renaming() && (found.deleting || attributes.is_none()),
@@ -144,7 +145,7 @@ fn may_hold_revocation(queue: &Queue, broker: &Broker) -> bool {
         paused.reason == Reason::Paused.as_str() && paused.observed_generation == queue.metadata.generation
     });
     let is_in_force = (was_in_sync(queue) || is_unchanged)
-        && !(queue.has_own_broker() && ready_reason(broker) == Some(Reason::RevocationPaused));
+        && !(Home::of(queue).is_own() && ready_reason(broker) == Some(Reason::RevocationPaused));
     let checks_grants = broker.spec.names_credentials()
         || queue.spec.broker.as_ref().is_some_and(|own| own.names_credentials());
     checks_grants && was_declared(queue) && !is_in_force
@@ -174,13 +175,13 @@ pub(super) fn stored_name(queue: &Queue) -> &str {
     declared.and_then(|status| status.queue_name.as_deref()).unwrap_or(queue.wire_name())
 }
 
-fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Finding> {
+fn findings(queue: &Queue, home: &Home, before: &[Condition], found: &Found<'_>) -> Vec<Finding> {
     let Verdict { kind, reason, detail, reachable } = found.verdict;
     let message = match kind {
-        Kind::Down => of_broker(queue, *reason, detail),
+        Kind::Down => of_broker(home, *reason, detail),
         // The broker may be gone for good.
         Kind::Failing if found.deleting => {
-            let force = if queue.has_own_broker() { FORCE_OWN } else { FORCE };
+            let force = if home.is_own() { FORCE_OWN } else { FORCE };
             with_remedy(detail, &format!("{} {force}", reason.remedy()))
         }
         _ => told(*reason, detail),
@@ -197,21 +198,21 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
     let mut findings = found.verdict.findings(situation, &message);
     match kind {
         Kind::Down => {
-            let pods = found.broker.and_then(|broker| of_own_pods(queue, broker));
+            let pods = found.broker.and_then(|broker| of_own_pods(home, broker));
             if let Some(held) = pods.filter(|pods| pods.condition != ConditionType::Reconciling) {
                 findings.retain(|finding| finding.condition != ConditionType::Reconciling);
                 findings.push(held);
             }
         }
         Kind::Settled => {
-            let backups = found.broker.filter(|_| queue.has_own_broker()).and_then(backup_trouble);
+            let backups = found.broker.filter(|_| home.is_own()).and_then(backup_trouble);
             let deleted = found.broker.filter(|broker| broker.metadata.deletion_timestamp.is_some());
             let deleted = deleted.map(|_| (Reason::BrokerDeleting, Reason::BrokerDeleting.meaning()));
             if let Some((reason, detail)) = found.broker.and_then(volume_trouble).or(backups).or(deleted) {
                 findings[0] =
-                    Finding::new(ConditionType::Ready, State::True, reason, of_broker(queue, reason, detail));
+                    Finding::new(ConditionType::Ready, State::True, reason, of_broker(home, reason, detail));
             }
-            if let Some(pods) = found.broker.and_then(|broker| of_own_pods(queue, broker)) {
+            if let Some(pods) = found.broker.and_then(|broker| of_own_pods(home, broker)) {
                 if pods.reason.needs_a_person() {
                     findings[0] = Finding { condition: ConditionType::Ready, ..pods.clone() };
                 }
@@ -222,7 +223,7 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
     }
     found.binding.amend(*kind, &mut findings);
     if findings[0].state == State::True
-        && let Some((reason, message)) = found.broker.and_then(|broker| unenforced(queue, broker))
+        && let Some((reason, message)) = found.broker.and_then(|broker| unenforced(queue, home, broker))
     {
         findings[0] = Finding::new(ConditionType::Ready, State::False, reason, message);
     }
@@ -244,14 +245,12 @@ fn findings(queue: &Queue, before: &[Condition], found: &Found<'_>) -> Vec<Findi
 }
 
 /// Why the queue is less protected than the specs say. It is not ready then, although it serves.
-fn unenforced(queue: &Queue, broker: &Broker) -> Option<(Reason, String)> {
-    let passed_on = |reason: Reason| Some((reason, of_broker(queue, reason, reason.meaning())));
+fn unenforced(queue: &Queue, home: &Home, broker: &Broker) -> Option<(Reason, String)> {
+    let passed_on = |reason: Reason| Some((reason, of_broker(home, reason, reason.meaning())));
     match ready_reason(broker) {
         Some(reason @ Reason::CallsNotChecked) => passed_on(reason),
-        Some(reason @ Reason::RevocationPaused) if queue.has_own_broker() => passed_on(reason),
-        Some(reason @ Reason::PolicyNotEnforced)
-            if queue.has_own_broker() || !queue.spec.grants.is_empty() =>
-        {
+        Some(reason @ Reason::RevocationPaused) if home.is_own() => passed_on(reason),
+        Some(reason @ Reason::PolicyNotEnforced) if home.is_own() || !queue.spec.grants.is_empty() => {
             passed_on(reason)
         }
         _ if !enforces_grants(broker) && !queue.spec.grants.is_empty() => {
@@ -262,8 +261,8 @@ fn unenforced(queue: &Queue, broker: &Broker) -> Option<(Reason, String)> {
 }
 
 /// Why the pods of a Queue with a Broker of its own are not yet as the spec says, of which they are a part.
-fn of_own_pods(queue: &Queue, broker: &Broker) -> Option<Finding> {
-    let status = broker.status.as_ref().filter(|_| queue.has_own_broker())?;
+fn of_own_pods(home: &Home, broker: &Broker) -> Option<Finding> {
+    let status = broker.status.as_ref().filter(|_| home.is_own())?;
     if status.observed_generation < broker.metadata.generation {
         let reason = Reason::Changing;
         return Some(Finding::new(ConditionType::Reconciling, State::True, reason, reason.meaning()));
@@ -271,21 +270,21 @@ fn of_own_pods(queue: &Queue, broker: &Broker) -> Option<Finding> {
     [ConditionType::Paused, ConditionType::Stalled, ConditionType::Reconciling].into_iter().find_map(|kind| {
         let said = condition::find(&status.conditions, kind)?;
         let reason = Reason::named(&said.reason)?;
-        Some(Finding::new(kind, State::True, reason, of_broker(queue, reason, &said.message)))
+        Some(Finding::new(kind, State::True, reason, of_broker(home, reason, &said.message)))
     })
 }
 
 /// What the Broker says, and what to do: its spec is in the Queue that made it, or is somebody else's.
-fn of_broker(queue: &Queue, reason: Reason, detail: &str) -> String {
+fn of_broker(home: &Home, reason: Reason, detail: &str) -> String {
     let remedy = reason.advice();
     // Some messages of a Broker have the remedy already.
     let detail = detail.trim_end_matches(remedy).trim_end();
     with_remedy(
         detail,
-        &match queue.spec.broker_ref {
-            None => remedy.replace("spec.", "spec.broker."),
-            Some(_) if reason.needs_a_person() => format!("For the owner of the Broker: {remedy}"),
-            Some(_) => remedy.to_owned(),
+        &match home {
+            Home::Own(_) => remedy.replace("spec.", "spec.broker."),
+            Home::Shared(_) if reason.needs_a_person() => format!("For the owner of the Broker: {remedy}"),
+            Home::Shared(_) => remedy.to_owned(),
         },
     )
 }

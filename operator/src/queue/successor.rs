@@ -7,13 +7,13 @@ use cmq_crds::queue::Queue;
 use super::inheritance;
 use crate::consent::InForce;
 use crate::context::Context;
-use crate::queue_state::{broker_of, was_declared};
+use crate::queue_state::{Home, broker_of, was_declared};
 use crate::reason::Reason;
 use crate::reconcile::is_deleting;
-use crate::succession::{self, Renamable};
+use crate::succession::{self, Lineage, Renamable};
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{finalizer, topics};
+use crate::{default_broker, finalizer, topics};
 
 impl Renamable for Queue {
     fn is_declared(&self) -> bool {
@@ -37,9 +37,7 @@ impl Renamable for Queue {
         let rivals = context.neighbours.of_wire_name(&broker_of(self), self.wire_name());
         let rivals = rivals.iter().filter(|(rival, _)| rival.namespace == key.namespace && *rival != key);
         let mut all = Vec::from_iter(rivals.filter_map(|(rival, _)| context.queues.get(rival)));
-        if self.has_own_broker() {
-            all.extend(inheritance::namesakes(context, self));
-        }
+        all.extend(inheritance::namesakes(context, self));
         all
     }
 
@@ -47,32 +45,47 @@ impl Renamable for Queue {
         // A Queue that differs in what cannot change is meant to replace the queue.
         let scope = |queue: &Queue| queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
         scope(self) == scope(other)
-            && match self.has_own_broker() {
-                true => inheritance::is_possible(context, self) && inheritance::is_heir(context, other, self),
-                false => !other.has_own_broker() || inheritance::owns(context, other, &broker_of(self)),
+            && match (Home::of(self), Home::of(other)) {
+                (Home::Own(broker), Home::Own(wanted)) => {
+                    inheritance::is_possible(context, self)
+                        && (wanted == broker || inheritance::is_unassigned(context, other))
+                }
+                (Home::Own(_), Home::Shared(_)) => false,
+                (Home::Shared(broker), Home::Own(_)) => inheritance::owns(context, other, &broker),
+                (Home::Shared(_), Home::Shared(_)) => true,
             }
+    }
+
+    fn unplaced_successor(&self, context: &Context) -> Option<Key> {
+        default_broker::successor(self, context)
     }
 }
 
 /// Whether a Queue can have a successor.
 pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
-    was_declared(queue) && (!queue.has_own_broker() || inheritance::is_possible(context, queue))
+    was_declared(queue) && (!Home::of(queue).is_own() || inheritance::is_possible(context, queue))
 }
 
 /// Keeps a new Queue from declaring, and from creating a Broker, for as long as another Queue of its namespace has what it wants.
-pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
+pub(super) fn wait(
+    context: &Context,
+    queue: &Queue,
+    home: &Home,
+    lineage: &Lineage<Queue>,
+) -> Option<Verdict> {
     if let Some(invalid) = inheritance::invalid_name(queue) {
         return (!finalizer::is_set(queue)).then_some(invalid);
     }
     if was_declared(queue) {
         return None;
     }
-    let has_broker = |other: &InForce<Queue>| {
-        queue.has_own_broker() && inheritance::owns(context, other, &broker_of(queue))
-    };
-    let (holder, reason, outlook) = match succession::predecessor(queue, context) {
-        Some(holder) => (holder, Reason::Renaming, "this Queue takes over when that one is deleted"),
-        None => (
+    let has_broker =
+        |other: &InForce<Queue>| home.is_own() && inheritance::owns(context, other, home.broker());
+    let (holder, reason, outlook) = match lineage {
+        Lineage::Inherits(holder) => {
+            (holder.clone(), Reason::Renaming, "this Queue takes over when that one is deleted")
+        }
+        _ => (
             queue.namesakes(context).into_iter().find(has_broker)?,
             Reason::OtherQueueDeclares,
             "cannot hand its messages over",
@@ -84,7 +97,7 @@ pub(super) fn wait(context: &Context, queue: &Queue) -> Option<Verdict> {
         queue.wire_name(),
         broker_of(&holder)
     );
-    if queue.has_own_broker() {
+    if home.is_own() {
         detail += &format!("; for a separate Broker, set the annotation {BROKER_NAME} to a free name");
     }
     Some(Verdict::waiting(reason, detail))

@@ -24,11 +24,8 @@ use crate::succession::Renamable;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 
-/// The name of the Broker with whose data a new Queue goes on. After a rename, that is not the Queue's own name.
+/// The name of the Broker with whose data a new Queue without `brokerRef` goes on. After a rename, that is not the Queue's own name.
 pub(super) async fn former_broker(context: &Context, queue: &Queue) -> kube::Result<Option<String>> {
-    if !queue.has_own_broker() {
-        return Ok(None);
-    }
     let key = Key::of(queue);
     // A Broker marks its claims before it goes, so it must be looked for first.
     let is_leaving = |broker: &Broker| {

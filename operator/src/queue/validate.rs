@@ -6,7 +6,7 @@ use cmq_crds::queue::Queue;
 use super::dereference::World;
 use crate::finalizer;
 use crate::neighbours::Facts;
-use crate::queue_state::{broker_of, is_on_broker, was_declared};
+use crate::queue_state::{Home, broker_of, is_on_broker, was_declared};
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -24,17 +24,16 @@ pub(super) enum DeadLetters {
 ///
 /// # Errors
 /// What keeps it from being declared.
-pub(super) fn validate(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
-    shared_broker(queue, world)?;
-    wire_name(queue, world)?;
+pub(super) fn validate(queue: &Queue, home: &Home, world: &World) -> Result<DeadLetters, Verdict> {
+    // The rivals of a Queue with its own Broker wait for the one that it is yet to make.
+    if let Home::Shared(broker) = home {
+        shared_broker(queue, broker, world)?;
+        wire_name(queue, broker, world)?;
+    }
     dead_letters(queue, world)
 }
 
-fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
-    if queue.has_own_broker() {
-        return Ok(());
-    }
-    let broker = broker_of(queue);
+fn shared_broker(queue: &Queue, broker: &Key, world: &World) -> Result<(), Verdict> {
     if world.broker.is_none() {
         let detail = if world.broker_in_scope {
             format!("Broker {broker} does not exist")
@@ -62,11 +61,7 @@ fn shared_broker(queue: &Queue, world: &World) -> Result<(), Verdict> {
 
 /// Of objects that want one name the broker keeps the one that has it; of several that do not have it yet the oldest goes
 /// first, unless it may never get there.
-fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
-    // Its rivals wait for the Broker that it is yet to make.
-    if queue.has_own_broker() {
-        return Ok(());
-    }
+fn wire_name(queue: &Queue, broker: &Key, world: &World) -> Result<(), Verdict> {
     let own = (queue.metadata.creation_timestamp.as_ref().map(|time| time.0), Key::of(queue));
     let declared = is_on_broker(queue);
     let first = |(key, rival): &&(Key, Facts)| match rival.deleting {
@@ -74,7 +69,7 @@ fn wire_name(queue: &Queue, world: &World) -> Result<(), Verdict> {
         false => rival.declared || (!rival.stalled && (rival.created, key) < (own.0, &own.1)),
     };
     let Some((rival, _)) = world.rivals.iter().find(first).filter(|_| !declared) else { return Ok(()) };
-    let has_name = format!("has the name {} on Broker {}", queue.wire_name(), broker_of(queue));
+    let has_name = format!("has the name {} on Broker {broker}", queue.wire_name());
     // In one namespace this may be the first half of a correct change. What other teams have is not told.
     Err(match rival.namespace == own.1.namespace {
         true => Verdict::waiting(Reason::OtherQueueDeclares, format!("Queue {rival} {has_name}")),

@@ -9,6 +9,7 @@ use super::Declarable;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
+use crate::succession::Lineage;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{finalizer, labels, succession};
@@ -29,24 +30,25 @@ pub(crate) enum Cleanup {
 /// Carries a deletion as far as it goes now, and returns when to try again.
 pub(super) async fn finalize<K: Declarable>(
     object: &mut InForce<K>,
+    lineage: &Lineage<K>,
     context: &Context,
 ) -> kube::Result<Option<Duration>> {
     // Both objects of a handover must stay until it is complete, or the garbage collector could take what is passed on.
-    if let Some(predecessor) = succession::predecessor::<K>(object, context)
+    if let Lineage::Inherits(predecessor) = lineage
         && object.is_renaming()
         && !labels::is_on(object, labels::FORCE_DELETE)
     {
-        let detail = format!("{} {} first completes its handover", K::kind(&()), Key::of(&predecessor));
-        return K::hold(object, context, Verdict::waiting(Reason::Deleting, detail)).await.map(Some);
+        let detail = format!("{} {} first completes its handover", K::kind(&()), Key::of(predecessor));
+        return K::hold(object, lineage, context, Verdict::waiting(Reason::Deleting, detail)).await.map(Some);
     }
     if let Some(rest) = succession::rest_of_sync(object, context.clock.now())
-        && succession::successor::<K>(object, context).is_none()
+        && !matches!(lineage, Lineage::HandsOver(_))
         && object.may_be_renamed(context).await?
     {
         return Ok(Some(rest));
     }
-    let (reason, note) = match K::withdraw(object, context).await? {
-        Cleanup::Blocked(verdict) => return K::hold(object, context, verdict).await.map(Some),
+    let (reason, note) = match K::withdraw(object, lineage, context).await? {
+        Cleanup::Blocked(verdict) => return K::hold(object, lineage, context, verdict).await.map(Some),
         Cleanup::Done(reason, note) => (reason, note),
     };
     let key = &Key::of(object);

@@ -14,6 +14,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
 use crate::reconcile::deletion::{self, PATIENCE};
+use crate::succession::Lineage;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{labels, namespaces, succession};
@@ -25,6 +26,7 @@ const NAMED_MAX: usize = 5;
 pub(super) async fn withdraw<K: PubSubKind>(
     context: &Context,
     object: &InForce<K>,
+    lineage: &Lineage<K>,
 ) -> Result<(Reason, String), Verdict> {
     let Some(key) = object.bound_broker() else {
         return Ok((Reason::Withdrawn, "it was never declared".into()));
@@ -43,24 +45,23 @@ pub(super) async fn withdraw<K: PubSubKind>(
     }
     let mut dependents = object.dependents(context);
     dependents.retain(|dependent| !namespace_ends || dependent.namespace == namespace);
-    let may_be_renamed = is_deleting(object) && !namespace_ends;
-    if may_be_renamed {
-        object.await_successor(context)?;
-    }
-    match may_be_renamed.then(|| succession::successor::<K>(object, context)).flatten() {
-        Some(successor) => {
-            if !is_deleting(&successor) {
+    match lineage {
+        Lineage::AwaitsSuccessor(successor) if !namespace_ends => {
+            return Err(succession::awaited::<K>(successor));
+        }
+        Lineage::HandsOver(successor) if !namespace_ends => {
+            if !is_deleting(successor) {
                 await_renames(context, |found| dependents.contains(&Key::of(found)))?;
             }
             references::check_serving(&broker)?;
-            let note = succession::hand_over(context, &key, K::KIND, object, &successor).await?;
-            K::hand_over_binding(object, &successor, context).await?;
+            let note = succession::hand_over(context, &key, K::KIND, object, successor).await?;
+            K::hand_over_binding(object, successor, context).await?;
             return Ok((Reason::HandedOver, note));
         }
-        None if may_be_renamed && object.renaming() && !is_deleting(&broker) => {
+        Lineage::TakenBack if !namespace_ends && !is_deleting(&broker) => {
             return Err(succession::taken_back::<K>());
         }
-        None => check_unused(dependents)?,
+        _ => check_unused(dependents)?,
     }
     let stays_on_volumes = is_deleting(&broker) && keeps_volumes(context, &broker).await?;
     let leaves_backlog = namespace_ends || stays_on_volumes;

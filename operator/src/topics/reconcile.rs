@@ -14,6 +14,7 @@ use crate::reason::Reason;
 use crate::reconcile::deletion::Cleanup;
 use crate::reconcile::{Declarable, is_deleting, write_status};
 use crate::retry::{self, Failures};
+use crate::succession::Lineage;
 use crate::verdict::{GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
 use crate::{labels, namespaces, watch};
@@ -52,8 +53,12 @@ impl<K: PubSubKind> Declarable for K {
         Ok(None)
     }
 
-    async fn declare(object: &mut InForce<K>, context: &Context) -> kube::Result<Duration> {
-        let outcome = K::put_in_force(object, context)
+    async fn declare(
+        object: &mut InForce<K>,
+        lineage: &Lineage<K>,
+        context: &Context,
+    ) -> kube::Result<Duration> {
+        let outcome = K::put_in_force(object, lineage, context)
             .await
             .and_then(|row| Verdict::pending_consent(object).map_or(Ok(row), Err));
         report(object, context, outcome).await
@@ -67,14 +72,15 @@ impl<K: PubSubKind> Declarable for K {
         Ok(self.was_declared() && !namespaces::ends(&context.client, &Key::of(self).namespace).await?)
     }
 
-    async fn withdraw(object: &InForce<K>, context: &Context) -> kube::Result<Cleanup> {
-        Ok(cleanup::withdraw(context, object)
+    async fn withdraw(object: &InForce<K>, lineage: &Lineage<K>, context: &Context) -> kube::Result<Cleanup> {
+        Ok(cleanup::withdraw(context, object, lineage)
             .await
             .map_or_else(Cleanup::Blocked, |(reason, note)| Cleanup::Done(reason, note)))
     }
 
     async fn hold(
         object: &mut InForce<K>,
+        lineage: &Lineage<K>,
         context: &Context,
         mut verdict: Verdict,
     ) -> kube::Result<Duration> {
@@ -83,7 +89,7 @@ impl<K: PubSubKind> Declarable for K {
         if cleanup::is_in_use(&verdict)
             && (!object.renaming() || (K::KIND == HandoverKind::Topic && object.was_declared()))
             && !labels::is_paused(object)
-            && let Err(refused) = K::put_in_force(object, context).await
+            && let Err(refused) = K::put_in_force(object, lineage, context).await
             && verdict.reason == Reason::Draining
             && refused.kind != Kind::Failing
         {

@@ -13,7 +13,7 @@ use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::{self, Placeable};
 use crate::namespaces::is_admitted;
-use crate::queue_state::broker_of;
+use crate::queue_state::{Home, broker_of};
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
@@ -149,7 +149,7 @@ pub(super) fn queue_name(
         Some(queue) if broker_of(&queue) != *broker => {
             let detail = format!("Queue {key} is on Broker {}, and the Topic on {broker}", broker_of(&queue));
             // A new Queue with a Broker of its own may yet inherit that of the Topic.
-            match queue.has_own_broker() && !queue_state::was_declared(&queue) {
+            match Home::of(&queue).is_own() && !queue_state::was_declared(&queue) {
                 true => Err(Verdict::waiting(Reason::QueueOnOtherBroker, detail)),
                 false => Err(Verdict::user_error(Reason::QueueOnOtherBroker, detail)),
             }

@@ -24,6 +24,7 @@ use crate::binding::Standing;
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
+use crate::succession::Lineage;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{apply, broker_state, finalizer, succession};
@@ -115,6 +116,7 @@ impl PubSubKind for Subscription {
 
     async fn put_in_force(
         object: &mut InForce<Self>,
+        lineage: &Lineage<Self>,
         context: &Context,
     ) -> Result<admin::SubscriptionStatus, Verdict> {
         let topic = references::topic(context, object)?;
@@ -127,12 +129,12 @@ impl PubSubKind for Subscription {
         let mut wanted = SubscriptionDeclaration::from(declaration(context, object, &broker).await?);
         wanted.draining = is_deleting(object);
         if broker_state::supports_handover(&broker)
-            && let Some(twin) = succession::predecessor::<Self>(object, context)
+            && let Lineage::Inherits(twin) = lineage
         {
-            let detail = format!("Subscription {} delivers the same messages to this target", Key::of(&twin));
+            let detail = format!("Subscription {} delivers the same messages to this target", Key::of(twin));
             return Err(Verdict::waiting(Reason::OtherSubscriptionDeclares, detail));
         }
-        bind(context, object, &key).await?;
+        bind(context, object, lineage, &key).await?;
         let mut request = Declarations::default();
         request.subscriptions.push(wanted);
         calls::declare(context, &key, &request, |response| response.subscriptions).await
@@ -259,12 +261,13 @@ pub(crate) async fn draining_into(context: &Context, queue: &Key) -> kube::Resul
 async fn bind(
     context: &Context,
     subscription: &mut InForce<Subscription>,
+    lineage: &Lineage<Subscription>,
     broker: &Key,
 ) -> Result<(), Verdict> {
     finalizer::put(&context.api::<Subscription>(&Key::of(subscription).namespace), subscription).await?;
     if subscription.bound_broker().as_ref() != Some(broker) {
         // The Topic may have been on another Broker before it was recreated.
-        let (reason, note) = cleanup::withdraw(context, subscription).await?;
+        let (reason, note) = cleanup::withdraw(context, subscription, lineage).await?;
         if subscription.was_declared() {
             context.events.report(subscription, reason, "Reconcile", note).await;
         }

@@ -23,6 +23,7 @@ use crate::context::Context;
 use crate::namespaces::is_admitted;
 use crate::naming::{self, Claim};
 use crate::reason::Reason;
+use crate::succession::Lineage;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::{default_broker, finalizer, grants, labels, succession, watch};
@@ -73,8 +74,8 @@ impl PubSubKind for Topic {
         self.wire_name() == other.wire_name() && fixed(self) == fixed(other)
     }
 
-    fn await_successor(&self, context: &Context) -> Result<(), Verdict> {
-        default_broker::await_successor(self, context)
+    fn unplaced_twin(&self, context: &Context) -> Option<Key> {
+        default_broker::successor(self, context)
     }
 
     fn dependents(&self, context: &Context) -> Vec<Key> {
@@ -92,9 +93,13 @@ impl PubSubKind for Topic {
         if leaves_backlog { SubscriptionDeletion::DeleteIfEmpty } else { self.spec.deletion_policy }
     }
 
-    async fn put_in_force(topic: &mut InForce<Self>, context: &Context) -> Result<TopicRow, Verdict> {
+    async fn put_in_force(
+        topic: &mut InForce<Self>,
+        lineage: &Lineage<Self>,
+        context: &Context,
+    ) -> Result<TopicRow, Verdict> {
         let key = references::place(context, topic).await?;
-        let mut outcome = declare_whole(context, topic, &key).await;
+        let mut outcome = declare_whole(context, topic, lineage, &key).await;
         if let Err(verdict) = &mut outcome
             && topic.was_declared()
         {
@@ -155,10 +160,15 @@ fn subscriptions_of(context: &Context, topic: &Topic) -> Vec<InForce<Subscriptio
     all
 }
 
-async fn declare_whole(context: &Context, topic: &Topic, key: &Key) -> Result<TopicRow, Verdict> {
+async fn declare_whole(
+    context: &Context,
+    topic: &Topic,
+    lineage: &Lineage<Topic>,
+    key: &Key,
+) -> Result<TopicRow, Verdict> {
     if !topic.was_declared() {
         claim_name(context, topic, key).await?;
-        wait_for_name(context, topic, key)?;
+        wait_for_name(context, topic, lineage, key)?;
     }
     let broker = references::broker(context, key, topic).await?;
     // Message groups stay on the shards that exist when the topic is created.
@@ -198,7 +208,12 @@ async fn claim_name(context: &Context, topic: &Topic, broker: &Key) -> Result<()
 }
 
 /// Has a new Topic wait while another one of its namespace has the name, which may be the first half of a correct change.
-fn wait_for_name(context: &Context, topic: &Topic, broker: &Key) -> Result<(), Verdict> {
+fn wait_for_name(
+    context: &Context,
+    topic: &Topic,
+    lineage: &Lineage<Topic>,
+    broker: &Key,
+) -> Result<(), Verdict> {
     let holders = context.pubsub.topics.cache.filter(|other| {
         other.wire_name() == topic.wire_name()
             && other.metadata.namespace == topic.metadata.namespace
@@ -208,7 +223,7 @@ fn wait_for_name(context: &Context, topic: &Topic, broker: &Key) -> Result<(), V
     });
     let Some(holder) = holders.iter().map(Key::of).min() else { return Ok(()) };
     let detail = format!("Topic {holder} has the name {} on Broker {broker}", topic.wire_name());
-    let is_renamed = succession::predecessor(topic, context).is_some();
+    let is_renamed = lineage.predecessor().is_some();
     Err(Verdict::waiting(if is_renamed { Reason::Renaming } else { Reason::OtherTopicDeclares }, detail))
 }
 

@@ -61,7 +61,8 @@ fn pods_and_programs_are_not_told_to_the_broker() {
 #[test]
 fn a_broker_is_asked_only_when_it_can_answer() {
     let (orders, mut main) = (queue("orders", 0, json!({})), broker("main"));
-    let reason = |broker: &Broker| gate(&orders, broker).map_err(|verdict| verdict.reason);
+    let reason =
+        |broker: &Broker| gate(&orders, &Home::of(&orders), broker).map_err(|verdict| verdict.reason);
     assert_eq!(reason(&main), Ok(()));
     let status = main.status.take().unwrap();
     assert_eq!(reason(&main), Err(Reason::BrokerNotReady));

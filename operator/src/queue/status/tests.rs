@@ -3,7 +3,7 @@ use serde_json::json;
 use super::*;
 use crate::admin::CallError;
 use crate::fixtures::{broker, queue};
-use crate::queue_state::is_on_broker;
+use crate::queue_state::{broker_of, is_on_broker};
 use crate::reason::Reason;
 use crate::verdict::GRACE;
 

@@ -10,7 +10,7 @@ use crate::neighbours::{Neighbours, Part};
 /// What the first of these Queues finds when all of them and the Broker `main` are there.
 fn check(queues: &[Queue]) -> Result<DeadLetters, Verdict> {
     let world = world(queues);
-    validate(&queues[0], &world)
+    validate(&queues[0], &Home::of(&queues[0]), &world)
 }
 
 fn world(queues: &[Queue]) -> World {
@@ -111,10 +111,12 @@ fn brokers_that_are_not_there_or_do_not_admit_the_namespace() {
     let queues = [queue("orders", 0, json!({}))];
     let mut world = world(&queues);
     world.is_admitted = false;
-    assert_eq!(reason(validate(&queues[0], &world)), "NamespaceNotAllowed");
+    assert_eq!(reason(validate(&queues[0], &Home::of(&queues[0]), &world)), "NamespaceNotAllowed");
     world.broker = None;
-    let missing = validate(&queues[0], &world).unwrap_err();
+    let missing = validate(&queues[0], &Home::of(&queues[0]), &world).unwrap_err();
     assert_eq!((missing.reason, missing.kind), (Reason::BrokerNotFound, crate::verdict::Kind::Waiting));
     world.broker_in_scope = false;
-    assert!(validate(&queues[0], &world).unwrap_err().detail.contains("does not watch"));
+    assert!(
+        validate(&queues[0], &Home::of(&queues[0]), &world).unwrap_err().detail.contains("does not watch")
+    );
 }
