@@ -1,7 +1,7 @@
 //! What this program was built with, so that nobody runs a test build in production unawares.
 
 /// Whether a Cargo feature for tests is compiled in. `cargo build --workspace` switches them on.
-const IS_TEST_BUILD: bool = cfg!(any(feature = "test-faults", feature = "test-support", feature = "fuzzing"));
+const IS_TEST_BUILD: bool = cfg!(any(feature = "test-faults", feature = "fuzzing"));
 
 /// What `--version` prints after the program's name.
 pub(crate) const VERSION: &str = if IS_TEST_BUILD {

@@ -50,12 +50,7 @@ impl Found {
 
 /// Checks the paths as one set, and prints what is wrong; `-` is standard input. Exits with 0, 1 for a wrong manifest and 2 for
 /// one that cannot be read.
-pub fn run(paths: &[PathBuf], output: CheckOutput) -> ExitCode {
-    run_with(paths, output, Naming::Shared)
-}
-
-/// As [`run`], for a broker with this naming.
-pub fn run_with(paths: &[PathBuf], output: CheckOutput, naming: Naming) -> ExitCode {
+pub fn run(paths: &[PathBuf], output: CheckOutput, naming: Naming) -> ExitCode {
     let verdicts = check(paths, naming);
     let worst = verdicts.iter().map(code).max().unwrap_or(0);
     let verdicts = paths.iter().zip(&verdicts);
@@ -71,8 +66,8 @@ pub fn run_with(paths: &[PathBuf], output: CheckOutput, naming: Naming) -> ExitC
 
 fn check(paths: &[PathBuf], naming: Naming) -> Vec<Verdict> {
     let inputs = Vec::from_iter(paths.iter().map(|path| read(path)));
-    let set = manifests::examine_with(&inputs.iter().flatten().cloned().collect(), naming);
-    let conflicts = |texts| judge(texts, &set).err().filter(|_| manifests::parse_with(texts, naming).is_ok());
+    let set = manifests::examine(&inputs.iter().flatten().cloned().collect(), naming);
+    let conflicts = |texts| judge(texts, &set).err().filter(|_| manifests::parse(texts, naming).is_ok());
     // Arguments that conflict only with each other may be meant for different brokers, as in `check staging/ production/`.
     let conflicts = match inputs.len() {
         1 => vec![None],
@@ -80,7 +75,7 @@ fn check(paths: &[PathBuf], naming: Naming) -> Vec<Verdict> {
     };
     let are_separate = conflicts.iter().any(Option::is_some);
     let verdict = |path: &PathBuf, texts: Texts, conflict: Option<ManifestError>| {
-        let alone = are_separate.then(|| manifests::examine_with(&texts, naming));
+        let alone = are_separate.then(|| manifests::examine(&texts, naming));
         let mut found = judge(&texts, alone.as_ref().unwrap_or(&set))?;
         let conflict =
             conflict.map(|error| format!("paths conflict, so each was checked by itself: {error}"));

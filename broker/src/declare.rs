@@ -72,11 +72,7 @@ impl Loaded {
     ///
     /// # Errors
     /// They cannot be read, or are wrong.
-    pub fn read(path: &Path) -> Result<Self, ManifestError> {
-        Self::read_with(path, Naming::Shared)
-    }
-
-    pub(crate) fn read_with(path: &Path, naming: Naming) -> Result<Self, ManifestError> {
+    pub fn read(path: &Path, naming: Naming) -> Result<Self, ManifestError> {
         let texts = manifests::read(path)?;
         let manifests = manifests::parse_at_start(&texts, naming)?;
         Ok(Self { path: path.to_owned(), texts, manifests, grace: GRACE_DEFAULT })
@@ -154,9 +150,8 @@ impl Declarer {
             watcher = back;
             if let Some(change) = change {
                 refused = None;
-                let parse = |texts| {
-                    Ok((manifests::parse_with(&texts, service.naming())?.with_names_of(&service), texts))
-                };
+                let parse =
+                    |texts| Ok((manifests::parse(&texts, service.naming())?.with_names_of(&service), texts));
                 match change.and_then(parse) {
                     Ok((manifests, texts)) => match self.check(&service, &texts, &manifests) {
                         Ok(()) => self.take(manifests, &texts),
@@ -183,12 +178,6 @@ impl Declarer {
                 Err(error) => tracing::debug!(%error, "the queues were not reconciled"),
             }
         }
-    }
-
-    /// The released name of [`Self::watch`].
-    #[deprecated(since = "0.5.0", note = "use `watch`")]
-    pub async fn follow(self, service: Service, stop: watch::Receiver<bool>) {
-        self.watch(service, stop).await;
     }
 
     /// Plans, and does what need not wait.

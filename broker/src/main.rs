@@ -2,9 +2,10 @@
 
 use std::process::ExitCode;
 
-use clap::{ArgMatches, FromArgMatches};
+use clap::FromArgMatches;
 use cmq_broker::config::{self, Action, Cli};
-use cmq_broker::{backup, check, container, health, inspect, migrate, repair, restore, server};
+use cmq_broker::{check, container, health, server};
+use cmq_recovery::{backup, inspect, migrate, repair, restore};
 use rustix::fs::Mode;
 use rustix::process::umask;
 
@@ -14,27 +15,18 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let matches = container::with_defaults(config::command()).get_matches();
-    let cli: Cli = parse(&matches);
-    let tool_matches = matches.subcommand().map_or(&matches, |(_, matches)| matches);
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     // The files have all messages, which are not for every user of the machine.
     umask(umask(Mode::RWXO) | Mode::RWXO);
     match cli.command {
-        Some(Action::Check { paths, output }) => {
-            let naming =
-                matches.subcommand_matches("check").and_then(|flags| flags.get_one("naming").copied());
-            check::run_with(&paths, output, naming.unwrap_or_default())
-        }
+        Some(Action::Check { paths, output, naming }) => check::run(&paths, output, naming),
         Some(Action::Inspect(args)) => inspect::run(&args),
         Some(Action::Repair(args)) => repair::run(&args),
         Some(Action::ForceNewCluster(args)) => repair::force::run(&args),
-        Some(Action::Backup(args)) => backup::run_with(&args, &parse(tool_matches)),
-        Some(Action::Restore(args)) => restore::run_with(&args, &parse(tool_matches)),
+        Some(Action::Backup(args)) => backup::run(&args),
+        Some(Action::Restore(args)) => restore::run(&args),
         Some(Action::Migrate(args)) => migrate::run(&args),
         Some(Action::Health(args)) => health::run(&args),
-        None => server::run_with(cli.serve, &parse(&matches)),
+        None => server::run(cli.serve),
     }
-}
-
-fn parse<T: FromArgMatches>(matches: &ArgMatches) -> T {
-    T::from_arg_matches(matches).unwrap_or_else(|error| error.exit())
 }

@@ -10,7 +10,6 @@ mod descriptors;
 mod ephemeral;
 mod failure;
 mod log_fields;
-mod log_filter;
 mod parts;
 mod people;
 mod problems;
@@ -34,8 +33,9 @@ use cmq_service::quotas::QuotaFile;
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::format1;
 use tokio::net::{TcpListener, TcpSocket};
+use tracing_subscriber::EnvFilter;
 
-use crate::config::{Config, LogFormat, Options, QueueClock};
+use crate::config::{Config, LogFormat, QueueClock};
 use crate::declare::Loaded;
 use access::AccessFiles;
 use ephemeral::Announcement;
@@ -59,25 +59,20 @@ pub use signals::EXIT_WITHIN;
 
 /// Runs the broker until it is told to stop. Fails with a line that says why.
 pub fn run(config: Config) -> ExitCode {
-    run_with(config, &Options::default())
-}
-
-/// As [`run`], with all flags.
-pub fn run_with(config: Config, options: &Options) -> ExitCode {
     start_log(config.log_format);
     crate::build_info::warn_if_test_build();
     let dir = config.data_dir.clone();
     let descriptors = descriptors::raise_limit();
     // They outlive a new beginning, which must not forget that the process was asked to end.
     let mut signals = None;
-    if options.ephemeral {
-        let ran = run_once(config, options, descriptors, Metrics::new(), &mut signals);
+    if config.ephemeral {
+        let ran = run_once(config, descriptors, Metrics::new(), &mut signals);
         return ran.map_or_else(|failure| report(&failure, ""), |()| ExitCode::SUCCESS);
     }
     let mut ran_alone = DiskStore::is_in(&dir) && !peers::is_of_cluster(&dir);
     let mut metrics = Metrics::new();
     loop {
-        let Err(failure) = run_once(config.clone(), options, descriptors, metrics, &mut signals) else {
+        let Err(failure) = run_once(config.clone(), descriptors, metrics, &mut signals) else {
             return ExitCode::SUCCESS;
         };
         if failure.is_of_data() && begin_anew(&dir) {
@@ -108,12 +103,11 @@ fn report(failure: &Failure, advice: &str) -> ExitCode {
 
 fn run_once(
     mut config: Config,
-    options: &Options,
     descriptors: u64,
     metrics: Metrics,
     signals: &mut Option<Signals>,
 ) -> Result<(), Failure> {
-    let workers = workers::count(&config, options);
+    let workers = workers::count(&config);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(workers).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::System("start the runtime", error))?;
     // Heard from here on: a recovery may take a while, and a container's first process ignores what nobody listens for.
@@ -122,11 +116,11 @@ fn run_once(
         None => signals.insert(runtime.block_on(async { Signals::listen() })?),
     };
     // Only now, because an earlier signal would leave the directory behind.
-    let temporary = match options.ephemeral {
-        true => Some(ephemeral::prepare(&mut config, options, signals)?),
+    let temporary = match config.ephemeral {
+        true => Some(ephemeral::prepare(&mut config, signals)?),
         false => None,
     };
-    let result = runtime.block_on(serve(config, options, descriptors, metrics, signals));
+    let result = runtime.block_on(serve(config, descriptors, metrics, signals));
     // Frees the ports.
     runtime.shutdown_timeout(END_WITHIN);
     let deleted = temporary.map_or(Ok(()), tempfile::TempDir::close);
@@ -143,7 +137,9 @@ fn begin_anew(dir: &Path) -> bool {
 }
 
 fn start_log(format: LogFormat) {
-    let filter = log_filter::parse(&std::env::var("CMQ_LOG").unwrap_or_default());
+    // Without a default, any unknown word would be the name of a target, and silence all others.
+    let directives = format!("info,{}", std::env::var("CMQ_LOG").unwrap_or_default());
+    let filter = EnvFilter::try_new(directives).unwrap_or_else(|_| EnvFilter::new("info"));
     // To report a failed write, it would write again, and panic.
     let builder = tracing_subscriber::fmt().log_internal_errors(false);
     let builder = builder.with_env_filter(filter).with_writer(std::io::stderr);
@@ -159,26 +155,25 @@ fn start_log(format: LogFormat) {
 
 async fn serve(
     config: Config,
-    options: &Options,
     descriptors: u64,
     metrics: Metrics,
     signals: &mut Signals,
 ) -> Result<(), Failure> {
     let (audit, _audit_writer) =
-        access::start_audit(&config, ephemeral::event_output(options), &metrics.access)?;
-    let inputs = Inputs::read(&config, options, audit)?;
-    anonymous::check(&config, options)?;
+        access::start_audit(&config, ephemeral::event_output(&config), &metrics.access)?;
+    let inputs = Inputs::read(&config, audit)?;
+    anonymous::check(&config)?;
     // A member of a cluster writes to its volume before it opens the store.
     format1::refuse(&config.data_dir)?;
-    if !options.ephemeral {
+    if !config.ephemeral {
         crate::container::require_volume(&config.data_dir)?;
     }
     let connections = descriptors::connections(descriptors)?;
     let ports = Ports::open(&config)?;
     let problem_source = problems::source(&inputs, &metrics);
-    let mut parts = Parts::new(config.clone(), options, connections, metrics);
+    let mut parts = Parts::new(config.clone(), connections, metrics);
     let console_url = console::url(&config, &ports);
-    let announcement = options.ephemeral.then(|| Announcement::new(&config, options, &ports));
+    let announcement = config.ephemeral.then(|| Announcement::new(&config, &ports));
     let console_options = console::options(&config, &ports, inputs.access.clone());
     // Probes are answered from here on, however long the recovery takes.
     let console = parts.serve_admin(ports.admin, &inputs, console_options);
@@ -196,11 +191,11 @@ async fn serve(
     let (node, store, service, recovered) = tokio::select! {
         started = parts.start_node(ports.peer, inputs.peer_tls, &console, &ports.client, &inputs.client_tls, announce_console) => started?,
         // Nothing was served yet, and the volume is as a crash would leave it. A temporary directory cannot be deleted while it is opened.
-        () = signals.heard(), if !options.ephemeral => return Ok(()),
+        () = signals.heard(), if !config.ephemeral => return Ok(()),
     };
     service.add_problem_source(problem_source);
     say_how_it_runs(&config);
-    if !options.ephemeral {
+    if !config.ephemeral {
         crate::container::warn_of_mistakes(&config);
     }
     parts.enforce(inputs.access_files, &service);
@@ -243,7 +238,7 @@ struct Inputs {
 }
 
 impl Inputs {
-    fn read(config: &Config, options: &Options, audit: Audit) -> Result<Self, Failure> {
+    fn read(config: &Config, audit: Audit) -> Result<Self, Failure> {
         if config.clock == QueueClock::Manual && !config.is_alone() {
             return Err(Failure::ClockOfMany);
         }
@@ -252,8 +247,8 @@ impl Inputs {
         }
         let tls = |dir: &Option<PathBuf>, peers| dir.as_deref().map(|dir| Tls::open(dir, peers)).transpose();
         let manifests =
-            config.manifests.as_deref().map(|path| Loaded::read_with(path, options.naming)).transpose()?;
-        let is_meshed = options.api3_allow_plain_http || config.access.identity_allow_plain_http;
+            config.manifests.as_deref().map(|path| Loaded::read(path, config.naming)).transpose()?;
+        let is_meshed = config.api3_allow_plain_http || config.access.identity_allow_plain_http;
         let access_files = AccessFiles::read(config, audit)?;
         Ok(Self {
             manifests: manifests.map(|loaded| loaded.with_grace(Duration::from_secs(config.manifests_grace))),
@@ -263,7 +258,7 @@ impl Inputs {
                 (Some(key), Some(certificates)) => Some(SigningKey::read(&KeyFiles { key, certificates })?),
                 _ => None,
             },
-            people: People::read(options)?,
+            people: People::read(config)?,
             quotas: config.quotas.as_deref().map(QuotaFile::read).transpose()?,
             client_tls: tls(&config.client_tls, tls::Peers::Anonymous)?,
             admin_tls: tls(&config.admin_tls, tls::Peers::MayShowCertificate)?,

@@ -9,10 +9,10 @@ use std::process::{Command, Output};
 use std::rc::Rc;
 use std::time::Duration;
 
-use cmq_broker::replication::copy::format::{Block, BlockReader};
 use cmq_harness::cmq::Client;
 use cmq_harness::http::{self, Connection};
 use cmq_harness::process::{Ports, Program, Server};
+use cmq_replication::backup::format::{Block, BlockReader};
 use serde_json::Value;
 use tokio::task::{LocalSet, spawn_local};
 

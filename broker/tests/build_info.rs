@@ -8,7 +8,7 @@ const BROKER: &str = env!("CARGO_BIN_EXE_cmq-broker");
 
 #[tokio::test]
 async fn a_test_build_says_so_in_its_version_and_its_log() {
-    let is_test_build = cfg!(any(feature = "test-faults", feature = "test-support", feature = "fuzzing"));
+    let is_test_build = cfg!(any(feature = "test-faults", feature = "fuzzing"));
     let version = String::from_utf8(Command::new(BROKER).arg("--version").output().unwrap().stdout).unwrap();
     assert!(version.starts_with(concat!("cmq-broker ", env!("CARGO_PKG_VERSION"))), "{version}");
     assert_eq!(version.contains("test build"), is_test_build);

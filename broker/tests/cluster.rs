@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use cmq_admin::MembersAnswer;
-use cmq_broker::replication::keys::message_place;
 use cmq_harness::cmq::{self, Client, Reply};
 use cmq_harness::http::{self, Connection};
 use cmq_harness::process::{Ports, Program, Server};
+use cmq_replication::log::keys::message_place;
 use serde_json::{Value, json};
 use tokio::task::{LocalSet, spawn_local};
 
@@ -480,7 +480,7 @@ async fn a_repair_lets_a_broker_go_on_with_data_that_it_had_given_up() {
     let dir = tempfile::tempdir().unwrap();
     let ports = start_and_kill(dir.path()).await;
     let place = place(dir.path(), &ports[0]);
-    assert!(cmq_broker::peers::begin_anew(&place, 7).unwrap());
+    assert!(cmq_peers::begin_anew(&place, 7).unwrap());
     let (is_done, said) = repair(&place, &["--apply"]);
     assert!(!is_done && said.contains("--apply --accept-loss lets it go on"), "{said}");
     let (is_done, said) = repair(&place, &["--apply", "--accept-loss"]);

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use clap::{Arg, Args, CommandFactory};
-use cmq_broker::config::{self, Cli, Options};
+use clap::{Arg, CommandFactory};
+use cmq_broker::config::{self, Cli};
 
 const COMMAND: &str = "CMQ_UPDATE=1 cargo test -p cmq-broker --test main documentation";
 
@@ -27,7 +27,7 @@ fn every_flag_has_an_environment_variable() {
 }
 
 fn flags() -> Vec<Arg> {
-    let mut command = Options::augment_args(Cli::command());
+    let mut command = Cli::command();
     command.build();
     let own = |flag: &&Arg| !["help", "version"].contains(&flag.get_id().as_str());
     command.get_arguments().filter(own).cloned().collect()

@@ -120,7 +120,7 @@ fn a_volume_that_is_refused_stays_as_it_was() {
 #[test]
 fn no_slip_in_the_level_of_the_log_hides_why_a_start_fails() {
     let dir = tempfile::tempdir().unwrap();
-    for level in ["", "warning", "error", "cmq_broker::storage=debug"] {
+    for level in ["", "warning", "error", "cmq_storage=debug"] {
         let mut command = program(&["--cluster-id", &"1".repeat(32)]).command(dir.path());
         let said = String::from_utf8(command.env("CMQ_LOG", level).output().unwrap().stderr).unwrap();
         assert!(said.contains("the volume is empty"), "{level}: {said}");
@@ -194,17 +194,6 @@ fn inspect_shows_what_the_admin_api_shows() {
         serde_json::from_slice(&tool(&dir, &[&["inspect", "--output", "json"], flags].concat()).stdout)
             .unwrap()
     };
-    let with_old_names = |mut page: Value| {
-        for message in page["messages"].as_array_mut().unwrap() {
-            for (old, new) in
-                [("sent_ms", "sentMs"), ("received", "receiveCount"), ("until_ms", "visibleAgainMs")]
-            {
-                message[old] = message[new].clone();
-            }
-        }
-        page
-    };
-    let (page, with_bodies) = (with_old_names(page), with_old_names(with_bodies));
     assert_eq!(queue["declaredBy"]["name"], "orders");
     assert_eq!(inspect(&[])["queues"][0]["declaredBy"], queue["declaredBy"]);
     assert_eq!(page["messages"][1]["state"], "ready");

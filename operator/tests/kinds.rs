@@ -2,11 +2,11 @@
 
 use std::fmt::Debug;
 
-use cmq_broker::manifests::definition::Kind;
 use cmq_crds::broker::{Broker, BrokerSpec};
 use cmq_crds::queue::{Queue, QueueSpec};
 use cmq_crds::subscription::Subscription;
 use cmq_crds::topic::Topic;
+use cmq_manifests::definition::Kind;
 use kube::CustomResourceExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

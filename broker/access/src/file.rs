@@ -118,7 +118,8 @@ fn explain(error: &serde_saphyr::Error, text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::KEYS_MAX;
+    use cmq_admin::ACCESS_KEYS_MAX;
+
     use super::*;
 
     fn check(text: &str, due: Result<usize, &str>) {
@@ -170,7 +171,8 @@ mod tests {
             check(&text, Err("key 1: namespaces may have 64 names"));
         }
         check("- id: [\n", Err("not a list"));
-        let many: String = (0..=KEYS_MAX).map(|key| format!("- {{id: k{key}, secret: s}}\n")).collect();
+        let many: String =
+            (0..=ACCESS_KEYS_MAX).map(|key| format!("- {{id: k{key}, secret: s}}\n")).collect();
         check(&many, Err("more than 10000 keys"));
     }
 

@@ -4,7 +4,9 @@ use std::path::Path;
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 
-use super::{KEYS_MAX, exchange, file, people};
+use cmq_admin::ACCESS_KEYS_MAX;
+
+use super::{exchange, file, people};
 
 pub const TARGETS: &[Target] = &[
     Target { name: "access_keys", run: access_keys, seeds: || texts_as_seeds(&FILES) },
@@ -22,7 +24,7 @@ const FILES: [&str; 3] = [
 fn access_keys(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     match file::parse(Path::new("keys.yaml"), text) {
-        Ok(keys) => assert!(keys.count() <= KEYS_MAX),
+        Ok(keys) => assert!(keys.count() <= ACCESS_KEYS_MAX),
         Err(error) => assert!(error.to_string().starts_with("access keys keys.yaml: "), "{error}"),
     }
 }

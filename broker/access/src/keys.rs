@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use cmq_admin::access::Identity;
 use cmq_service::Scope;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use ring::hmac::{HMAC_SHA256, Key as SigningKey};
 use sha1::Sha1;
 use sha2::Sha256;

@@ -6,13 +6,15 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use cmq_admin::ACCESS_KEYS_MAX;
+
 use crate::limited_keys::{LimitedKeys, Limits};
-use crate::{KEYS_MAX, Key, Keys};
+use crate::{Key, Keys};
 
 /// Keys at most that a reload is compared with, also removed ones.
 ///
 /// Beyond it: the broker forgets the removed keys.
-const KNOWN_KEYS_MAX: usize = 2 * KEYS_MAX;
+const KNOWN_KEYS_MAX: usize = 2 * ACCESS_KEYS_MAX;
 
 /// The keys that were in force, by id. Removed ones stay, because a slow writer may stop before a key, and then within it.
 #[derive(Debug, Default)]
@@ -172,7 +174,7 @@ mod tests {
     fn only_removed_keys_are_forgotten() {
         let mut known = KnownKeys::default();
         for round in 0..3 {
-            let keys = (0..KEYS_MAX).map(|nth| Key::new(&format!("{round}-{nth}"), "s", None));
+            let keys = (0..ACCESS_KEYS_MAX).map(|nth| Key::new(&format!("{round}-{nth}"), "s", None));
             known.remember(&Keys::new(keys, 0));
             assert!(known.0.len() <= KNOWN_KEYS_MAX && known.0.contains_key(&format!("{round}-0")));
         }

@@ -4,7 +4,6 @@
 //! It never parses a request or checks a grant: the protocols and the service do that. Start at [`Access`].
 
 pub mod audit;
-mod compat;
 mod credentials;
 pub mod exchange;
 mod file;
@@ -40,9 +39,6 @@ use audit::Audit;
 use exchange::Exchange;
 use replay::ReplayGuard;
 
-/// Key ids at most that one broker knows.
-pub use cmq_admin::ACCESS_KEYS_MAX as KEYS_MAX;
-pub use cmq_admin::KEY_NAMESPACES_MAX;
 /// Seconds of `--clock-skew` at most.
 pub const CLOCK_SKEW_SECONDS_MAX: u64 = 3_600;
 
@@ -84,9 +80,6 @@ struct Guarded {
     policy: Policy,
     replay: Option<ReplayGuard>,
 }
-
-// `Access` was released as unwind safe. Keys are replaced whole, so a panic leaves none half changed.
-impl std::panic::RefUnwindSafe for Guarded {}
 
 impl Guarded {
     fn change_keys(&self, change: impl FnOnce(&Keys) -> Keys) {

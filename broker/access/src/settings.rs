@@ -143,12 +143,6 @@ impl<T> Source<T> {
             }
         }
     }
-
-    /// The released name of [`Self::watch`].
-    #[deprecated(since = "0.5.0", note = "use `watch`")]
-    pub async fn follow(self, apply: impl Fn(T), metrics: FileMetrics, stop: watch::Receiver<bool>) {
-        self.watch(apply, metrics, stop).await;
-    }
 }
 
 impl Content {

@@ -15,11 +15,8 @@ const SDK_DETAILS: [&str; 9] = ["api", "cfg", "exec-env", "ft", "lang", "m", "md
 pub(crate) fn identify(key: Option<&Key>, address: IpAddr, headers: &HeaderMap) -> Caller {
     let header = |name| headers.get(name)?.to_str().ok();
     let agent = header(USER_AGENT).map(program_of).filter(|agent| !agent.is_empty());
-    let mut program = Program::default();
-    program.user_agent = agent.as_deref();
-    if key.is_none() {
-        program.key_id = header(AUTHORIZATION).and_then(claimed_key_id);
-    }
+    let key_id = if key.is_none() { header(AUTHORIZATION).and_then(claimed_key_id) } else { None };
+    let program = Program { key_id, user_agent: agent.as_deref() };
     let name = key.map(|key| key.identity().map_or(key.id(), |identity| identity.as_str()));
     Caller::of_program(name, key.and_then(Key::pod), address, program)
 }

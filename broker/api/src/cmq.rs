@@ -4,7 +4,6 @@ mod action;
 mod answer;
 mod attributes;
 mod call;
-mod compat;
 mod dead_letter;
 mod error;
 mod execute;
@@ -20,10 +19,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 pub use action::Action;
-pub use compat::Error;
 
 pub(crate) use action::{Named, SERVED};
-pub(crate) use error::{Error as CallError, outer_codes};
+pub(crate) use error::{Error, outer_codes};
 pub(crate) use parameters::Parameters;
 
 use cmq_access::{Access, Key};
@@ -52,7 +50,7 @@ pub(crate) struct Request {
     action: Option<Action>,
     /// The key that signed it.
     key: Option<Arc<Key>>,
-    call: Result<Call, CallError>,
+    call: Result<Call, Error>,
 }
 
 /// The answer to a request, with what the metrics say of it.
@@ -70,7 +68,7 @@ impl Request {
     /// Reads a request: who calls, what is asked. `id` is the number that the answer names it by.
     pub(crate) fn read(id: u64, access: &Access, head: &Head<'_>, mut parameters: Parameters<'_>) -> Self {
         let ids = Ids { request: id, client_request: 0 };
-        let mut request = Self { ids, action: None, key: None, call: Err(CallError::INTERNAL) };
+        let mut request = Self { ids, action: None, key: None, call: Err(Error::INTERNAL) };
         request.call = request.read_call(access, head, &mut parameters);
         request
     }
@@ -80,11 +78,11 @@ impl Request {
         access: &Access,
         head: &Head<'_>,
         parameters: &mut Parameters<'_>,
-    ) -> Result<Call, CallError> {
+    ) -> Result<Call, Error> {
         self.ids.client_request = client_request_id(parameters)?;
         for name in ["Timestamp", "Nonce"] {
             if parameters.integer(name)?.is_some_and(|number| number < 0) {
-                return Err(CallError::negative(name));
+                return Err(Error::negative(name));
             }
         }
         // Metrics count a call under its action even when it is not allowed.
@@ -101,9 +99,9 @@ impl Request {
             }
             None => None,
         };
-        let action = match named.ok_or(CallError::ACTION_LACKING)? {
+        let action = match named.ok_or(Error::ACTION_LACKING)? {
             Named::Served(action) => action,
-            Named::Unknown => return Err(CallError::action_unknown(name.unwrap_or_default())),
+            Named::Unknown => return Err(Error::action_unknown(name.unwrap_or_default())),
         };
         // Before the messages are taken out of the parameters.
         let may_be_new = signed.is_some() && may_be_new_send(action, parameters);
@@ -113,7 +111,7 @@ impl Request {
             && let Err(repeated) = access.first_time(&signed, head.now_s)
             && !may_be_new
         {
-            return Err(CallError::repeated_call(repeated));
+            return Err(Error::repeated_call(repeated));
         }
         Ok(call)
     }
@@ -144,7 +142,7 @@ impl Request {
         let Self { ids, action, key, call } = self;
         let mut restricted = None;
         let call = call.and_then(|call| {
-            let rules = action.ok_or(CallError::INTERNAL)?.rules();
+            let rules = action.ok_or(Error::INTERNAL)?.rules();
             restricted = rules::restrict(service, key.as_deref(), rules.right)?;
             if rules.class != Class::Message {
                 service.admit_management()?;
@@ -167,16 +165,16 @@ impl Request {
 }
 
 /// The answer to a request that could not be read.
-pub(crate) fn refuse(id: u64, error: &CallError) -> Answer {
+pub(crate) fn refuse(id: u64, error: &Error) -> Answer {
     let body = answer::refusal(Ids { request: id, client_request: 0 }, error);
     Answer { action: None, code: error.code, body }
 }
 
 /// The number by which the caller finds its call again; 0 for none.
-fn client_request_id(parameters: &Parameters<'_>) -> Result<u64, CallError> {
+fn client_request_id(parameters: &Parameters<'_>) -> Result<u64, Error> {
     const NAME: &str = "clientRequestId";
     let Some(text) = parameters.text(NAME)? else { return Ok(0) };
-    text.trim().parse().map_err(|_| CallError::wrong_type(NAME))
+    text.trim().parse().map_err(|_| Error::wrong_type(NAME))
 }
 
 /// Whether a signature that was seen before may be that of another send. The C++ SDK seeds its random numbers with the time in each

@@ -125,12 +125,12 @@ fn queue_cells(error: &ServiceError) -> [String; 5] {
 fn common_cells<E: Clone>(error: &E) -> String
 where
     sns::error::Error: From<E>,
-    cmq::CallError: From<E>,
+    cmq::Error: From<E>,
     inbox::error::Error: From<E>,
     admin::error::ApiError: From<E>,
 {
     let sns = sns::error::Error::from(error.clone()).code;
-    let cmq = cmq::CallError::from(error.clone());
+    let cmq = cmq::Error::from(error.clone());
     let inbox = inbox::error::Error::from(error.clone());
     let inbox_code = inbox.kind().name();
     let admin = admin::error::ApiError::from(error.clone());

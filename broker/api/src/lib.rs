@@ -2,9 +2,6 @@
 //!
 //! Start at [`client`], which tells SQS, SNS and CMQ apart, and at the list in `sqs/action.rs`. [`admin`] serves operators and the console.
 
-// Tests also go through the released adapters.
-#![cfg_attr(test, allow(deprecated))]
-
 pub mod admin;
 pub mod client;
 pub mod cmq;
@@ -27,6 +24,3 @@ mod sqs;
 mod tags;
 #[cfg(test)]
 mod testing;
-
-#[doc(hidden)]
-pub use cmq_net::http;

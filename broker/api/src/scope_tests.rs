@@ -11,13 +11,12 @@ mod waits;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use cmq_base::hex;
 use cmq_base::testing::share;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
 use cmq_service::declare::{Leaving, Takeover, WantedQueue};
 use cmq_service::types::Outgoing;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -63,7 +62,8 @@ impl Teams {
             grants: Vec::new(),
             takeover: Takeover::Realm,
         };
-        let declared = self.broker.service.declare(Realm::Cluster, &[wanted], Leaving::Named(&[])).await;
+        let declared =
+            self.broker.service.declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Named(&[])).await;
         assert_eq!(declared.problems, []);
     }
 
@@ -98,11 +98,14 @@ impl Teams {
     ) -> Result<String, String> {
         let (stamp, scope) = ("20260101T000000Z", format!("20260101/r/{service}/aws4_request"));
         let names = format!("host;x-amz-date;{name}");
-        let hash = |text: &str| hex::encode(&Sha256::digest(text));
+        let hash = |text: &str| base16ct::lower::encode_string(&Sha256::digest(text));
         let headers = format!("host:mq.example\nx-amz-date:{stamp}\n{name}:{value}\n");
         let request = hash(&format!("POST\n/\n\n{headers}\n{names}\n{}", hash(body)));
         let secret = scope.split('/').fold(b"AWS4s".to_vec(), |secret, part| mac(&secret, part));
-        let signature = hex::encode(&mac(&secret, &format!("AWS4-HMAC-SHA256\n{stamp}\n{scope}\n{request}")));
+        let signature = base16ct::lower::encode_string(&mac(
+            &secret,
+            &format!("AWS4-HMAC-SHA256\n{stamp}\n{scope}\n{request}"),
+        ));
         let request = format!(
             "POST / HTTP/1.1\r\n{}connection: close\r\ncontent-length: {}\r\nauthorization: AWS4-HMAC-SHA256 \
              Credential=AKID{key}/{scope}, SignedHeaders={names}, Signature={signature}\r\n\r\n{body}",

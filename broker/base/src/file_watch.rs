@@ -12,9 +12,6 @@ use std::time::Duration;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
 
-// Its released name.
-pub use FileWatcher as Follower;
-
 /// Time between two looks.
 pub const PERIOD: Duration = Duration::from_secs(1);
 

@@ -24,7 +24,6 @@ const PATH_BYTES_MAX: usize = 1_024;
 
 /// Why a policy is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Invalid {
     /// Message attributes are flat, and the policy is not.
     #[error("Filter policy scope MessageAttributes does not support nested filter policy")]

@@ -14,7 +14,6 @@ pub mod flags;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
-pub mod hex;
 pub mod metrics;
 pub mod output;
 pub mod sigv4;
@@ -24,6 +23,3 @@ pub mod testing;
 pub mod text;
 pub mod tls;
 pub mod wall_clock;
-
-// Its released name.
-pub use file_watch as follow;

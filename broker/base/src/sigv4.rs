@@ -1,14 +1,12 @@
 //! AWS Signature Version 4 for outgoing requests. It covers the body, so that the server refuses one that was damaged on its way.
 
 use bytes::Bytes;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use http::Request;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
 use time::macros::format_description;
-
-use crate::hex;
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
 const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -60,7 +58,7 @@ impl Signer {
         let key =
             scope.split('/').fold(format!("AWS4{}", self.secret).into_bytes(), |key, part| hmac(&key, part));
         let signed = format!("{ALGORITHM}\n{stamp}\n{scope}\n{}", sha256(canonical.as_bytes()));
-        let (id, signature) = (&self.id, hex::encode(&hmac(&key, &signed)));
+        let (id, signature) = (&self.id, base16ct::lower::encode_string(&hmac(&key, &signed)));
         let value =
             format!("{ALGORITHM} Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
         request.headers_mut().insert("authorization", value.try_into()?);
@@ -69,7 +67,7 @@ impl Signer {
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    hex::encode(&Sha256::digest(bytes))
+    base16ct::lower::encode_string(&Sha256::digest(bytes))
 }
 
 fn hmac(key: &[u8], text: &str) -> Vec<u8> {

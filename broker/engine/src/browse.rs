@@ -94,7 +94,6 @@ impl MessageView {
 
 /// A message group of a FIFO queue whose messages wait for its first one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Blockage {
     /// The first message: in flight, delayed, or ready again after it has failed repeatedly.
     pub blocker: MessageView,

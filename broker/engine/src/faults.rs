@@ -227,7 +227,6 @@ pub const fn confuses_syncs() -> bool {
 
 /// Bugs of schedules, which [`Fault`] cannot name either.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TickFault {
     /// The ticks before a purge are new again.
     PurgeForgetsWatermark,
@@ -256,7 +255,6 @@ impl TickFault {
 
 /// Bugs of ledgers, retention floors and the trash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LossFault {
     /// A message expires without being counted.
     ExpiryUncounted,

@@ -8,7 +8,6 @@ use crate::codec::{DecodeError, Reader, Writer};
 
 /// Why a message went although no consumer had deleted it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum RemovalCause {
     /// It reached the end of its retention.
     Expired,
@@ -38,7 +37,6 @@ impl RemovalCause {
 
 /// How many messages went for one cause, and when the latest did.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Tally {
     /// How many.
     pub messages: u64,
@@ -113,7 +111,6 @@ impl Removals {
 
 /// What became of the messages of one queue on one shard. It outlives purges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Ledger {
     /// Messages that were sent, moved in or brought back by a rewind, and those that the queue held when the ledger began.
     pub entered: u64,
@@ -158,7 +155,6 @@ fn decode_count(from: &mut Reader<'_>) -> Result<u64, DecodeError> {
 
 /// A queue that held messages when it was deleted. [`Catalogue::removed_queue`](crate::catalogue::Catalogue::removed_queue) has its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DeletedQueue {
     /// Which.
     pub queue: QueueId,
@@ -180,7 +176,6 @@ impl DeletedQueue {
 
 /// When the oldest message of a queue expires, unless it is deleted before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Expiry {
     /// The stamp at which it does.
     pub at_ms: u64,

@@ -30,7 +30,6 @@ pub struct Tick {
 
 /// How far a schedule has come. Times are Unix milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Progress {
     /// All ticks up to this time are stored or missed.
     pub watermark_ms: u64,

@@ -9,7 +9,6 @@ use crate::outcome::Moved;
 
 /// One step in the life of a message, or of all messages that a queue has on a shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Event {
     /// The queue that had the message.
     pub queue: QueueId,
@@ -23,7 +22,6 @@ pub struct Event {
 
 /// What happened. A delivery is the one that the caller's receipt handle names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Step {
     /// Stored, with a delay of so many milliseconds.
     Sent(u64),

@@ -8,7 +8,6 @@ use crate::attributes::QueueId;
 
 /// What a transfer does to the stored bytes, once its source is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Transfer {
     /// It frees as much as it takes.
     Move,

@@ -42,18 +42,6 @@ impl Manifests {
         wanted
     }
 
-    /// The traces and schedules of the Queues.
-    #[deprecated(since = "0.5.0", note = "a `QueueDeclaration` has its trace and schedules")]
-    #[allow(deprecated)]
-    pub fn extras(&self) -> cmq_service::declare::Extras {
-        let mut extras = cmq_service::declare::Extras::default();
-        for object in &self.objects {
-            let queue = &object.content;
-            extras.set(REALM.object(&object.namespace, &object.name), queue.is_traced(), queue.schedules());
-        }
-        extras
-    }
-
     /// [`Manifests::check_changes`] for the queues of a broker.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
 //! Manifests as kubectl, Helm, Kustomize, jq and Windows write them.
 
+use super::tests::load;
 use super::*;
 
 fn queue(name: &str) -> String {
@@ -8,7 +9,7 @@ fn queue(name: &str) -> String {
 }
 
 fn parsed(text: &str) -> Result<Manifests, String> {
-    parse(&Texts::of("a.yaml".as_ref(), text.to_owned())).map_err(|error| error.to_string())
+    parse(&Texts::of("a.yaml".as_ref(), text.to_owned()), Naming::Shared).map_err(|error| error.to_string())
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use cmq_admin::names::Naming;
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 
 use super::{ManifestError, Texts, parse};
@@ -18,7 +19,7 @@ const FILES: [&str; 4] = [
 
 fn manifest(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
-    match parse(&Texts::of("queues.yaml".as_ref(), text.to_owned())) {
+    match parse(&Texts::of("queues.yaml".as_ref(), text.to_owned()), Naming::Shared) {
         Ok(manifests) => {
             let mut names = HashSet::new();
             for queue in manifests.into_queues() {

@@ -5,16 +5,12 @@
 //!
 //! Start at [`Manifests`]; [`definition`] validates each object against the generated CRDs.
 
-// Tests also go through the released adapters.
-#![cfg_attr(test, allow(deprecated))]
-
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 
 use cmq_admin::access::Grant;
 use cmq_admin::names::Naming;
-use cmq_admin::topics::{Declarations, DeclareRequest, ObjectName};
+use cmq_admin::topics::{Declarations, ObjectName};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 
@@ -87,40 +83,22 @@ pub struct DeclaredQueue {
     pub cluster_warnings: Vec<String>,
 }
 
-/// Reads a file, or all `*.yaml`, `*.yml` and `*.json` files of a directory in the order of their names, except hidden ones.
-///
-/// # Errors
-///
-/// A file that cannot be read or is too large; or everything that is wrong in the files, each with file, line, field and
-/// what is allowed there. Nothing is declared then.
-pub fn load(path: &Path) -> Result<Manifests, ManifestError> {
-    parse(&read(path)?)
-}
-
-/// Makes objects of what the files say.
+/// Makes objects of what the files say, for a broker with this naming.
 ///
 /// # Errors
 /// Everything that is wrong in them.
-pub fn parse(texts: &Texts) -> Result<Manifests, ManifestError> {
-    parse_with(texts, Naming::Shared)
-}
-
-/// As [`parse`], for a broker with this naming.
-///
-/// # Errors
-/// Everything that is wrong in the files.
-pub fn parse_with(texts: &Texts, naming: Naming) -> Result<Manifests, ManifestError> {
-    let (manifests, problems) = examine_with(texts, naming);
+pub fn parse(texts: &Texts, naming: Naming) -> Result<Manifests, ManifestError> {
+    let (manifests, problems) = examine(texts, naming);
     if problems.is_empty() { Ok(manifests) } else { Err(ManifestError::Invalid(problems)) }
 }
 
-/// As [`parse_with`], but a Subscription whose filter YAML misreads is no error: [`Manifests::into_wanted`] holds it back. Such a file
+/// As [`parse`], but a Subscription whose filter YAML misreads is no error: [`Manifests::into_wanted`] holds it back. Such a file
 /// may have been in force for long, and must not keep its broker from starting.
 ///
 /// # Errors
 /// Everything that is wrong in the files, if that is more.
 pub fn parse_at_start(texts: &Texts, naming: Naming) -> Result<Manifests, ManifestError> {
-    let (manifests, problems) = examine_with(texts, naming);
+    let (manifests, problems) = examine(texts, naming);
     if problems.len() == manifests.misread.len() {
         Ok(manifests)
     } else {
@@ -129,12 +107,7 @@ pub fn parse_at_start(texts: &Texts, naming: Naming) -> Result<Manifests, Manife
 }
 
 /// As [`parse`], for reports that count the objects of valid files beside the problems of others.
-pub fn examine(texts: &Texts) -> (Manifests, Vec<Problem>) {
-    examine_with(texts, Naming::Shared)
-}
-
-/// As [`examine`], for a broker with this naming.
-pub fn examine_with(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) {
+pub fn examine(texts: &Texts, naming: Naming) -> (Manifests, Vec<Problem>) {
     let mut manifests = Manifests { warnings: texts.skipped().to_vec(), ..Manifests::default() };
     let mut problems =
         Vec::from_iter(texts.files().iter().flat_map(|(file, text)| manifests.add(file, text)));
@@ -165,7 +138,6 @@ pub struct Manifests {
     misread: Vec<(ObjectName, Problem)>,
     secrets: topics::Secrets,
     topic_objects: Declarations,
-    topic_declarations: OnceLock<DeclareRequest>,
 }
 
 /// A queue that exists already, as far as manifests cannot change it.
@@ -254,12 +226,6 @@ impl Manifests {
     /// The topics and subscriptions, as the request that declares them.
     pub fn topic_objects(&self) -> &Declarations {
         &self.topic_objects
-    }
-
-    /// [`topic_objects`](Self::topic_objects) with only the fields of 0.2.0.
-    #[deprecated(since = "0.5.0", note = "use `topic_objects`")]
-    pub fn topic_declarations(&self) -> &DeclareRequest {
-        self.topic_declarations.get_or_init(|| self.topic_objects.clone().into())
     }
 
     /// How many Brokers there are.

@@ -150,11 +150,6 @@ impl Queue {
         }
     }
 
-    /// Whether it asks for a trace.
-    pub fn is_traced(&self) -> bool {
-        self.spec.trace
-    }
-
     /// Its schedules, all of them valid.
     pub fn schedules(&self) -> &[Schedule] {
         &self.spec.schedules
@@ -240,7 +235,7 @@ fn own_broker_name(queue: &str) -> String {
     if label.len() <= BROKER_NAME_LENGTH_MAX && label.starts_with(char::is_alphabetic) {
         return label;
     }
-    let hash = format!("{:x}", Sha256::digest(queue));
+    let hash = base16ct::lower::encode_string(&Sha256::digest(queue));
     format!("q-{label:.34}-{hash:.8}")
 }
 

@@ -14,7 +14,6 @@ const TICKS_SHOWN: usize = 3;
 /// When a schedule would fire if it were declared now.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Forecast {
     /// The Queue, as `NAMESPACE/NAME`.
     pub queue: String,
@@ -53,6 +52,8 @@ pub(super) fn errors(queue: &Queue) -> Vec<FieldError> {
 
 #[cfg(test)]
 mod tests {
+    use cmq_admin::names::Naming;
+
     use crate::{Texts, examine};
 
     const EXAMPLE: &str = include_str!("../../../examples/schedules.yaml");
@@ -60,7 +61,11 @@ mod tests {
     #[test]
     fn a_forecast_is_in_the_zone_of_its_schedule() {
         let ticks = |text: String| {
-            examine(&Texts::of("a.yaml".as_ref(), text)).0.forecasts(0, |_| true).remove(0).next_ticks
+            examine(&Texts::of("a.yaml".as_ref(), text), Naming::Shared)
+                .0
+                .forecasts(0, |_| true)
+                .remove(0)
+                .next_ticks
         };
         assert_eq!(ticks(EXAMPLE.into()), [1, 2, 3].map(|day| format!("1970-01-0{day}T02:00:00+01:00")));
         assert!(ticks(EXAMPLE.replace("timeZone: Europe/Berlin", "suspend: true")).is_empty());
@@ -73,7 +78,8 @@ mod tests {
             ("Europe/Berlin", "Berlin", "spec.schedules[0].timeZone"),
             ("* * * * *", "* * * * * *", "spec.schedules[1].cron"),
         ] {
-            let (_, problems) = examine(&Texts::of("a.yaml".as_ref(), EXAMPLE.replace(right, wrong)));
+            let (_, problems) =
+                examine(&Texts::of("a.yaml".as_ref(), EXAMPLE.replace(right, wrong)), Naming::Shared);
             let line = EXAMPLE.lines().position(|line| line.contains(right)).unwrap() as u64 + 1;
             assert_eq!(Vec::from_iter(problems.iter().map(|it| (&*it.field, it.line))), [(field, line)]);
         }

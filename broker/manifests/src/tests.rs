@@ -1,10 +1,15 @@
 use std::path::{Path, PathBuf};
 
+use cmq_admin::names::Naming;
 use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind, RetryBackoff};
 use cmq_engine::catalogue::DeletionPolicy;
 use proptest::prelude::*;
 
-use super::{DeclaredQueue, FILE_BYTES_MAX, ManifestError, Manifests, load};
+use super::{DeclaredQueue, FILE_BYTES_MAX, ManifestError, Manifests, parse, read};
+
+pub(crate) fn load(path: &Path) -> Result<Manifests, ManifestError> {
+    parse(&read(path)?, Naming::Shared)
+}
 
 /// The queue `name` on a shared Broker, with further lines of the spec.
 fn queue(name: &str, spec: &str) -> String {

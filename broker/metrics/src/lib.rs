@@ -4,11 +4,7 @@
 //!
 //! This crate owns the names, labels and help texts; the service collects the values. Nothing decides by a metric. Start at [`Metrics`].
 
-// Tests also go through the released adapters.
-#![cfg_attr(test, allow(deprecated))]
-
 mod calls;
-mod compat;
 pub mod delivery;
 mod families;
 mod files;

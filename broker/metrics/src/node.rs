@@ -16,8 +16,10 @@ use prometheus::proto::MetricFamily;
 
 use super::delivery::DeliveryFigures;
 use super::owners::Owners;
+use super::problems::ProblemFigures;
 use super::queues::QueuesFigures;
 use super::quotas::{self, QuotaStats};
+use super::schedules::ScheduleFigures;
 use super::topics::TopicsFigures;
 use super::{queues, shards, storage, topics};
 
@@ -28,6 +30,14 @@ pub struct NodeFigures {
     pub queues: QueuesFigures,
     /// Its topics and subscriptions.
     pub topics: TopicsFigures,
+    /// How near its subscriptions are to their bounds.
+    pub delivery: DeliveryFigures,
+    /// Whose its queues, topics and subscriptions are.
+    pub owners: Owners,
+    /// The progress of its schedules.
+    pub schedules: ScheduleFigures,
+    /// Its problems, its removal counts, and when messages expire.
+    pub problems: ProblemFigures,
     /// The quotas in force.
     pub quotas: Vec<QuotaStats>,
     /// Its driver and groups.
@@ -47,38 +57,6 @@ pub struct NodeFigures {
 /// Asks for the figures; None when the node is not there (yet, or any more).
 pub type Source = Box<dyn Fn() -> Pin<Box<dyn Future<Output = Option<NodeFigures>> + Send>> + Send + Sync>;
 
-/// All that one look at the node finds.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct NodeReport {
-    /// Its queues, topics, shards and storage.
-    pub figures: NodeFigures,
-    /// How near its subscriptions are to their bounds.
-    pub delivery: DeliveryFigures,
-    /// Whose its queues, topics and subscriptions are.
-    pub owners: Owners,
-    /// The progress of its schedules.
-    pub schedules: crate::schedules::ScheduleFigures,
-    /// Its problems, its removal counts, and when messages expire.
-    pub problems: crate::problems::ProblemFigures,
-}
-
-impl NodeReport {
-    /// The report with these parts.
-    pub fn new(figures: NodeFigures, delivery: DeliveryFigures) -> Self {
-        Self {
-            figures,
-            delivery,
-            owners: Owners::default(),
-            schedules: Default::default(),
-            problems: Default::default(),
-        }
-    }
-}
-
-/// As [`Source`], for a whole report.
-pub type Reporter = Box<dyn Fn() -> Pin<Box<dyn Future<Output = Option<NodeReport>> + Send>> + Send + Sync>;
-
 /// The metrics of the node; clones show the same.
 #[derive(Clone, Default)]
 pub struct NodeMetrics {
@@ -87,11 +65,11 @@ pub struct NodeMetrics {
 
 #[derive(Default)]
 struct CollectorState {
-    source: OnceLock<Reporter>,
+    source: OnceLock<Source>,
     /// One look at a time, however many ask.
     looking: tokio::sync::Mutex<()>,
     /// None shows nothing: a queue that holds no message is something else than a queue that cannot be seen.
-    latest: Mutex<Option<Arc<NodeReport>>>,
+    latest: Mutex<Option<Arc<NodeFigures>>>,
 }
 
 impl fmt::Debug for NodeMetrics {
@@ -102,7 +80,7 @@ impl fmt::Debug for NodeMetrics {
 
 impl NodeMetrics {
     /// Says where figures come from. The first one stays.
-    pub fn set_reporter(&self, source: Reporter) {
+    pub fn set_source(&self, source: Source) {
         // A process has one node.
         let _ = self.shared.source.set(source);
     }
@@ -124,16 +102,16 @@ impl Collector for NodeMetrics {
 
     fn collect(&self) -> Vec<MetricFamily> {
         let latest = self.shared.latest.lock().clone();
-        let Some(NodeReport { figures, delivery, owners, schedules, problems }) = latest.as_deref() else {
+        let Some(figures) = latest.as_deref() else {
             return Vec::new();
         };
         let families = [
             queues::families(&figures.queues),
             topics::families(&figures.topics),
-            delivery.families(),
-            owners.families(),
-            schedules.families(),
-            problems.families(),
+            figures.delivery.families(),
+            figures.owners.families(),
+            figures.schedules.families(),
+            figures.problems.families(),
             quotas::families(&figures.quotas),
             shards::families(&figures.driver, &figures.runtime),
             storage::families(figures),

@@ -33,7 +33,7 @@ use usable::Own;
 pub use cluster::{NotOfCluster, is_cluster_name};
 pub use files::{Error, FILE_BYTES_MAX};
 pub use peer::{BACKUP_NAME, OPERATOR_NAME, PeerCertificates};
-pub use reload::{watch_files, watch_files as follow};
+pub use reload::watch_files;
 pub use usable::validity_ms;
 
 /// What the peers of a port show.

@@ -231,7 +231,7 @@ async fn receive(
 
 #[cfg(test)]
 mod tests {
-    use cmq_replication::copy::relay::{Relay, Word};
+    use cmq_replication::backup::relay::{Relay, Word};
     use cmq_replication::{GroupId, PeerBody};
 
     use super::*;

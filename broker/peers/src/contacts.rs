@@ -167,10 +167,4 @@ impl Contacts {
             *known != before
         });
     }
-
-    /// The released name of [`Self::on_seats`].
-    #[deprecated(since = "0.5.0", note = "use `on_seats`")]
-    pub fn follow(&self, seats: &[Seat]) {
-        self.on_seats(seats);
-    }
 }

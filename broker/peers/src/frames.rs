@@ -137,7 +137,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
 
 #[cfg(test)]
 mod tests {
-    use cmq_replication::copy::relay::{Relay, Word};
+    use cmq_replication::backup::relay::{Relay, Word};
     use cmq_replication::{GroupId, PeerBody};
     use tokio::io::duplex;
     use tokio::time::sleep;

@@ -5,10 +5,10 @@ use cmq_base::fuzzing::Target;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::command::{Command, NewMessage, Origin};
 use cmq_engine::message::BodyRef;
+use cmq_replication::backup::relay::{Relay, Word};
 use cmq_replication::bodies::fetch::{BodyFetch, Page, Range};
-use cmq_replication::copy::relay::{Relay, Word};
-use cmq_replication::pulse::{DiskState, Pulse, Slots};
-use cmq_replication::tails::Report;
+use cmq_replication::integrity::tails::Report;
+use cmq_replication::leadership::pulse::{DiskState, Pulse, Slots};
 use cmq_replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };

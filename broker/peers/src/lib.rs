@@ -7,7 +7,6 @@
 
 mod accept;
 mod admission;
-mod compat;
 mod contacts;
 mod frames;
 #[cfg(feature = "fuzzing")]

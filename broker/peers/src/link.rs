@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use cmq_net::tls::Tls;
 use cmq_replication::NodeId;
-use cmq_replication::pulse::PRESENT_MS;
+use cmq_replication::leadership::pulse::PRESENT_MS;
 use tokio::io::AsyncReadExt;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, sleep, timeout};

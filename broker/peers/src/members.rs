@@ -255,12 +255,6 @@ impl Members {
         self.remember(&mut state, memory)
     }
 
-    /// The released name of [`Self::on_seats`].
-    #[deprecated(since = "0.5.0", note = "use `on_seats`")]
-    pub fn follow(&self, seats: &[Seat]) -> Result<(), StoreError> {
-        self.on_seats(seats)
-    }
-
     /// Begins a cluster of this broker alone, as the node of a number. Doing it twice is doing it once.
     ///
     /// # Errors

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use cmq_engine::message::BodyRef;
+use cmq_replication::backup::relay::{Relay, Word};
 use cmq_replication::bodies::fetch::BodyFetch;
-use cmq_replication::copy::relay::{Relay, Word};
 use cmq_replication::{GroupId, NodeId, PeerBody, PeerMessage};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use raft::eraftpb::MessageType;

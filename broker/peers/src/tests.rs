@@ -593,7 +593,7 @@ async fn a_lost_broker_is_not_replaced_before_failed_ones_are_missed() {
             hello::write(&mut stream, &hello::Answer::Lost(9).encode()).await.unwrap();
         }
     }
-    assert!(began.elapsed() > Duration::from_millis(cmq_replication::pulse::PRESENT_MS));
+    assert!(began.elapsed() > Duration::from_millis(cmq_replication::leadership::pulse::PRESENT_MS));
     link.abort();
 }
 

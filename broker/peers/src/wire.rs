@@ -11,10 +11,10 @@ use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::codec::{DecodeError, Reader, Writer};
 use cmq_engine::command::Command;
 use cmq_engine::message::BodyRef;
+use cmq_replication::backup::relay::{Relay, Word};
 use cmq_replication::bodies::fetch::{BodyFetch, Page, Range};
-use cmq_replication::copy::relay::{Relay, Word};
-use cmq_replication::pulse::{DiskSpace, DiskState, Pulse, Slots};
-use cmq_replication::tails::Report;
+use cmq_replication::integrity::tails::Report;
+use cmq_replication::leadership::pulse::{DiskSpace, DiskState, Pulse, Slots};
 use cmq_replication::{
     GroupId, PeerBody, PeerCall, PeerMessage, Receipt, Rejection, SnapshotAck, SnapshotId, SnapshotPage, Work,
 };

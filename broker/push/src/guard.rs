@@ -7,8 +7,6 @@ mod tests;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use ipnet::IpNet;
-
 use super::PushOptions;
 use class::{Class, classify, unwrap_ipv4};
 pub(super) use site::Site;
@@ -52,10 +50,6 @@ impl Guard {
 
     pub(super) fn at(self, site: Site) -> Self {
         Self { site, ..self }
-    }
-
-    pub(super) fn add_private_networks(&mut self, networks: Vec<IpNet>) {
-        self.site.networks.extend(networks);
     }
 
     /// Judges an address by both ends of a chain of aliases, because an ExternalName Service can point at any name.
@@ -112,8 +106,9 @@ impl Guard {
     }
 
     fn is_in_cluster(&self, host: &str, address: IpAddr) -> bool {
+        let mut networks = self.site.networks.iter().chain(&self.options.push_private_networks);
         matches!(self.without_cluster_domain(host).rsplit_once('.'), Some((_, "svc" | "pod")))
-            || self.site.networks.iter().any(|network| network.contains(&unwrap_ipv4(address)))
+            || networks.any(|network| network.contains(&unwrap_ipv4(address)))
     }
 
     fn without_cluster_domain<'a>(&self, host: &'a str) -> &'a str {

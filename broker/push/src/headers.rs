@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use cmq_service::topics::{Dialect, HttpTarget, MessageKind, PublishId, PushMessage, PushSettings};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use sha2::Sha256;
 

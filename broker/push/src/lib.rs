@@ -7,7 +7,6 @@
 //! It never decides who gets a message: the service fills the outboxes. Start at [`Pusher`].
 
 mod client;
-mod compat;
 mod connector;
 mod delivery;
 mod flow;
@@ -34,7 +33,7 @@ use connector::Connector;
 use guard::{Guard, Site};
 use headers::Credentials;
 pub use headers::USER_AGENTS;
-pub use options::{PrivateNetworks, PushOptions};
+pub use options::PushOptions;
 use resolver::Resolver;
 
 /// Concurrent pushes of one broker. Further ones wait in order of arrival.
@@ -56,13 +55,6 @@ impl Pusher {
             resolver: Resolver::system(),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
         }
-    }
-
-    /// The same, with more networks that count as private.
-    #[must_use]
-    pub fn with_private_networks(mut self, networks: PrivateNetworks) -> Self {
-        Arc::make_mut(&mut self.guard).add_private_networks(networks.push_private_networks);
-        self
     }
 
     /// Delivers the messages of one subscription until its outbox is closed.

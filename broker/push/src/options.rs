@@ -21,12 +21,6 @@ pub struct PushOptions {
     /// Push only to loopback addresses, and resolve no host name. Use this in tests.
     #[arg(long, env = "CMQ_PUSH_LOOPBACK_ONLY")]
     pub push_loopback_only: bool,
-}
-
-/// Networks that are private although their addresses look public.
-#[derive(Clone, Debug, Default, Args)]
-#[non_exhaustive]
-pub struct PrivateNetworks {
     /// Treat these public ranges as private for HTTP subscriptions, for example if pods and Services have global addresses.
     #[arg(long, env = "CMQ_PUSH_PRIVATE_NETWORKS", value_name = "CIDR,...", value_delimiter = ',', value_parser = network)]
     pub push_private_networks: Vec<IpNet>,

@@ -13,7 +13,7 @@ use cmq_admin::BACKUP_NOT_PRUNED;
 use cmq_base::output::Progress;
 use cmq_base::text::{self, escape};
 use cmq_net::tls::{self, Peers, Tls};
-use cmq_replication::copy::format::{Block, BlockReader};
+use cmq_replication::backup::format::{Block, BlockReader};
 use cmq_storage::StoreError;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, StatusCode, Uri};
@@ -66,12 +66,7 @@ pub struct BackupArgs {
     /// Read the console key from this file, for an admin port without TLS. Default in the container image: the key that its broker generated.
     #[arg(long, env = "CMQ_CONSOLE_KEY", value_name = "FILE")]
     pub key_file: Option<PathBuf>,
-}
-
-/// The flags of a backup beside its [`BackupArgs`]. They have no variables, so that an older program fails instead of ignoring them.
-#[derive(Clone, Debug, Default, Args)]
-#[non_exhaustive]
-pub struct BackupOptions {
+    // These two have no variables, so that an older program fails instead of ignoring them.
     /// Encrypt the backup to this public key of age (age1...). Repeat it for up to 8 keys; the private key of any one restores.
     #[arg(long, value_name = "KEY")]
     pub encrypt_to: Vec<String>,
@@ -121,12 +116,7 @@ impl From<StoreError> for Error {
 /// Fetches a backup, and says where it is. Fails when it is not complete, and with [`BACKUP_NOT_PRUNED`] when older ones
 /// cannot be deleted.
 pub fn run(args: &BackupArgs) -> ExitCode {
-    run_with(args, &BackupOptions::default())
-}
-
-/// As [`run`], with options.
-pub fn run_with(args: &BackupArgs, options: &BackupOptions) -> ExitCode {
-    match back_up(args, options) {
+    match back_up(args) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{}", escape(&error));
@@ -136,10 +126,10 @@ pub fn run_with(args: &BackupArgs, options: &BackupOptions) -> ExitCode {
 }
 
 /// Reports on standard error, for standard output may be the backup.
-fn back_up(args: &BackupArgs, options: &BackupOptions) -> Result<(), Error> {
-    let recipients = Recipients::parse(&options.encrypt_to)?;
+fn back_up(args: &BackupArgs) -> Result<(), Error> {
+    let recipients = Recipients::parse(&args.encrypt_to)?;
     let unwritten = |error| Error::Write(args.to.clone(), error);
-    let place = Place::named(&args.to, options.instance_metadata).map_err(unwritten)?;
+    let place = Place::named(&args.to, args.instance_metadata).map_err(unwritten)?;
     if args.keep.is_some() && place.as_ref().is_none_or(|place| place.name.is_some()) {
         return Err(Error::NoFolder);
     }

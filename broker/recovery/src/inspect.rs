@@ -1,7 +1,6 @@
 //! `cmq-broker inspect`: what a data directory holds, without a broker and without changing a byte of it.
 
 mod commands;
-mod deprecated;
 pub mod findings;
 mod report;
 mod table;
@@ -61,7 +60,7 @@ pub fn run(args: &InspectArgs) -> ExitCode {
     match look(args, &scratch) {
         Ok((shown, is_well)) => {
             match args.output {
-                Output::Json => say(format!("{:#}", deprecated::with_old_names(shown))),
+                Output::Json => say(format!("{shown:#}")),
                 Output::Text => say(report::text(&shown, 0).trim_end()),
             }
             if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE }

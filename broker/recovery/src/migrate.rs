@@ -18,8 +18,8 @@ use std::process::ExitCode;
 use clap::Args;
 use cmq_base::output::{Progress, say};
 use cmq_engine::codec::DecodeError;
-use cmq_replication::copy::format::BlockReader;
-use cmq_replication::copy::restore::restore;
+use cmq_replication::backup::format::BlockReader;
+use cmq_replication::backup::restore::{Ageing, restore};
 use cmq_storage::StoreError;
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::{FreshVolume, Guard, Survey, format1};
@@ -133,7 +133,9 @@ fn convert(dir: &Path, swap: &Swap<'_>, old_program: Option<&Path>) -> Result<To
     let (reader, writer) = io::pipe()?;
     let (exported, restored) = std::thread::scope(|scope| {
         let export = scope.spawn(|| source.export(writer));
-        let restored = restore(&mut BlockReader::new(reader), successor, &mut |write| volume.put(write));
+        let restored = restore(&mut BlockReader::new(reader), successor, Ageing::FromSend, &mut |write| {
+            volume.put(write)
+        });
         (export.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), restored)
     });
     // A failure at one end of the pipe fails the other end too. Report the cause.

@@ -15,8 +15,8 @@ use cmq_base::output::{Progress, say};
 use cmq_base::text::escape;
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_peers as peers;
-use cmq_replication::copy::format::{Beginning, BlockReader};
-use cmq_replication::copy::restore::{Ageing, Report, Successor, restore_with};
+use cmq_replication::backup::format::{Beginning, BlockReader};
+use cmq_replication::backup::restore::{Ageing, Report, Successor, restore};
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::{FreshVolume, Guard, database, format1, restoring, sync_names};
 use cmq_storage::{StoreError, Write};
@@ -49,12 +49,6 @@ pub struct RestoreArgs {
     /// Name of this pod, for --only-on.
     #[arg(long, env = "CMQ_POD", value_name = "NAME")]
     pub pod: Option<String>,
-}
-
-/// The flags of a restore beside its [`RestoreArgs`].
-#[derive(Clone, Debug, Default, Args)]
-#[non_exhaustive]
-pub struct RestoreOptions {
     /// Decrypt the backup with one of the private keys in this file of age-keygen. A backup that is not encrypted is then refused.
     #[arg(long, value_name = "FILE")]
     pub decrypt_with: Option<PathBuf>,
@@ -81,11 +75,6 @@ struct Restored {
 
 /// Restores, and says what. Fails when nothing was restored and something should have been.
 pub fn run(args: &RestoreArgs) -> ExitCode {
-    run_with(args, &RestoreOptions::default())
-}
-
-/// As [`run`], with options.
-pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
     let dir = args.data_dir.display();
     if let Some(wanted) = args.only_on.as_ref().filter(|_| args.only_on != args.pod) {
         say(format!("this is not {wanted}; nothing was restored"));
@@ -106,14 +95,14 @@ pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
-    let (backup, address) = match open(&args.from, options) {
+    let (backup, address) = match open(args) {
         Ok(opened) => opened,
         Err(error) => {
             eprintln!("{error}. Nothing was restored");
             return ExitCode::FAILURE;
         }
     };
-    let ageing = if options.drop_expired { Ageing::FromSend } else { Ageing::FromRestore };
+    let ageing = if args.drop_expired { Ageing::FromSend } else { Ageing::FromRestore };
     match restore_into(&args.data_dir, backup, args.shards, ageing) {
         Ok(Restored { report, bytes, contents, webhooks }) => {
             if let Some(warning) = expired::warning(&report.expired) {
@@ -149,9 +138,10 @@ pub fn run_with(args: &RestoreArgs, options: &RestoreOptions) -> ExitCode {
 }
 
 /// The plain backup at a place, and its address.
-fn open(from: &str, options: &RestoreOptions) -> Result<(Box<dyn Read>, String), String> {
-    let identities = Identities::read(options.decrypt_with.as_deref()).map_err(|error| error.to_string())?;
-    let (file, address) = place::open(from, options.instance_metadata)
+fn open(args: &RestoreArgs) -> Result<(Box<dyn Read>, String), String> {
+    let from = &args.from;
+    let identities = Identities::read(args.decrypt_with.as_deref()).map_err(|error| error.to_string())?;
+    let (file, address) = place::open(from, args.instance_metadata)
         .map_err(|error| format!("cannot open the backup {from}: {error}"))?;
     let backup = identities.reader(file).map_err(|error| format!("{address}: {error}"))?;
     Ok((backup, address))
@@ -220,7 +210,7 @@ fn write(fresh: &Path, from: impl Read, shards: Option<u16>, ageing: Ageing) -> 
     let successor = Successor { identity: (id, key), shards, now_ms };
     let progress = Progress::start("restoring");
     let mut webhooks = BTreeMap::new();
-    let report = restore_with(&mut blocks, successor, ageing, &mut |write| {
+    let report = restore(&mut blocks, successor, ageing, &mut |write| {
         if let Write::Put(_, _, value) = &write {
             progress.add(value.len());
         }

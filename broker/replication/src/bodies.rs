@@ -11,8 +11,5 @@ pub mod fetch;
 pub(crate) mod local;
 pub(crate) mod remote;
 
-// Its released name.
-pub use fetch as transfer;
-
 pub use cache::BodyCache;
 pub use cold::ColdRead;

@@ -28,7 +28,6 @@ pub(crate) struct Counters {
 
 /// How often requests did not wait for a commit.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Shortcuts {
     /// Entries that were pipelined behind uncommitted ones.
     pub pipelined_entries: u64,

@@ -62,20 +62,6 @@ use cmq_storage::{Batch, StoreError};
 pub use fatal::Fatal;
 pub use log::decode_hard_state;
 
-// The paths that these modules had in 0.1.0.
-#[doc(hidden)]
-pub use {
-    backup as copy,
-    bodies::{body, transfer},
-    cmq_base::answers,
-    integrity::tails,
-    leadership::{fitness, pulse},
-    log::{entry, keys},
-    membership::{roles, upgrade},
-    requests::{forwarder as calls, pending, waiters},
-    runtime::browse,
-};
-
 /// What a message between nodes takes beside its bodies, in bytes.
 const MESSAGE_BYTES: usize = 128;
 

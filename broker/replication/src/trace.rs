@@ -11,7 +11,6 @@ use crate::GroupId;
 
 /// A part of the trace.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Report {
     /// The traced queues have changed.
     Traced {

@@ -61,7 +61,6 @@ pub struct Region(Box<str>);
 /// A text is not the name of a region.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("allowed: 1 to {REGION_CHARS_MAX} letters, digits, - and _, such as eu-west-1")]
-#[non_exhaustive]
 pub struct InvalidRegion;
 
 impl Region {

@@ -4,7 +4,6 @@
 //! No time accepts what a [left-out field](Guarded) would drop.
 //! What is applied belongs to [`Realm::Manifests`], so it can never change or remove an object of the operator.
 
-mod compat;
 mod diff;
 mod execute;
 mod plan;
@@ -21,8 +20,6 @@ use crate::declare::QueueDeclaration;
 use crate::omission::Guarded;
 use crate::types::ServiceError;
 
-#[allow(deprecated)]
-pub use compat::Desired;
 pub use execute::Executed;
 pub use plan::{Plan, plan};
 pub use survey::Present;
@@ -43,7 +40,6 @@ pub struct Wanted {
 
 /// What is removed of the objects that manifests declared before, and lack now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Prune {
     /// They all stay.
     #[default]

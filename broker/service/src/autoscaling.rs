@@ -17,7 +17,6 @@ const MESSAGES_PER_WORKER_DEFAULT: NonZeroU64 = NonZeroU64::new(20).expect("it i
 
 /// When workers are added.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ScalingPolicy {
     /// The backlog for which one worker is enough.
     pub messages_per_worker: NonZeroU64,

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use cmq_base::wall_clock;
 use cmq_engine::version::CONSISTENT_BACKUPS_SINCE;
 use cmq_replication::GroupId;
-use cmq_replication::copy::format::{Beginning, Block, BlockWriter};
-use cmq_replication::copy::{COPY_MS_MAX, CopyError, GroupCopy, HOLD_MS_MAX, NotNow, Row};
+use cmq_replication::backup::format::{Beginning, Block, BlockWriter};
+use cmq_replication::backup::{COPY_MS_MAX, CopyError, GroupCopy, HOLD_MS_MAX, NotNow, Row};
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -161,8 +161,8 @@ mod tests {
     use cmq_base::testing::{SOON, share};
     use cmq_engine::attributes::QueueAttributes;
     use cmq_engine::command::StaleHandle;
-    use cmq_replication::copy::GroupCopy;
-    use cmq_replication::keys::KeyPrefix;
+    use cmq_replication::backup::GroupCopy;
+    use cmq_replication::log::keys::KeyPrefix;
     use cmq_storage::budget::MemoryBudget;
     use cmq_storage::committer::Committer;
     use cmq_storage::disk::DiskStore;

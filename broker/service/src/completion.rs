@@ -16,9 +16,6 @@ use super::triage::MessageQuery;
 use super::types::{MessageId, Outgoing, ServiceError};
 use super::{Service, failure};
 
-// Its released name.
-pub use CompletionError as FollowError;
-
 /// Why a message was not finished, and the next one not sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CompletionError {
@@ -114,17 +111,6 @@ impl Service {
             Reply::Refused(refusal) => Err(self.core.refused(&self.directory, refusal, &entry).await.into()),
             other => Err(failure(other).into()),
         }
-    }
-
-    /// The released name of [`Service::complete_and_send`].
-    #[deprecated(since = "0.5.0", note = "use `complete_and_send`")]
-    pub async fn follow(
-        &self,
-        queue: &str,
-        handle: &str,
-        next: Outgoing,
-    ) -> Result<MessageId, CompletionError> {
-        self.complete_and_send(queue, handle, next).await
     }
 
     /// The backlog that finishing a message frees. None: it is not found, or is kept for a rewind.

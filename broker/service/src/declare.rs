@@ -4,7 +4,6 @@
 //! what exists is worked out in `plan`, and asked of the catalogue with many commands to an entry of its log.
 
 mod closing;
-mod compat;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod in_memory;
@@ -30,8 +29,6 @@ use closing::Asked;
 use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
-#[allow(deprecated)]
-pub use compat::Extras;
 pub(crate) use labels::DeclaredLabels;
 
 /// Commands that are on their way at once.
@@ -39,7 +36,6 @@ const COMMANDS_AT_ONCE: usize = 1_024;
 
 /// All that an owner declares of a queue. It succeeds [`WantedQueue`], and can grow.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct QueueDeclaration {
     /// Name, owner, attributes and grants.
     pub base: WantedQueue,

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
-use cmq_metrics::node::{NodeFigures, NodeReport};
+use cmq_metrics::node::NodeFigures;
 use cmq_metrics::owners::Owners;
 use cmq_metrics::queues::{QueueFigures, QueuesFigures, deepest};
 use cmq_replication::figures::SurveyCursor;
@@ -35,14 +35,9 @@ impl Service {
         Ok(groups.iter().skip(1).map(|shard| u16::from(shard.is_serving)).sum())
     }
 
-    /// A part of [`Service::metrics_report`].
-    pub async fn figures(&self, queues_max: usize) -> Option<NodeFigures> {
-        Some(self.metrics_report(queues_max).await?.figures)
-    }
-
     /// One look at the node, for metrics, with at most `queues_max` queues by themselves; None when the node is over, hangs, or is
     /// looked at by too many already. The driver's thread is asked for a page of queues at a time and goes on with its work between them.
-    pub async fn metrics_report(&self, queues_max: usize) -> Option<NodeReport> {
+    pub async fn figures(&self, queues_max: usize) -> Option<NodeFigures> {
         let node = &self.core.node;
         // A look that waits for a stuck driver would hold up all later ones.
         let driver = timeout(HANGS_AFTER, self.core.replica.figures()).await.ok()?.ok()?;
@@ -86,27 +81,25 @@ impl Service {
         let shown = deepest(queues, queues_max).into_iter().filter_map(figures).collect();
         let queues = QueuesFigures { count, shown, all };
         let (topics, delivery) = self.core.topic_figures(hidden, queues_max, &mut owners);
-        let figures = NodeFigures {
+        let mut figures = NodeFigures {
             queues,
             topics,
+            delivery,
+            owners,
             quotas: self.core.quotas.stats(),
             driver,
             runtime: node.figures(),
             ..NodeFigures::default()
         };
-        let mut report = NodeReport::new(figures, delivery);
-        report.owners = owners;
         if let Ok(Ok(schedules)) =
             timeout(HANGS_AFTER, self.core.schedule_figures(&self.directory, queues_max)).await
         {
-            report.schedules = schedules;
+            figures.schedules = schedules;
         }
-        if let Ok(Ok(problems)) =
-            timeout(HANGS_AFTER, self.problem_figures(&report.figures, queues_max)).await
-        {
-            report.problems = problems;
+        if let Ok(Ok(problems)) = timeout(HANGS_AFTER, self.problem_figures(&figures, queues_max)).await {
+            figures.problems = problems;
         }
-        Some(report)
+        Some(figures)
     }
 }
 

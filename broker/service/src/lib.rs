@@ -3,8 +3,8 @@
 //!
 //! It never sees the bytes of a protocol. Start at [`Service`] and [`send`]; [`node`] opens the volume and starts the driver below it.
 
-// Tests look at the driver directly, and also go through the released adapters.
-#![cfg_attr(test, allow(clippy::disallowed_methods, deprecated))]
+// Tests look at the driver directly.
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
 
 pub mod account;
 pub mod apply;
@@ -13,7 +13,6 @@ pub mod backup;
 pub mod claims;
 mod cluster;
 mod cmq_rules;
-mod compat;
 pub mod completion;
 mod core;
 mod creation;
@@ -74,8 +73,8 @@ use std::time::Duration;
 use cmq_admin::access::Right;
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::{CatalogueEvent, QueueEntry};
+use cmq_replication::membership::upgrade::EngineWait;
 use cmq_replication::runtime::{AdvanceError, NodeHandle};
-use cmq_replication::upgrade::EngineWait;
 
 use self::core::{Core, failure, run_to_end};
 use self::uuid::Uuids;
@@ -86,8 +85,6 @@ use types::ServiceError;
 pub use account::{AccountId, InvalidAccountId};
 pub use rates::Rates;
 pub use scope::Scope;
-// The released names of these modules.
-pub use {completion as follow, triage as operator};
 
 /// What the service is told about the catalogue, before it can serve: hand [`Feed::apply`] to the driver.
 #[derive(Clone, Debug, Default)]

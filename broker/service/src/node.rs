@@ -156,6 +156,9 @@ impl Peers {
 }
 
 /// Opens the volume and starts the node on it. `recovered` turns true when it can serve.
+///
+/// # Errors
+/// The volume cannot be opened, or belongs to another cluster.
 pub async fn start(
     config: &NodeOptions,
     budget: MemoryBudget,
@@ -163,47 +166,9 @@ pub async fn start(
     feed: Feed,
     recovered: watch::Sender<bool>,
 ) -> Result<(Node, DiskStore), NodeError> {
-    start_capped(config, None, budget, peers, feed, recovered).await
-}
-
-/// [`start`] on at most `volume_cap` bytes of the volume.
-///
-/// # Errors
-/// The volume cannot be opened, or belongs to another cluster.
-pub async fn start_capped(
-    config: &NodeOptions,
-    volume_cap: Option<u64>,
-    budget: MemoryBudget,
-    peers: Option<Peers>,
-    feed: Feed,
-    recovered: watch::Sender<bool>,
-) -> Result<(Node, DiskStore), NodeError> {
-    start_on(
-        config,
-        move |options| DiskStore::open_capped(options, volume_cap),
-        budget,
-        peers,
-        feed,
-        recovered,
-    )
-    .await
-}
-
-/// [`start`] on the store that `open_store` opens.
-///
-/// # Errors
-/// The volume cannot be opened, or belongs to another cluster.
-pub async fn start_on(
-    config: &NodeOptions,
-    open_store: impl FnOnce(&Options) -> Result<DiskStore, StoreError> + Send + 'static,
-    budget: MemoryBudget,
-    peers: Option<Peers>,
-    feed: Feed,
-    recovered: watch::Sender<bool>,
-) -> Result<(Node, DiskStore), NodeError> {
     let config = config.clone();
     // Opening a volume takes seconds of disk work.
-    let open = move || open(&config, open_store, budget, peers, feed, recovered);
+    let open = move || open(&config, budget, peers, feed, recovered);
     tokio::task::spawn_blocking(open)
         .await
         .map_err(|error| NodeError::System("open the volume", error.into()))?
@@ -211,7 +176,6 @@ pub async fn start_on(
 
 fn open(
     config: &NodeOptions,
-    open_store: impl FnOnce(&Options) -> Result<DiskStore, StoreError>,
     budget: MemoryBudget,
     peers: Option<Peers>,
     feed: Feed,
@@ -222,8 +186,9 @@ fn open(
         return Err(NodeError::NoCluster { dir: config.data_dir.clone(), wanted });
     }
     let scrub_interval = config.scrub_interval;
-    let options = Options { scrub_interval, ..Options::new(&config.data_dir, budget) };
-    let store = open_store(&options)?;
+    let options =
+        Options { place: config.data_place, scrub_interval, ..Options::new(&config.data_dir, budget) };
+    let store = DiskStore::open(&options)?;
     let cluster_id = u128::from_be_bytes(random()?).max(1);
     let alone = driver::Config::standalone(config.shards, (cluster_id, random()?));
     let driver = driver::Config {

@@ -31,7 +31,6 @@ pub(crate) use survey::Surveyor;
 
 /// Which problems are listed. Those of the cluster always are.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ProblemQuery {
     /// Only those of this namespace.
     pub namespace: Option<String>,

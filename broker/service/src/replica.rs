@@ -15,8 +15,8 @@ use cmq_engine::catalogue::Catalogue;
 use cmq_replication::driver::Driver;
 use cmq_replication::figures::{DriverFigures, SURVEY_QUEUES, Standing, SurveyCursor, SurveyPage};
 use cmq_replication::leadership::pulse::Pulse;
+use cmq_replication::membership::upgrade::EngineWait;
 use cmq_replication::runtime::{NodeHandle, QUERIES_MAX, QueryError, Token};
-use cmq_replication::upgrade::EngineWait;
 use cmq_replication::{GroupId, NodeId};
 use tokio::sync::Semaphore;
 

@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use cmq_base::hex;
 use cmq_engine::attributes::{QueueKind, check_delay};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::{NewMessage, Origin};
 use cmq_engine::head::BESIDE_BYTES_MAX;
-use cmq_replication::body::Message;
+use cmq_replication::bodies::body::Message;
 pub use cmq_replication::deduplication::in_scope;
 use cmq_replication::{GroupId, Reply};
 use futures_util::future::join_all;
@@ -106,7 +105,7 @@ impl Core {
 
 /// The deduplication id that a message without one gets where the content decides: SHA-256 of the text in hex digits.
 pub fn content_id(body: &[u8]) -> String {
-    hex::encode(&Sha256::digest(body))
+    base16ct::lower::encode_string(&Sha256::digest(body))
 }
 
 /// Refuses a message that the queue never takes, before others go with it in one step.

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use cmq_base::testing::SOON;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_replication::driver;
+use cmq_replication::membership::upgrade::UPGRADE_WAIT_HOURS;
 use cmq_replication::runtime::{Node, NodeHandle, Outlets};
-use cmq_replication::upgrade::UPGRADE_WAIT_HOURS;
 use cmq_storage::budget::MemoryBudget;
 use cmq_storage::disk::DiskStore;
-use cmq_storage::options::Options;
+use cmq_storage::options::{Options, Place};
 use futures_util::future::join_all;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -109,6 +109,7 @@ impl TestNode {
         let (peer_addr, dir) = (listener.local_addr().unwrap(), tempfile::tempdir().unwrap());
         let config = node::NodeOptions {
             data_dir: dir.path().join("data"),
+            data_place: Place::Volume { cap: None },
             peers: peers.split(',').map(|peer| peer.parse().unwrap()).collect(),
             peer_addr,
             place: peers.split(',').position(|peer| peer == peer_addr.to_string()).map(|at| at as u64 + 1),

@@ -5,7 +5,7 @@ use cmq_engine::browse::{MessageState, MessageView, Visited};
 use cmq_engine::catalogue::ObjectRef;
 use cmq_engine::outcome::{Handled, Refusal};
 use cmq_engine::shard::Counts;
-use cmq_replication::browse::{BrowseError, LookedUp};
+use cmq_replication::runtime::browse::{BrowseError, LookedUp};
 use cmq_replication::{GroupId, Reply, Request};
 
 use super::reference::{Cursor, MessageRef};
@@ -24,7 +24,6 @@ mod sieve;
 mod stored;
 mod walk;
 
-pub use TriageError as OperatorError;
 pub(crate) use blocked::is_stuck;
 pub use browse::MessageOrder;
 pub use dead_letters::GROUPED_LOOKS_MAX;
@@ -35,8 +34,6 @@ pub use replace::ReplaceError;
 pub use sieve::Selection;
 pub(crate) use stored::StoredMessage;
 
-/// The released name of its log lines.
-const TARGET: &str = "cmq_service::operator";
 /// Messages on one page.
 pub const PAGE_MESSAGES_MAX: usize = 100;
 /// Queues on one page.
@@ -259,7 +256,7 @@ impl Service {
     pub async fn remove_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
         let found = self.locate(queue, name).await?;
         let log = move |queue: &str| {
-            tracing::info!(target: TARGET, queue, reference = %found.encode(), "message deleted by an operator");
+            tracing::info!(queue, reference = %found.encode(), "message deleted by an operator");
         };
         self.core
             .operate(queue, Request::Remove { shard: found.shard, message: found.delivery }, log)
@@ -274,7 +271,7 @@ impl Service {
     pub async fn return_message(&self, queue: &str, name: MessageName) -> Result<MessageRef, TriageError> {
         let found = self.locate(queue, name).await?;
         let log = move |queue: &str| {
-            tracing::info!(target: TARGET, queue, reference = %found.encode(), "message returned by an operator");
+            tracing::info!(queue, reference = %found.encode(), "message returned by an operator");
         };
         self.core
             .operate(queue, Request::Return { shard: found.shard, message: found.delivery }, log)

@@ -12,7 +12,7 @@ use cmq_engine::head::{Attribute, MessageHead};
 use cmq_engine::message::BodyRef;
 use cmq_engine::shard::Counts;
 use cmq_replication::GroupId;
-use cmq_replication::keys::{message_number, message_place};
+use cmq_replication::log::keys::{message_number, message_place};
 
 pub use error::{Class, QuotaExceeded, ServiceError};
 pub use publish_id::PublishId;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cmq_engine::catalogue::CatalogueCommand;
 use cmq_engine::version::EngineVersion;
 use cmq_replication::NodeId;
-use cmq_replication::upgrade::EngineWait;
+use cmq_replication::membership::upgrade::EngineWait;
 use tokio::time::{Instant, sleep};
 
 use super::types::ServiceError;

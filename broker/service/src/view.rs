@@ -13,7 +13,7 @@ use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_engine::message::DeadLetterReason;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
-use cmq_replication::browse::LookedUp;
+use cmq_replication::runtime::browse::LookedUp;
 
 use crate::triage::{BodyPart, SeenMessage};
 
@@ -46,7 +46,6 @@ pub(crate) fn removals(removals: &Removals) -> impl Iterator<Item = RemovalCount
             RemovalCause::QueueDeleted => removals::RemovalCause::QueueDeleted,
             RemovalCause::Corrupted => removals::RemovalCause::Corrupted,
             RemovalCause::HistoryDropped => removals::RemovalCause::HistoryDropped,
-            _ => removals::RemovalCause::Other,
         };
         let tally = removals.of(*cause);
         RemovalCount::new(shown, tally.messages, tally.latest_ms)

@@ -1,10 +1,8 @@
 //! The layout of `--help` and `-h`.
 
-use clap::{Arg, Args, Command, CommandFactory};
-use cmq_recovery::backup::BackupOptions;
-use cmq_recovery::restore::RestoreOptions;
+use clap::{Arg, Command, CommandFactory};
 
-use super::{Cli, Options};
+use super::Cli;
 
 /// Each heading with the prefixes of its flags. The first match wins.
 const GROUPS: &[(&str, &[&str])] = &[
@@ -44,10 +42,6 @@ const GROUPS: &[(&str, &[&str])] = &[
 const COMMON: &[&str] =
     &["data-dir", "memory", "client-addr", "admin-addr", "peers", "manifests", "access-keys"];
 
-/// The flags that `--ephemeral` contradicts.
-const NOT_EPHEMERAL: &[&str] =
-    &["data_dir", "volume_cap", "client_addr", "admin_addr", "console_addr", "peers", "join"];
-
 const EXAMPLES: &str = "\
 Examples:
   # Serve the queues of a file on this machine
@@ -62,22 +56,9 @@ Examples:
 /// The command line of [`Cli`], with grouped flags, examples and a short `-h`.
 pub fn command() -> Command {
     Cli::command()
-        .args(flags_of::<Options>())
-        .mut_arg("ephemeral", |flag| flag.conflicts_with_all(NOT_EPHEMERAL))
-        .mut_subcommands(|tool| match tool.get_name() {
-            "check" => tool.args(flags_of::<Options>().into_iter().filter(|flag| flag.get_id() == "naming")),
-            "backup" => tool.args(flags_of::<BackupOptions>()),
-            "restore" => tool.args(flags_of::<RestoreOptions>()),
-            _ => tool,
-        })
         .mut_args(arrange)
         .after_help(format!("{EXAMPLES}\n\n--help lists all flags and their environment variables."))
         .after_long_help(EXAMPLES)
-}
-
-/// Only the flags are taken, because `augment_args` would replace the description of the command too.
-fn flags_of<T: Args>() -> Vec<Arg> {
-    T::augment_args(Command::new("options")).get_arguments().cloned().collect()
 }
 
 fn arrange(mut flag: Arg) -> Arg {

@@ -7,8 +7,6 @@ use cmq_service::apply::Plan;
 
 use super::REALM;
 
-const TARGET: &str = "cmq_broker::declare";
-const TOPICS_TARGET: &str = "cmq_broker::declare::topics";
 /// Problems that are logged at once; the metric counts all.
 const LOGGED_MAX: usize = 20;
 
@@ -25,7 +23,7 @@ impl Report {
         let earlier = std::mem::take(&mut self.losses);
         for loss in plan.minor_losses().iter().map(escape) {
             if !earlier.contains(&loss) {
-                tracing::info!(target: TARGET, "{loss}");
+                tracing::info!("{loss}");
             }
             self.losses.insert(loss);
         }
@@ -45,15 +43,15 @@ impl Report {
                 match queue {
                     _ if new > LOGGED_MAX => {}
                     Some(queue) => {
-                        tracing::warn!(target: TARGET, queue, %owner, %error, "not as declared; tried again later");
+                        tracing::warn!(queue, %owner, %error, "not as declared; tried again later");
                     }
-                    None => tracing::warn!(target: TOPICS_TARGET, "not as declared: {problem}"),
+                    None => tracing::warn!("not as declared: {problem}"),
                 }
             }
             self.problems.insert(problem);
         }
         if new > LOGGED_MAX {
-            tracing::warn!(target: TARGET, queues = new - LOGGED_MAX, "more objects are not as declared");
+            tracing::warn!(queues = new - LOGGED_MAX, "more objects are not as declared");
         }
         self.problems.len()
     }

@@ -56,7 +56,7 @@ impl Place {
 
     /// Starts a broker; None: the manifests were refused, with these words.
     async fn try_start(&self) -> Result<Running, String> {
-        let loaded = Loaded::read(&self.manifests()).map_err(|error| error.to_string())?;
+        let loaded = Loaded::read(&self.manifests(), Naming::Shared).map_err(|error| error.to_string())?;
         let data = self.dir.path().join("data");
         let node = TestNode::start_in(&data, SHARDS, Rules::default()).await;
         let service = node.service.clone();

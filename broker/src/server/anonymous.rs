@@ -3,12 +3,12 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use crate::config::{Config, Options, Port};
+use crate::config::{Config, Port};
 use crate::container;
 
 /// Whether the broker tells its callers apart, which an open admin port would make pointless.
-pub(super) fn has_credentials(config: &Config, options: &Options) -> bool {
-    checks_clients(config) || options.people.is_some()
+pub(super) fn has_credentials(config: &Config) -> bool {
+    checks_clients(config) || config.people.is_some()
 }
 
 /// Whether calls to the client port must be signed.
@@ -17,11 +17,11 @@ pub(super) fn checks_clients(config: &Config) -> bool {
 }
 
 /// Refuses the flags if they leave a port open that nobody has asked to be.
-pub(super) fn check(config: &Config, options: &Options) -> Result<(), OpenPorts> {
+pub(super) fn check(config: &Config) -> Result<(), OpenPorts> {
     let is_public = |addr: SocketAddr| !addr.ip().to_canonical().is_loopback();
     let Config { client_addr, peer_addr, admin_addr, console, .. } = config;
     let has_key = console.console_key.is_some() || console.console_addr.is_some();
-    let admin_needs_one = is_public(*admin_addr) || has_credentials(config, options);
+    let admin_needs_one = is_public(*admin_addr) || has_credentials(config);
     let ports = [
         (Port::Client, *client_addr, is_public(*client_addr) && !checks_clients(config)),
         (Port::Peer, *peer_addr, is_public(*peer_addr) && !config.is_alone() && config.peer_tls.is_none()),
@@ -91,8 +91,7 @@ mod tests {
 
     fn refusal(flags: &str) -> Option<OpenPorts> {
         let matches = config::command().get_matches_from(format!("cmq-broker {flags}").split_whitespace());
-        let config = Cli::from_arg_matches(&matches).unwrap().serve;
-        check(&config, &Options::from_arg_matches(&matches).unwrap()).err()
+        check(&Cli::from_arg_matches(&matches).unwrap().serve).err()
     }
 
     #[test]

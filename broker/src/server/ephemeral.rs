@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::failure::Failure;
 use super::signals::Signals;
 use super::{Ports, anonymous, console};
-use crate::config::{Config, Options, Port};
+use crate::config::{Config, Port};
 use crate::container;
 
 const FREE_PORT: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
@@ -20,11 +20,11 @@ const DEFAULT_REGION: &str = "us-east-1";
 const MADE_UP_KEY: &str = "test";
 
 /// Points `config` at the ports for a test, and at a new directory, which is deleted when the result is dropped.
-pub(super) fn prepare(config: &mut Config, options: &Options, signals: &Signals) -> Result<TempDir, Failure> {
+pub(super) fn prepare(config: &mut Config, signals: &Signals) -> Result<TempDir, Failure> {
     if container::is_in_image() {
         // A container has ports of its own, and its standard input is closed from the start.
         container::use_usual_ports(config);
-        if !anonymous::has_credentials(config, options) && config.console.console_key.is_none() {
+        if !anonymous::has_credentials(config) && config.console.console_key.is_none() {
             config.allow_anonymous.push(Port::Admin);
         }
         config.allow_anonymous.push(Port::Client);
@@ -43,18 +43,18 @@ pub(super) fn prepare(config: &mut Config, options: &Options, signals: &Signals)
 }
 
 /// Where the audit log and the trace log go. The standard output of an ephemeral broker has only its announcement.
-pub(super) fn event_output(options: &Options) -> Box<dyn Write + Send> {
-    if options.ephemeral { Box::new(io::stderr()) } else { Box::new(io::stdout()) }
+pub(super) fn event_output(config: &Config) -> Box<dyn Write + Send> {
+    if config.ephemeral { Box::new(io::stderr()) } else { Box::new(io::stdout()) }
 }
 
 /// The URLs of the broker, and the variables that point SDKs and `cmq` at it.
 pub(super) struct Announcement(Value);
 
 impl Announcement {
-    pub(super) fn new(config: &Config, options: &Options, ports: &Ports) -> Self {
+    pub(super) fn new(config: &Config, ports: &Ports) -> Self {
         let url = console::local_url(&ports.client, config.client_tls.is_some());
         let admin_url = console::local_url(&ports.admin, config.admin_tls.is_some());
-        let region = options.region.as_ref().map_or(DEFAULT_REGION.to_owned(), ToString::to_string);
+        let region = config.region.as_ref().map_or(DEFAULT_REGION.to_owned(), ToString::to_string);
         Self(json!({
             "url": url,
             "adminUrl": admin_url,

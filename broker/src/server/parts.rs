@@ -13,7 +13,7 @@ use cmq_admin::trash::UNDO_SECONDS_DEFAULT;
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
 use cmq_metrics::Metrics;
-use cmq_metrics::node::Reporter;
+use cmq_metrics::node::Source;
 use cmq_net::http::limits::Limits;
 use cmq_net::tls::{self, Tls};
 use cmq_peers::Members;
@@ -43,7 +43,7 @@ use super::ephemeral::{self, Announcement};
 use super::failure::Failure;
 use super::people::People;
 use super::signals::Signals;
-use crate::config::{Config, Options, Switch};
+use crate::config::{Config, Switch};
 use crate::declare::{Declarer, Loaded};
 
 /// Pause before a newcomer asks the others again whether it has everything.
@@ -67,7 +67,6 @@ const PRESSURE_WITHIN: Duration = Duration::from_secs(5);
 /// What runs beside the node, and how it is told to end.
 pub(super) struct Parts {
     config: Config,
-    options: Options,
     /// Connections of clients that the process has descriptors for.
     connections: usize,
     metrics: Metrics,
@@ -86,15 +85,13 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    pub(super) fn new(config: Config, options: &Options, connections: usize, metrics: Metrics) -> Self {
+    pub(super) fn new(config: Config, connections: usize, metrics: Metrics) -> Self {
         let (stop, _) = watch::channel(false);
         let (is_over, _) = watch::channel(false);
         let (ready, _) = watch::channel(Err(NotReady::Starting));
         let is_local = config.is_alone() && config.client_addr.ip().is_loopback();
         Self {
-            pusher: Pusher::new(config.push.clone(), is_local)
-                .with_private_networks(options.private_networks.clone()),
-            options: options.clone(),
+            pusher: Pusher::new(config.push.clone(), is_local),
             config,
             connections,
             metrics,
@@ -122,7 +119,7 @@ impl Parts {
         };
         let console = Arc::new(
             Console::with_options(settings, options)
-                .with_local_metrics_guard(self.options.guard_local_metrics),
+                .with_local_metrics_guard(self.config.guard_local_metrics),
         );
         let ports = [
             (&inputs.admin_tls, &self.metrics.admin_port.tls),
@@ -188,31 +185,25 @@ impl Parts {
         };
         let (recovered, has_recovered) = watch::channel(false);
         let (budget, feed) = (memory(config), Feed::default());
-        let Options { ephemeral: is_temporary, volume_cap, .. } = self.options;
-        let open = move |store: &_| match is_temporary {
-            true => DiskStore::open_temporary(store),
-            false => DiskStore::open_capped(store, volume_cap),
-        };
-        let (node, store) = node::start_on(&options, open, budget, peers, feed.clone(), recovered).await?;
-        if let Some(iops) = self.options.disk_iops.and_then(NonZeroU32::new) {
+        let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
+        if let Some(iops) = config.disk_iops.and_then(NonZeroU32::new) {
             node.handle().limit_iops(iops);
         }
         let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
-        service.set_naming(self.options.naming);
-        service.set_undo_time(Duration::from_secs(
-            self.options.undo_seconds.unwrap_or(UNDO_SECONDS_DEFAULT).into(),
-        ));
-        if let Some(region) = &self.options.region {
+        service.set_naming(config.naming);
+        service
+            .set_undo_time(Duration::from_secs(config.undo_seconds.unwrap_or(UNDO_SECONDS_DEFAULT).into()));
+        if let Some(region) = &config.region {
             service.set_region(region.clone());
         }
-        if self.options.push_paused {
+        if config.push_paused {
             service.pause_pushes();
             tracing::warn!(
                 "all pushes to HTTP endpoints are paused: restart without --push-paused to resume"
             );
         }
-        let trace_bytes = self.options.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
-        let log = self.options.trace_log.then(|| ephemeral::event_output(&self.options));
+        let trace_bytes = config.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
+        let log = config.trace_log.then(|| ephemeral::event_output(config));
         let tracing =
             Tracer::start(service.clone(), trace_bytes, log, self.stop.subscribe(), self.is_over.subscribe());
         self.tasks
@@ -229,7 +220,7 @@ impl Parts {
             tracing::warn!(path = %old.display(), "the database from before a repair takes room: repair --apply --delete-old deletes it");
         }
         let source = figures_of(service.clone(), store.clone(), budget, config.metrics_queues);
-        self.metrics.node.set_reporter(source);
+        self.metrics.node.set_source(source);
         Ok((node, store, service, has_recovered))
     }
 
@@ -367,7 +358,7 @@ impl Parts {
             sleep(LEAVE_WITHIN).await;
         }
         // An ephemeral broker keeps nothing, so it waits for no endpoint and no client.
-        if self.options.ephemeral {
+        if self.config.ephemeral {
             dispatching.abort();
             self.ports.iter().for_each(JoinHandle::abort);
         }
@@ -491,13 +482,12 @@ async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<()
 }
 
 /// What the metrics show of the node and its storage.
-fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_max: usize) -> Reporter {
+fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_max: usize) -> Source {
     let reading = Arc::new(Mutex::new(()));
     Box::new(move || {
         let (service, store, reading) = (service.clone(), store.clone(), reading.clone());
         Box::pin(async move {
-            let mut report = service.metrics_report(queues_max).await?;
-            let figures = &mut report.figures;
+            let mut figures = service.figures(queues_max).await?;
             figures.memory = Some(budget);
             figures.takes_sends = store.room() == Room::AboveReserve;
             figures.is_damaged = store.is_damaged();
@@ -507,7 +497,7 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
                 spawn_blocking(move || (store.pressure(), lock).0).await
             };
             figures.pressure = timeout(PRESSURE_WITHIN, pressure).await.ok().and_then(Result::ok);
-            Some(report)
+            Some(figures)
         })
     })
 }
@@ -558,7 +548,7 @@ mod tests {
         let store = DiskStore::open(&options).unwrap();
         let console = Console::new(Settings::default());
         for (flags, has_recovered) in [(vec!["cmq-broker"], false), (vec!["cmq-broker", "--join"], true)] {
-            let parts = Parts::new(Cli::parse_from(flags).serve, &Default::default(), 65_536, Metrics::new());
+            let parts = Parts::new(Cli::parse_from(flags).serve, 65_536, Metrics::new());
             let recovered = watch::channel(has_recovered).1;
             let declared = parts.declare(None, &service, store.clone(), recovered, &console).await;
             assert!(declared.is_err(), "has recovered: {has_recovered}");

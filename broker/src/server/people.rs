@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use super::failure::Failure;
 use super::{console, listen};
-use crate::config::Options;
+use crate::config::Config;
 
 /// The file of `--people` as it was at the start, and the port for it.
 pub(super) struct People {
@@ -21,10 +21,10 @@ pub(super) struct People {
 
 impl People {
     /// None: nobody signs in.
-    pub(super) fn read(options: &Options) -> Result<Option<Self>, Failure> {
-        let Some(path) = &options.people else { return Ok(None) };
+    pub(super) fn read(config: &Config) -> Result<Option<Self>, Failure> {
+        let Some(path) = &config.people else { return Ok(None) };
         let (settings, source) = settings::read_people(path)?;
-        let addr = options.people_addr.unwrap_or(crate::config::PEOPLE_ADDR_DEFAULT);
+        let addr = config.people_addr.unwrap_or(crate::config::PEOPLE_ADDR_DEFAULT);
         Ok(Some(Self { sign_in: SignIn::new(settings), source, addr }))
     }
 

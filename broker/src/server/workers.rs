@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 
 use cmq_storage::budget::default_total;
 
-use crate::config::{Config, Options};
+use crate::config::Config;
 
 /// Workers that a broker starts without `--workers`. More would only wait for the one thread that orders the messages.
 ///
@@ -17,8 +17,8 @@ const WORKERS_OF_LEAST_MEMORY: u64 = 4;
 const MEMORY_FOR_A_WORKER: u64 = 32 << 20;
 
 /// The value of `--workers`, or its default. The standard library counts only the cores that the cgroup's CPU limit allows.
-pub(super) fn count(config: &Config, options: &Options) -> usize {
-    options.workers.map(|workers| workers as usize).unwrap_or_else(|| {
+pub(super) fn count(config: &Config) -> usize {
+    config.workers.map(|workers| workers as usize).unwrap_or_else(|| {
         let cores = std::thread::available_parallelism().map_or(2, NonZeroUsize::get);
         default_for(cores, config.memory.unwrap_or_else(|| default_total("/".as_ref())))
     })

@@ -87,23 +87,7 @@ impl DiskStore {
     /// Every state in which the volume must not be used, with what to do about it: in use, too small, too new, damaged,
     /// shorter than what had been synced, or refused by the operating system.
     pub fn open(options: &Options) -> Result<Self, StoreError> {
-        Self::open_capped(options, None)
-    }
-
-    /// Opens the volume as if it had at most `cap` bytes, of which only the files in `options.dir` are in use.
-    ///
-    /// # Errors
-    /// As [`DiskStore::open`].
-    pub fn open_capped(options: &Options, cap: Option<u64>) -> Result<Self, StoreError> {
-        open::open(options, open::Place::Volume { cap })
-    }
-
-    /// Opens a directory whose data ends with the process. It has no ballast, no minimum size, and only a small reserve.
-    ///
-    /// # Errors
-    /// As [`DiskStore::open`].
-    pub fn open_temporary(options: &Options) -> Result<Self, StoreError> {
-        open::open(options, open::Place::Temporary)
+        open::open(options)
     }
 
     /// Whether a directory has a volume, or a part of one.

@@ -12,6 +12,8 @@ const MIB: u64 = 1024 * 1024;
 pub struct Options {
     /// Directory of the volume; made if it is missing. One process at a time.
     pub dir: PathBuf,
+    /// What that directory is.
+    pub place: Place,
     /// The index of the log and the block cache are the storage's share of it.
     pub memory: MemoryBudget,
     /// When space is won back while the process runs.
@@ -30,6 +32,7 @@ impl Options {
     pub fn new(dir: impl Into<PathBuf>, memory: MemoryBudget) -> Self {
         let usual = Self {
             dir: dir.into(),
+            place: Place::Volume { cap: None },
             memory,
             reclaim: ReclaimPolicy::default(),
             merges_first_below_bytes: 4 * RESERVE_BYTES,
@@ -56,7 +59,6 @@ impl Options {
             dead_percent_min: 1,
             tight_below_bytes: below_bytes,
             freed_bytes_min: 1024,
-            ..self.reclaim
         };
         Self { reclaim, merges_first_below_bytes: below_bytes, segment_bytes: MIB / 8, ..self }
     }
@@ -66,6 +68,18 @@ impl Options {
         let bytes = if volume_bytes < SMALL_VOLUME_BYTES { LOG_BYTES_SMALL } else { LOG_BYTES_MAX };
         (bytes / SEGMENT_BYTES) as usize
     }
+}
+
+/// What a store's directory is.
+#[derive(Clone, Copy, Debug)]
+pub enum Place {
+    /// A volume.
+    Volume {
+        /// It counts as if it had at most so many bytes, of which only the store's files are in use.
+        cap: Option<u64>,
+    },
+    /// A directory whose data ends with the process. It has no ballast, no minimum size, and only a small reserve.
+    Temporary,
 }
 
 /// When the space of deleted rows is won back.
@@ -80,9 +94,6 @@ pub struct ReclaimPolicy {
     pub tree_bytes_min: u64,
     /// Of a hundred bytes of a table, how many must be dead before it is rewritten. While sends are refused, 20 are enough.
     pub dead_percent_min: u64,
-    /// Has no effect.
-    #[deprecated(note = "space is won back under any load")]
-    pub quiet_bytes_max: u64,
     /// The volume is tight if fewer bytes would be free after the tables have grown by half.
     pub tight_below_bytes: u64,
     /// A table of which rows stay is only rewritten if that frees so many bytes.
@@ -90,14 +101,12 @@ pub struct ReclaimPolicy {
 }
 
 impl Default for ReclaimPolicy {
-    #[expect(deprecated, reason = "the field needs a value")]
     fn default() -> Self {
         Self {
             interval: Duration::from_secs(10),
             short_interval: Duration::from_secs(2),
             tree_bytes_min: 64 * MIB,
             dead_percent_min: 50,
-            quiet_bytes_max: 64 * MIB,
             tight_below_bytes: RESERVE_BYTES,
             freed_bytes_min: MIB / 16,
         }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cmq_broker::replication::copy::format::{Block, BlockReader, BlockWriter};
+use cmq_replication::backup::format::{Block, BlockReader, BlockWriter};
 
 /// Makes the backup of a manual clock so many days old, by moving the clock that it is restored with.
 pub(crate) fn age(file: &Path, days: u64) {

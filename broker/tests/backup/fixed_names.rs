@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 use age::x25519::Identity;
-use cmq_broker::backup::s3::PART_BYTES;
+use cmq_recovery::backup::s3::PART_BYTES;
 
 use super::clouds::PLACES;
 use super::mock_store::{ATTEMPTS, Failure, MockStore, backup, backup_of};

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use cmq_broker::replication::copy::format::{Beginning, Block, BlockWriter};
-use cmq_broker::storage::Tree;
+use cmq_replication::backup::format::{Beginning, Block, BlockWriter};
+use cmq_storage::Tree;
 use percent_encoding::percent_decode_str;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};

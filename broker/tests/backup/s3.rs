@@ -1,6 +1,6 @@
 //! Backups in an S3 that fails. Real servers have their turn in `e2e/stores`, and in the area `backup` of the cluster tests.
 
-use cmq_broker::backup::s3::PART_BYTES;
+use cmq_recovery::backup::s3::PART_BYTES;
 
 use super::mock_store::{ATTEMPTS, Failure, MockStore, backup, backup_of};
 use super::{look, start, text};

@@ -91,7 +91,7 @@ async fn a_survivor_keeps_all_messages_refuses_old_members_and_takes_new_ones() 
     }
     assert_eq!(std::fs::read(data.join("member")).unwrap(), identity);
     force(&data, &["--apply"], true);
-    assert_eq!(cmq_broker::repair::old_databases(&data).count(), 0);
+    assert_eq!(cmq_recovery::repair::old_databases(&data).count(), 0);
     let survivor = serve(dir, &joining(), own).await;
     must(&mut Client::new(own.client), "SendMessage", "orders", &[("msgBody", "new")]).await;
     sent.insert("new".into());

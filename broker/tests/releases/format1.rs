@@ -121,17 +121,23 @@ fn a_volume_that_is_in_use_or_empty_is_refused() {
 }
 
 #[test]
-fn inspect_still_has_the_field_names_of_that_release() {
+fn inspect_shows_a_migrated_volume() {
     let fixture = Fixture::unpack("format-1");
     let dir = fixture.path("stopped");
     run(&dir, &["migrate"]).unwrap();
     let inspect = |flag| run(&dir, &["inspect", "--output=json", flag]).unwrap().parse::<Value>().unwrap();
     let overview = inspect("--limit=100");
-    assert_eq!(overview["cluster_id"], fixture.expected("clusterId"));
+    assert_eq!(overview["clusterId"], fixture.expected("clusterId"));
     let closed =
         overview["queues"].as_array().unwrap().iter().find(|queue| queue["name"] == "closed").unwrap();
-    assert_eq!(closed["declared_by"], "Queue shop/closed (cluster)");
-    assert_eq!(["active", "in_flight", "delayed"].map(|count| closed[count].as_u64().unwrap()), [0, 0, 1]);
+    assert_eq!(
+        ["namespace", "name", "realm"].map(|part| &closed["declaredBy"][part]),
+        ["shop", "closed", "cluster"]
+    );
+    assert_eq!(
+        ["ready", "inFlight", "delayed"].map(|count| closed["counts"][count].as_u64().unwrap()),
+        [0, 0, 1]
+    );
     let message = &inspect("--queue=closed")["messages"][0];
-    assert_eq!(message["until_ms"], message["sent_ms"].as_u64().unwrap() + 3_000_000);
+    assert_eq!(message["dueMs"], message["sentMs"].as_u64().unwrap() + 3_000_000);
 }

@@ -205,7 +205,7 @@ pub(super) fn random_hex(bytes: usize) -> String {
     let mut bytes = vec![0; bytes];
     let random = crate::pki::crypto_provider().secure_random;
     random.fill(&mut bytes).expect("the system has a source of random bytes");
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    base16ct::lower::encode_string(&bytes)
 }
 
 #[cfg(test)]

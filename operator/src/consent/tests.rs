@@ -1,5 +1,5 @@
-use cmq_broker::manifests::definition::Kind;
 use cmq_crds::queue::Queue;
+use cmq_manifests::definition::Kind;
 
 use super::*;
 

@@ -7,8 +7,8 @@ use cmq_admin::EngineInfo;
 use cmq_admin::names::{DeclareReport, Naming};
 use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
-use cmq_broker::service::schedules::statuses_without_ticks;
 use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueuePage, QueueStock};
+use cmq_service::schedules::statuses_without_ticks;
 use serde_json::{Map, Value};
 
 mod contract;

@@ -5,8 +5,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use cmq_base::hex;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
@@ -69,7 +68,7 @@ impl SessionSigner {
     }
 
     pub(super) fn issue(&self, session: &Session, random: [u8; 12]) -> TemporaryKey {
-        let id = format!("{TEMPORARY_KEY_PREFIX}{}", hex::encode(&random).to_uppercase());
+        let id = format!("{TEMPORARY_KEY_PREFIX}{}", base16ct::upper::encode_string(&random));
         let fields = session.encode();
         let session_token = format!("{fields}:{}", self.mac(TOKEN_LABEL, &id, &fields));
         TemporaryKey { secret: self.mac(SECRET_LABEL, &id, &fields), id, session_token }

@@ -14,7 +14,6 @@ const NAME_BYTES_MAX: usize = 254;
 /// Why an ID token is refused. Times are Unix seconds.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
-#[non_exhaustive]
 pub enum SignInError {
     #[error(
         "the token is not an ID token of at most {TOKEN_BYTES_MAX} bytes, with a kid and the algorithm RS256, ES256 or ES384; this \
@@ -47,7 +46,6 @@ pub enum SignInError {
 
 /// The holder of a valid ID token.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SignedIn {
     /// What the claim of `nameClaim` says. It has no control characters.
     pub name: String,

@@ -2,7 +2,7 @@
 //!
 //! It travels with each query, maybe without TLS. So it is derived from the secret, and can sign no call.
 
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
 use crate::AccessKey;
@@ -13,7 +13,7 @@ const PURPOSE: &str = "scaler:";
 /// The token of a key.
 pub fn of(key: &AccessKey) -> String {
     let keyed = Hmac::new_from_slice(key.secret.as_bytes()).expect("HMAC takes keys of any length");
-    format!("{}:{:x}", key.id, mac(keyed, &key.id).finalize().into_bytes())
+    format!("{}:{}", key.id, base16ct::lower::encode_string(&mac(keyed, &key.id).finalize().into_bytes()))
 }
 
 /// The id of the key that a token claims to be of. None for a ServiceAccount's token, which has no colon.
@@ -24,10 +24,7 @@ pub fn key_id(token: &str) -> Option<&str> {
 /// Whether a token is right. `keyed` is a fresh HMAC under the secret of its [`key_id`]. Takes the same time wherever the MACs differ.
 pub fn is_valid(token: &str, keyed: Hmac<Sha256>) -> bool {
     let Some((id, hex)) = token.rsplit_once(':') else { return false };
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let byte = |pair: &[u8]| u8::try_from(digit(pair[0])? << 4 | digit(*pair.get(1)?)?).ok();
-    let given: Option<Vec<u8>> = hex.as_bytes().chunks(2).map(byte).collect();
-    given.is_some_and(|given| mac(keyed, id).verify_slice(&given).is_ok())
+    base16ct::mixed::decode_vec(hex).is_ok_and(|given| mac(keyed, id).verify_slice(&given).is_ok())
 }
 
 /// With the id, because two keys may have the same secret.

@@ -67,7 +67,7 @@ fn read(request: &ApplyRequest, service: &Service) -> Result<Manifests, Manifest
     {
         return Err(error);
     }
-    let manifests = cmq_manifests::parse_with(&texts, service.naming())?.with_names_of(service);
+    let manifests = cmq_manifests::parse(&texts, service.naming())?.with_names_of(service);
     manifests.check_against(&service.queues())?;
     Ok(manifests)
 }

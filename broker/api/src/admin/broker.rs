@@ -2,7 +2,6 @@
 
 use cmq_admin::people::{Person, Role};
 use cmq_admin::{BrokerInfo, BrokerStatus, BrokerTls, Cluster, EngineInfo, EngineWait, LoadedCertificate};
-use cmq_base::hex;
 use cmq_net::tls::Tls;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -64,7 +63,7 @@ async fn info(call: &Call) -> Result<BrokerInfo, ApiError> {
     let volume = (call.console.opened()?.volume)();
     let tls = [&settings.admin_tls, &settings.client_tls].map(|tls| tls.as_ref().map(Tls::facts));
     let (version, wait) = service.engine().await?;
-    let hex = |hash: [u8; 32]| hex::encode(&hash);
+    let hex = |hash: [u8; 32]| base16ct::lower::encode_string(&hash);
     let [admin, client] = tls.map(|tls| {
         tls.map(|facts| LoadedCertificate {
             leaf_sha256: hex(facts.leaf_sha256),

@@ -52,7 +52,7 @@ pub(super) async fn declare(call: Call) -> Result<DeclareReport, ApiError> {
         let (_lock, present, naming) = (lock, service.queues(), service.naming());
         // Thousands of objects take a while, in which a worker would serve no client.
         let reading = tokio::task::spawn_blocking(move || {
-            let declaration = Declaration::read_with(&call.body, present.iter().map(AsRef::as_ref), naming);
+            let declaration = Declaration::read(&call.body, present.iter().map(AsRef::as_ref), naming);
             drop(call);
             declaration
         });
@@ -86,19 +86,11 @@ pub(super) struct Declaration {
 }
 
 impl Declaration {
-    #[cfg(any(test, feature = "fuzzing"))]
-    pub(super) fn read<'a>(
-        body: &[u8],
-        present: impl IntoIterator<Item = &'a QueueEntry>,
-    ) -> Result<Self, ApiError> {
-        Self::read_with(body, present, Naming::PerNamespace)
-    }
-
     /// Reads the body of a call; `present` are the queues that exist.
     ///
     /// # Errors
     /// The body as a whole is not what it may be. What is wrong with single objects is in the answer.
-    fn read_with<'a>(
+    pub(super) fn read<'a>(
         body: &[u8],
         present: impl IntoIterator<Item = &'a QueueEntry>,
         naming: Naming,
@@ -258,20 +250,11 @@ impl Declaration {
 #[cfg(any(test, feature = "test-support"))]
 pub fn declare_in_memory(
     broker: &mut cmq_service::declare::in_memory::InMemory,
-    body: &[u8],
-) -> DeclareAnswer {
-    declare_in_memory_with(broker, Naming::Shared, body).base
-}
-
-/// As [`declare_in_memory`], with the naming of the broker.
-#[cfg(any(test, feature = "test-support"))]
-pub fn declare_in_memory_with(
-    broker: &mut cmq_service::declare::in_memory::InMemory,
     naming: Naming,
     body: &[u8],
 ) -> DeclareReport {
     let present = broker.catalogue.queues().map(AsRef::as_ref);
-    let mut declaration = Declaration::read_with(body, present, naming).expect("the body is a valid request");
+    let mut declaration = Declaration::read(body, present, naming).expect("the body is a valid request");
     declaration.add_outcome(broker.declare_queues(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
     DeclareReport::new(DeclareAnswer { revision: Some(revision), ..declaration.answer }, declaration.names)

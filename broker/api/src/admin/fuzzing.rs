@@ -1,5 +1,6 @@
 //! What the admin API reads: paths, parameters and declarations.
 
+use cmq_admin::names::Naming;
 use cmq_base::fuzzing::{Target, texts, texts_as_seeds};
 use cmq_service::topics::{check_declared_subscription, check_declared_topic};
 use hyper::Method;
@@ -46,7 +47,7 @@ fn admin_call(input: &[u8]) {
 }
 
 fn declaration(input: &[u8]) {
-    if let Ok(declaration) = Declaration::read(input, []) {
+    if let Ok(declaration) = Declaration::read(input, [], Naming::PerNamespace) {
         declaration.check();
     }
     let Ok(request) = declare_topics::read_declaration(input) else { return };

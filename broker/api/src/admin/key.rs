@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use cmq_base::{hex, text};
+use cmq_base::text;
 use hyper::StatusCode;
 use hyper::header::AUTHORIZATION;
 use hyper::http::request::Parts;
@@ -113,7 +113,7 @@ impl ConsoleKey {
 fn random_key() -> io::Result<String> {
     let mut random = [0; 16];
     getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()))?;
-    Ok(hex::encode(&random))
+    Ok(base16ct::lower::encode_string(&random))
 }
 
 pub(crate) fn bearer_token(head: &Parts) -> Option<&str> {

@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-pub use super::declare::{declare_in_memory, declare_in_memory_with};
+pub use super::declare::declare_in_memory;
 use super::{Console, Settings, VolumeState, serve};
 
 /// The header that a call must have which changes something.

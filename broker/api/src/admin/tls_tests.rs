@@ -87,7 +87,7 @@ async fn only_the_operator_may_call_the_api() {
     let client = client(&[authority], Some(&operator), &["http/1.1"]);
     let answer = body(&ask(place.address(), &client, "GET", "/api/v1/broker", "").await.unwrap());
     let facts = place.tls.facts();
-    let hex = |bytes: [u8; 32]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+    let hex = |bytes: [u8; 32]| base16ct::lower::encode_string(&bytes);
     assert_eq!(answer["tls"]["admin"]["leafSha256"], hex(facts.leaf_sha256));
     assert_eq!(answer["tls"]["admin"]["caSha256"], hex(facts.ca_sha256.unwrap()));
     assert_eq!(answer["tls"]["admin"]["notAfterMs"], facts.not_after_ms);

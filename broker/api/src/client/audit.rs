@@ -51,7 +51,7 @@ impl Audited {
     pub(super) fn finish(&mut self, answer: &Answer) {
         match answer {
             // CMQ reports an empty queue as an error.
-            Answer::Cmq(answer, _) if [0, cmq::CallError::NO_MESSAGE.code].contains(&answer.code) => {
+            Answer::Cmq(answer, _) if [0, cmq::Error::NO_MESSAGE.code].contains(&answer.code) => {
                 self.record.set_result(None)
             }
             Answer::Cmq(answer, _) => self.record.set_result(Some(&answer.code.to_string())),

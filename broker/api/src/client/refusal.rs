@@ -45,15 +45,15 @@ impl Refusal<'_> {
         }
     }
 
-    fn into_cmq(self) -> cmq::CallError {
+    fn into_cmq(self) -> cmq::Error {
         match self {
-            Self::Busy(reason) => cmq::CallError::retry(reason),
-            Self::Internal => cmq::CallError::INTERNAL,
-            Self::Foreign(foreign) => cmq::CallError::foreign_page(&foreign),
-            Self::Body(body::Error::Busy) => cmq::CallError::retry(&body::Error::Busy),
-            Self::Body(body::Error::TooLarge(_)) => cmq::CallError::unreadable("body"),
-            Self::Body(error) => cmq::CallError::unreadable("body").because(&error),
-            Self::Method(method) => cmq::CallError::method(method.as_str()),
+            Self::Busy(reason) => cmq::Error::retry(reason),
+            Self::Internal => cmq::Error::INTERNAL,
+            Self::Foreign(foreign) => cmq::Error::foreign_page(&foreign),
+            Self::Body(body::Error::Busy) => cmq::Error::retry(&body::Error::Busy),
+            Self::Body(body::Error::TooLarge(_)) => cmq::Error::unreadable("body"),
+            Self::Body(error) => cmq::Error::unreadable("body").because(&error),
+            Self::Method(method) => cmq::Error::method(method.as_str()),
         }
     }
 

@@ -152,7 +152,7 @@ async fn queues(caused: &mut Caused) {
         grants: Vec::new(),
         takeover: Takeover::Nothing,
     };
-    let outcome = broker.service.declare(Realm::Manifests, &[declared], Leaving::Others).await;
+    let outcome = broker.service.declare_queues(Realm::Manifests, &[declared.into()], Leaving::Others).await;
     assert_eq!(outcome.problems, []);
     done(&broker, "Action=CreateQueue&queueName=q").await;
     done(&broker, "Action=CreateQueue&queueName=gone").await;

@@ -115,8 +115,8 @@ impl Given {
 
     fn is_by(&self, secret: &Secret, parts: &[&[u8]]) -> bool {
         match self {
-            Self::Sha1(given) => mac(secret.hmac_sha1(), parts).ct_eq(given.as_slice()).into(),
-            Self::Sha256(given) => mac(secret.hmac_sha256(), parts).ct_eq(given.as_slice()).into(),
+            Self::Sha1(given) => mac(secret.hmac_sha1(), parts).as_slice().ct_eq(given.as_slice()).into(),
+            Self::Sha256(given) => mac(secret.hmac_sha256(), parts).as_slice().ct_eq(given.as_slice()).into(),
             Self::Unreadable => false,
         }
     }

@@ -9,11 +9,12 @@ impl Teams {
         let version = ACTIONS.iter().find(|known| known.name == action).unwrap().version;
         let (body, scope, names) =
             (fields.to_string(), "1970-01-01/tdmq/tc3_request", "content-type;host;x-tc-action");
-        let hash = |text: &str| hex::encode(&Sha256::digest(text));
+        let hash = |text: &str| base16ct::lower::encode_string(&Sha256::digest(text));
         let headers = format!("content-type:application/json\nhost:mq.example\nx-tc-action:{action}\n");
         let request = hash(&format!("POST\n/\n\n{}\n{names}\n{}", headers.to_lowercase(), hash(&body)));
         let secret = scope.split('/').fold(b"TC3s".to_vec(), |secret, part| mac(&secret, part));
-        let signature = hex::encode(&mac(&secret, &format!("TC3-HMAC-SHA256\n1\n{scope}\n{request}")));
+        let signature =
+            base16ct::lower::encode_string(&mac(&secret, &format!("TC3-HMAC-SHA256\n1\n{scope}\n{request}")));
         let request = format!(
             "POST / HTTP/1.1\r\n{}x-tc-version: {version}\r\nx-tc-timestamp: 1\r\nconnection: close\r\ncontent-length: {}\r\n\
              authorization: TC3-HMAC-SHA256 Credential=AKID{key}/{scope}, SignedHeaders={names}, Signature={signature}\r\n\r\n{body}",

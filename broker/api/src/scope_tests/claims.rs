@@ -43,8 +43,7 @@ impl Teams {
     }
 
     async fn false_claims(&self) -> Vec<String> {
-        let mut query = ProblemQuery::default();
-        query.limit = 20;
+        let query = ProblemQuery { limit: 20, ..ProblemQuery::default() };
         self.broker.come_level().await;
         let mut problems = self.broker.service.problems("broker".into(), &query).await.unwrap().problems;
         problems.retain(|problem| problem.kind == ProblemKind::NotEnforced);

@@ -40,7 +40,10 @@ impl Teams {
             takeover: Takeover::Nothing,
             grants: to_web(rights),
         };
-        assert_eq!(service.declare(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems, []);
+        assert_eq!(
+            service.declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Named(&[])).await.problems,
+            []
+        );
         self.broker.come_level().await;
     }
 
@@ -48,8 +51,8 @@ impl Teams {
     async fn grant_topic(&self, grants: Vec<Grant>) {
         let object = ObjectName { namespace: "shop".into(), name: "news".into() };
         let topic = DeclaredTopic { object, topic_name: "news".into(), grants, ..DeclaredTopic::default() };
-        let request = DeclareRequest { topics: vec![topic], ..DeclareRequest::default() };
-        let response = self.broker.service.declare_topics(Realm::Cluster, &request).await.unwrap();
+        let request = DeclareRequest { topics: vec![topic], ..DeclareRequest::default() }.into();
+        let response = self.broker.service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
         assert!(matches!(response.topics[0], Outcome::Done(_)), "{response:?}");
     }
 
@@ -149,7 +152,7 @@ async fn receive_for_a_whole_namespace_admits_its_subscriptions() {
                 rights: vec![right],
             }])
             .await;
-        let response = teams.broker.service.declare_topics(Realm::Cluster, &request).await.unwrap();
+        let response = teams.broker.service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
         assert_eq!(matches!(response.subscriptions[0], Outcome::Done(_)), is_admitted, "{response:?}");
         let identity = "bank/web".parse().unwrap();
         let decision = teams.broker.service.decide(&identity, Receive, Object::Topic("news")).await.unwrap();

@@ -2,7 +2,6 @@
 
 mod parallel;
 
-use cmq_base::hex;
 use cmq_engine::head::{Attribute, AttributeValue};
 use md5::{Digest, Md5};
 
@@ -11,7 +10,7 @@ const PARALLEL_COST: usize = 4;
 
 /// Of a body, in hex digits.
 pub(super) fn of_body(body: &[u8]) -> String {
-    hex::encode(&Md5::digest(body))
+    base16ct::lower::encode_string(&Md5::digest(body))
 }
 
 /// Of each body of a batch, in hex digits.
@@ -20,7 +19,7 @@ pub(super) fn of_bodies<'a>(bodies: impl Iterator<Item = &'a [u8]>) -> Vec<Strin
     let sizes = || bodies.iter().map(|body| body.len());
     if bodies.len() <= parallel::LANES && sizes().sum::<usize>() > PARALLEL_COST * sizes().max().unwrap_or(0)
     {
-        return parallel::md5(&bodies).iter().map(|digest| hex::encode(digest)).collect();
+        return parallel::md5(&bodies).iter().map(|digest| base16ct::lower::encode_string(digest)).collect();
     }
     bodies.into_iter().map(of_body).collect()
 }
@@ -42,7 +41,7 @@ pub(super) fn of_attributes<'a>(attributes: impl IntoIterator<Item = &'a Attribu
         }]);
         add(&mut md5, value.bytes());
     }
-    Some(hex::encode(&md5.finalize()))
+    Some(base16ct::lower::encode_string(&md5.finalize()))
 }
 
 fn add(md5: &mut Md5, part: &[u8]) {

@@ -106,7 +106,6 @@ impl Owner {
 
 /// Who created a queue or topic for a namespace. It is stored as `NAMESPACE/NAME`, or for a key as `NAMESPACE`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Creator<'a> {
     /// The namespace that the queue or topic belongs to.
     pub namespace: &'a str,
@@ -139,7 +138,6 @@ impl std::fmt::Display for Creator<'_> {
 
 /// An object of a cluster, told apart from its namesake in a namespace that was deleted and created again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Declarer {
     /// The UID of its namespace, without a slash.
     pub namespace_uid: Box<str>,

@@ -23,7 +23,6 @@ pub use command::TrashCommand;
 
 /// What ended an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TrashCause {
     /// Its queue was purged.
     Purged,
@@ -33,7 +32,6 @@ pub enum TrashCause {
 
 /// One epoch in the trash.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TrashEntry {
     /// The revision of the catalogue that ended the epoch. No other entry ever has it.
     pub id: u64,

@@ -2,7 +2,6 @@
 
 /// A bug that a test can switch on for its thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DiskFault {
     /// An election times out however long its syncs take.
     ElectionsIgnoreSyncs,

@@ -5,7 +5,6 @@ use crate::lane::{Head, Lane};
 
 /// The work that a queue has for consumers. A *task* is what only one consumer can have at a time: a message, or a group of a FIFO queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Demand {
     /// Tasks that consumers have. A message that waits for its retry is with no consumer.
     pub running: u64,

@@ -21,7 +21,6 @@ use crate::trace::Recorder;
 
 /// What a shard holds of one epoch in the trash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Trashed {
     /// Its messages, in whatever state.
     pub messages: u64,

@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use cmq_admin::topics::{DeclareRequest, MessageFilter, Retry};
+use cmq_admin::topics::{MessageFilter, Retry};
 
 use super::*;
 use crate::{self as manifests, Texts};
@@ -21,15 +21,16 @@ fn subscription(spec: &str) -> String {
 /// The example with further objects.
 fn parse(more: &str) -> Result<Manifests, String> {
     let texts = Texts::from_reader(Path::new("a.yaml"), format!("{EXAMPLE}{more}").as_bytes()).unwrap();
-    manifests::parse(&texts).map_err(|error| error.to_string())
+    manifests::parse(&texts, Naming::Shared).map_err(|error| error.to_string())
 }
 
 #[test]
 fn the_example_declares_a_topic_with_two_subscriptions() {
     let manifests = parse("").unwrap();
-    let DeclareRequest { topics, subscriptions, .. } = manifests.topic_declarations();
-    assert!(topics.iter().map(|topic| &topic.topic_name).eq(["order-events"]));
-    let endpoints = Vec::from_iter(subscriptions.iter().map(|subscription| subscription.target.endpoint()));
+    let Declarations { topics, subscriptions, .. } = manifests.topic_objects();
+    assert!(topics.iter().map(|topic| &topic.base.topic_name).eq(["order-events"]));
+    let endpoints =
+        Vec::from_iter(subscriptions.iter().map(|subscription| subscription.base.target.endpoint()));
     assert_eq!(endpoints, ["billing", "http://shipping.default.svc:8080/orders"]);
     assert!(manifests.warnings().is_empty());
 }
@@ -64,7 +65,7 @@ fn wrong_references_and_filters_are_reported_at_their_field() {
 fn a_topic_of_another_team_need_not_be_in_the_files() {
     let manifests =
         parse(&subscription("topicRef: {name: rates, namespace: bank}, queueRef: {name: billing}")).unwrap();
-    assert_eq!((manifests.topic_declarations().subscriptions.len(), manifests.warnings().len()), (2, 1));
+    assert_eq!((manifests.topic_objects().subscriptions.len(), manifests.warnings().len()), (2, 1));
 }
 
 #[test]
@@ -80,7 +81,7 @@ fn an_endpoint_is_paused_until_its_secret_is_in_the_files() {
         ("metadata: {name: hook, namespace: bank}, stringData: {header: Bearer x}", None),
     ] {
         let manifests = parse(&format!("{hook}---\n{{apiVersion: v1, kind: Secret, {secret}}}")).unwrap();
-        let declared = &manifests.topic_declarations().subscriptions[2];
+        let declared = &manifests.topic_objects().subscriptions[2].base;
         let Target::Http(http) = &declared.target else { panic!("{declared:?}") };
         assert_eq!(http.authorization.as_ref().map(|Secret(text)| text.as_str()), expected);
         assert_eq!(
@@ -135,7 +136,7 @@ fn filters_that_yaml_reads_otherwise_are_refused() {
     }
     let json = r#"{"apiVersion": "cmq.dev/v1alpha1", "kind": "Subscription", "metadata": {"name": "a"}, "spec":
         {"topicRef": {"name": "t", "namespace": "b"}, "queueRef": {"name": "q"}, "filterPolicy": {"a": [9.90]}}}"#;
-    manifests::parse(&Texts::of(Path::new("a.json"), json.into())).unwrap();
+    manifests::parse(&Texts::of(Path::new("a.json"), json.into()), Naming::Shared).unwrap();
     let error = parse(&subscription(&format!("{TO_BILLING}, filterTags: [NO]"))).unwrap_err();
     assert!(error.contains("spec.filterTags[0]: is false, because it has no quotes"), "{error}");
 }

@@ -99,9 +99,8 @@ fn an_alias_reaches_no_more_than_its_canonical_name() {
 #[test]
 fn global_addresses_of_the_cluster_are_private() {
     let interfaces = "00000000000000000000000000000001 01 80 10 80 lo\n2a000001000200030000000000000009 02 80 00 80 eth0\n";
-    let mut guard =
-        guard("--push-allowed-networks 2a00:1:2:7::/64").at(Site::parse("2a00:5::1", interfaces, ""));
-    guard.add_private_networks(vec!["11.1.0.0/16".parse().unwrap()]);
+    let guard = guard("--push-allowed-networks 2a00:1:2:7::/64 --push-private-networks 11.1.0.0/16")
+        .at(Site::parse("2a00:5::1", interfaces, ""));
     for address in ["2a00:1:2:ff::1", "2a00:5::a", "11.1.0.1", "64:ff9b::11.1.0.1"] {
         assert!(!allows(&guard, address) && guard.check_host(address, Some("shop")).is_err(), "{address}");
         assert_eq!(guard.check("web.shop.svc", address.parse().unwrap(), Some("shop")), Ok(()));

@@ -6,7 +6,7 @@
 //! ```
 //! Any other id is random, also that of a cluster which a release before 0.6 restored. It descends from none.
 
-use cmq_replication::copy::format::Beginning;
+use cmq_replication::backup::format::Beginning;
 
 const FIELD_BITS: u32 = 44;
 const FIELD: u128 = (1 << FIELD_BITS) - 1;

@@ -1,6 +1,6 @@
 //! Names of backups in a folder, which sort by time: `20300131T030000.000Z-<cluster id>.backup`.
 
-use cmq_replication::copy::format::Beginning;
+use cmq_replication::backup::format::Beginning;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::{Duration, OffsetDateTime, PrimitiveDateTime};

@@ -48,7 +48,7 @@ pub(super) fn choose(backups: &Listing) -> Result<&str, Undecided> {
 
 #[cfg(test)]
 mod tests {
-    use cmq_replication::copy::format::Beginning;
+    use cmq_replication::backup::format::Beginning;
 
     use super::*;
 

@@ -5,7 +5,7 @@
 use std::io::{self, ErrorKind, Read, Write};
 
 use cmq_base::text::escape;
-use cmq_replication::copy::format::{Block, BlockReader};
+use cmq_replication::backup::format::{Block, BlockReader};
 
 use super::place::{Draft, Folder};
 use super::{encryption, name};

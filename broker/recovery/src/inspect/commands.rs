@@ -2,7 +2,7 @@
 
 use cmq_engine::catalogue::{CatalogueCommand, TopicCommand};
 use cmq_engine::command::Command;
-use cmq_replication::entry::Commands;
+use cmq_replication::log::entry::Commands;
 use serde_json::{Value, json};
 
 pub(super) fn shown(commands: &Commands, operations: &[CatalogueCommand]) -> Vec<Value> {

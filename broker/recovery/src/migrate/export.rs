@@ -8,11 +8,12 @@ use bytes::Bytes;
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::message::{BodyRef, LaneId, QueueEpoch};
 use cmq_engine::row::RowKey;
-use cmq_replication::copy::Row;
-use cmq_replication::copy::format::{Beginning, Block, BlockWriter};
-use cmq_replication::copy::restore::Successor;
-use cmq_replication::keys::{self, KeyPrefix};
-use cmq_replication::{GroupId, body};
+use cmq_replication::GroupId;
+use cmq_replication::backup::Row;
+use cmq_replication::backup::format::{Beginning, Block, BlockWriter};
+use cmq_replication::backup::restore::Successor;
+use cmq_replication::bodies::body;
+use cmq_replication::log::keys::{self, KeyPrefix};
 use cmq_storage::Tree;
 use cmq_storage::offline::format1::{Rows, corrupt};
 

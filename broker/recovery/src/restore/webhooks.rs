@@ -4,7 +4,7 @@ use cmq_admin::topics::HttpTarget;
 use cmq_engine::catalogue::{Catalogue, Role};
 use cmq_engine::row::RowKey;
 use cmq_replication::GroupId;
-use cmq_replication::keys::KeyPrefix;
+use cmq_replication::log::keys::KeyPrefix;
 use cmq_storage::{Tree, Write};
 use serde::Deserialize;
 use serde_json::Value;

@@ -47,7 +47,6 @@ pub struct Successor {
 
 /// From when the messages of a backup age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Ageing {
     /// From their send. Those that are past their retention expire as soon as a broker starts.
     FromSend,
@@ -57,7 +56,6 @@ pub enum Ageing {
 
 /// What a restore has found in its backup.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Report {
     /// What the backup says of itself.
     pub beginning: Beginning,
@@ -65,23 +63,11 @@ pub struct Report {
     pub expired: Vec<Arc<QueueEntry>>,
 }
 
-/// As [`restore_with`], for messages that age from their send.
-///
-/// # Errors
-/// When the backup is damaged, cut off or too new, or `put` fails.
-pub fn restore(
-    blocks: &mut BlockReader<impl Read>,
-    successor: Successor,
-    put: &mut dyn FnMut(Write) -> Result<(), StoreError>,
-) -> Result<Beginning, StoreError> {
-    Ok(restore_with(blocks, successor, Ageing::FromSend, put)?.beginning)
-}
-
 /// Hands out every row that a volume needs to go on from a backup. They are of use only if all of it succeeds.
 ///
 /// # Errors
 /// When the backup is damaged, cut off or too new, or `put` fails.
-pub fn restore_with(
+pub fn restore(
     blocks: &mut BlockReader<impl Read>,
     successor: Successor,
     ageing: Ageing,
@@ -317,7 +303,8 @@ mod tests {
             let blocks = [Block::Beginning(beginning), group, Block::Rows(vec![row])];
             let backup = blocks.map(|block| writer.write(&block)).concat();
             let successor = Successor { identity: (1, [7; 32]), shards: None, now_ms: 1 };
-            let refused = restore(&mut BlockReader::new(&backup[..]), successor, &mut |_| Ok(()));
+            let refused =
+                restore(&mut BlockReader::new(&backup[..]), successor, Ageing::FromSend, &mut |_| Ok(()));
             let refused = refused.unwrap_err().to_string();
             assert!(refused.contains(expected), "{refused}");
         }

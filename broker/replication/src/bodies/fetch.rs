@@ -3,9 +3,6 @@
 use bytes::Bytes;
 use cmq_engine::message::BodyRef;
 
-// Its released name.
-pub use BodyFetch as Transfer;
-
 /// Body rows with their addresses. An empty row is that of a message which is finished.
 pub type BodyRows = Vec<(BodyRef, Bytes)>;
 

@@ -21,7 +21,7 @@ use raft::eraftpb::{Entry, Message, MessageType};
 use super::*;
 use crate::backup::NotNow;
 use crate::backup::format::{Beginning, Block, BlockReader, BlockWriter};
-use crate::backup::restore::{Successor, restore};
+use crate::backup::restore::{Ageing, Successor, restore};
 use crate::bodies::BodyCache;
 use crate::log::keys;
 use crate::{PeerBody, PeerMessage, Receive, Received, Reply, Request};
@@ -515,7 +515,8 @@ fn a_backup_of_a_newer_program_names_the_one_to_use() {
     let mut writer = BlockWriter::default();
     let backup = blocks.iter().map(|block| writer.write(block)).collect::<Vec<_>>().concat();
     let successor = Successor { identity: (1, [7; 32]), shards: None, now_ms: 1 };
-    let refused = restore(&mut BlockReader::new(&backup[..]), successor, &mut |_| Ok(())).unwrap_err();
+    let refused = restore(&mut BlockReader::new(&backup[..]), successor, Ageing::FromSend, &mut |_| Ok(()))
+        .unwrap_err();
     assert!(refused.to_string().contains("or later"), "{refused}");
 }
 

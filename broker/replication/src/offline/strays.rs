@@ -31,12 +31,6 @@ impl GroupImage {
         self.free_remains(image);
     }
 
-    /// The released name of [`Self::apply_catalogue`].
-    #[deprecated(since = "0.5.0", note = "use `apply_catalogue`")]
-    pub fn follow(&mut self, image: &Image, catalogue: &Catalogue) {
-        self.apply_catalogue(image, catalogue);
-    }
-
     /// Whether every message in the trash of a shard can be read.
     pub fn has_whole_trash(&self, image: &Image) -> bool {
         let Some(shard) = self.shard() else { return true };

@@ -24,7 +24,6 @@ const CLOSING_PAUSE: Duration = Duration::from_millis(20);
 
 /// How the execution of a plan went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Executed {
     /// No step failed.
     Done,

@@ -60,7 +60,10 @@ impl Fixture {
             grants: Vec::new(),
         };
         change(&mut queue.attributes);
-        assert_eq!(self.node.service.declare(Realm::Cluster, &[queue], Leaving::Others).await.problems, []);
+        assert_eq!(
+            self.node.service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Others).await.problems,
+            []
+        );
     }
 
     async fn send(&self, group: Option<&str>, count: usize) {

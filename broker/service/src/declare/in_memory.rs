@@ -7,9 +7,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy, QueueEntry, Realm};
 use cmq_engine::version::{ENGINE_VERSIONS, EngineVersion};
 
-use super::{
-    Change, Declared, Leaving, QueueDeclaration, State, Step, WantedQueue, Withdrawal, Withdrawn, plan,
-};
+use super::{Change, Declared, Leaving, QueueDeclaration, State, Step, Withdrawal, Withdrawn, plan};
 use crate::Waits;
 use crate::queues::catalogue_error;
 use crate::types::ServiceError;
@@ -46,22 +44,6 @@ impl InMemory {
             [command.queue(), command.target()].map(|name| name.unwrap_or_default().to_owned());
         let (outcome, _) = self.catalogue.apply(command, 0);
         outcome.map(drop).map_err(|refusal| catalogue_error(refusal, name, target, Waits::default()))
-    }
-
-    /// The synchronous counterpart of [`crate::Service::declare`].
-    pub fn declare(&mut self, realm: Realm, wanted: &[WantedQueue], withdrawals: &[Withdrawal]) -> Declared {
-        self.declare_queues(realm, &Vec::from_iter(wanted.iter().cloned().map(Into::into)), withdrawals)
-    }
-
-    #[allow(deprecated)]
-    pub fn declare_with(
-        &mut self,
-        realm: Realm,
-        wanted: &[WantedQueue],
-        extras: &super::Extras,
-        withdrawals: &[Withdrawal],
-    ) -> Declared {
-        self.declare_queues(realm, &extras.declarations(wanted.to_vec()), withdrawals)
     }
 
     /// The synchronous counterpart of [`crate::Service::declare_queues`].

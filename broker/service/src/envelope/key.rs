@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use cmq_base::hex;
 use rustls::SignatureScheme;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -116,7 +115,10 @@ impl Certificate {
         const LINE_BYTES: usize = 48;
         let lines: String = der.chunks(LINE_BYTES).map(|line| STANDARD.encode(line) + "\n").collect();
         Self {
-            path: format!("/SimpleNotificationService-{}.pem", hex::encode(&Sha256::digest(der)[..16])),
+            path: format!(
+                "/SimpleNotificationService-{}.pem",
+                base16ct::lower::encode_string(&Sha256::digest(der)[..16])
+            ),
             pem: format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n"),
         }
     }

@@ -5,12 +5,15 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cmq_peers::PeerAddress;
+use cmq_storage::options::Place;
 
 /// What a node needs of the broker's flags.
 #[derive(Clone, Debug)]
 pub struct NodeOptions {
     /// The volume.
     pub data_dir: PathBuf,
+    /// What that directory is.
+    pub data_place: Place,
     /// The initial members; empty for a broker that runs alone or joins.
     pub peers: Vec<PeerAddress>,
     /// Where this node listens for the others.

@@ -15,7 +15,6 @@ const IPV6_BYTES: usize = 16;
 
 /// What a program says about itself. Nothing verifies it.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Program<'a> {
     /// The id of the key with which it signs, at a broker that checks no signatures.
     pub key_id: Option<&'a str>,

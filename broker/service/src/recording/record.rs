@@ -154,7 +154,7 @@ impl Record<'_> {
             Step::MadeReady => plain(Kind::MadeReady, 0),
             Step::Purged(epoch) => plain(Kind::Purged, epoch.into()),
             Step::Rewound(number) => plain(Kind::Rewound, number),
-            _ => return None,
+            Step::Released(_, false) => return None,
         })
     }
 }

@@ -160,7 +160,6 @@ impl Recorder {
                     }
                 }
                 Report::Skipped { from_ms, to_ms } => store.add_gap(Cause::Snapshot, from_ms, to_ms),
-                _ => {}
             }
         }
     }

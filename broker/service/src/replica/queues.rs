@@ -12,9 +12,9 @@ use cmq_engine::shard::{Counts, Demand, RedriveProgress, Shard};
 use cmq_engine::tick::Progress;
 use cmq_engine::version::LEDGER_SINCE;
 use cmq_replication::GroupId;
-use cmq_replication::browse::STEP_LOOKS_MAX;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::Token;
+use cmq_replication::runtime::browse::STEP_LOOKS_MAX;
 
 use super::{Queried, Replica};
 

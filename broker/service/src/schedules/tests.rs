@@ -9,7 +9,7 @@ use cmq_replication::driver::Config;
 use tempfile::TempDir;
 
 use super::*;
-use crate::declare::{Extras, Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
 use crate::quotas::Policy;
 use crate::testing::TestNode;
 use crate::types::{Outgoing, ReceivedMessage, ServiceError};
@@ -45,12 +45,10 @@ impl Stage {
     }
 
     async fn declare(&self, change: impl FnOnce(&mut Schedule)) -> Result<(), ServiceError> {
-        let (mut extras, mut schedule) = (Extras::default(), Schedule::new("each", "* * * * *", "${time}"));
+        let mut schedule = Schedule::new("each", "* * * * *", "${time}");
         change(&mut schedule);
-        extras.set(self.queue.owner.object.clone(), false, &[schedule]);
-        let wanted = std::slice::from_ref(&self.queue);
-        let mut declared =
-            self.node.service.declare_with(Realm::Cluster, wanted, &extras, Leaving::Others).await;
+        let wanted = QueueDeclaration { schedules: vec![schedule], ..self.queue.clone().into() };
+        let mut declared = self.node.service.declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
         declared.problems.pop().map_or(Ok(()), |problem| Err(problem.error))
     }
 
@@ -204,7 +202,7 @@ async fn nothing_is_owed_for_a_time_of_suspension_or_withdrawal() {
         stage.declare(|it| it.suspend = policy.is_none()).await.unwrap();
         assert_eq!(stage.status().await.next_tick_ms.is_none(), policy.is_none());
         if policy.is_some() {
-            stage.node.service.declare(Realm::Cluster, &[], Leaving::Others).await;
+            stage.node.service.declare_queues(Realm::Cluster, &[], Leaving::Others).await;
         }
         assert!(stage.after(90).await.is_empty());
         stage.declare(|_| ()).await.unwrap();

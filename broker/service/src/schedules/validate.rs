@@ -14,7 +14,6 @@ use super::message::message;
 /// What is wrong with a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}; allowed: {allowed}")]
-#[non_exhaustive]
 pub struct Invalid {
     /// Its position in `spec.schedules`.
     pub index: usize,

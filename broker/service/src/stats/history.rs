@@ -22,7 +22,6 @@ const MARKED: [(Column, &str); 3] =
 
 /// How far a history reaches back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Span {
     /// A point a minute.
     Hour,

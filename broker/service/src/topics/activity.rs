@@ -2,7 +2,6 @@
 
 mod record;
 
-use std::panic::AssertUnwindSafe;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
@@ -118,9 +117,7 @@ pub(super) struct Activity {
     pub(super) throughput: Throughput,
     parked_queue: OnceLock<Arc<QueueEntry>>,
     /// Of a topic: held from the check of a namespace's share until its subscription is stored.
-    ///
-    /// It guards no data, and the released `Topic` and `Subscription` must stay unwind safe.
-    admission: AssertUnwindSafe<tokio::sync::Mutex<()>>,
+    admission: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
@@ -151,7 +148,7 @@ impl Activity {
             all,
             throughput: Throughput::default(),
             parked_queue: OnceLock::new(),
-            admission: AssertUnwindSafe::default(),
+            admission: tokio::sync::Mutex::default(),
             state: Mutex::default(),
         }
     }

@@ -3,7 +3,6 @@
 use std::cell::LazyCell;
 use std::collections::HashMap;
 
-use cmq_base::hex;
 use sha2::{Digest, Sha256};
 
 use super::{Subscription, Target};
@@ -38,7 +37,7 @@ impl Directory {
 
 /// The name of a subscription to this queue or URL that was given none.
 pub(super) fn made_up_name(endpoint: &str) -> String {
-    format!("sns-{}", hex::encode(&Sha256::digest(endpoint)[..16]))
+    format!("sns-{}", base16ct::lower::encode_string(&Sha256::digest(endpoint)[..16]))
 }
 
 fn is_made_up(name: &str) -> bool {

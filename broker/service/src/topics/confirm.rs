@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::topics::SubscriptionDeletion;
-use cmq_base::hex;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::Labels;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 use subtle::ConstantTimeEq;
 
@@ -54,7 +53,7 @@ impl Tokens {
 
     fn mac(&self, claim: &str) -> String {
         let mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes keys of any length");
-        hex::encode(&mac.chain_update(claim).finalize().into_bytes())
+        base16ct::lower::encode_string(&mac.chain_update(claim).finalize().into_bytes())
     }
 
     /// The subscription that a valid token names.

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use cmq_admin::names::{self, Naming};
 use cmq_admin::topics::{
-    Declarations, DeclareRequest, DeclareResponse, DeclaredTopic, ObjectName, Outcome, Outcomes, Problem,
-    ProblemCode, SubscriptionDeclaration, TopicDeclaration,
+    Declarations, DeclaredTopic, ObjectName, Outcome, Outcomes, Problem, ProblemCode,
+    SubscriptionDeclaration, TopicDeclaration,
 };
 use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
 use futures_util::future::join_all;
@@ -73,19 +73,6 @@ impl Service {
         response.withdraw_topics = withdraw::outcomes(deleted, &mut response);
         response.withdraw_subscriptions = withdraw::outcomes(unsubscribed, &mut response);
         Ok(response)
-    }
-
-    /// [`declare_topic_objects`](Self::declare_topic_objects) with the types of 0.2.0.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    #[deprecated(since = "0.5.0", note = "use `declare_topic_objects`")]
-    pub async fn declare_topics(
-        &self,
-        realm: Realm,
-        request: &DeclareRequest,
-    ) -> Result<DeclareResponse, ServiceError> {
-        Ok(self.declare_topic_objects(realm, &request.clone().into()).await?.into())
     }
 }
 

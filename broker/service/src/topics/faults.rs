@@ -3,7 +3,6 @@
 
 /// A bug that a test can switch on for its thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fault {
     /// A publish goes by the subscriptions that one broker knows.
     StaleSubscriptions,

@@ -11,7 +11,7 @@ use cmq_engine::browse::{MessageState, MessageView, Place, Visited};
 use cmq_engine::catalogue::Role;
 use cmq_engine::head::MessageHead;
 use cmq_replication::GroupId;
-use cmq_replication::browse::{Filter, LookedUp, Stretch, Walk};
+use cmq_replication::runtime::browse::{Filter, LookedUp, Stretch, Walk};
 use serde::Deserialize;
 
 use super::AnyId;

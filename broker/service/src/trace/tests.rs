@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 
 use super::*;
 use crate::Rules;
-use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
 use crate::recording::consumers::{self, QUEUE_ROWS_MAX};
 use crate::recording::record::{Chunk, records};
 use crate::recording::{Kind, Record, caller, recorder, trace_id};
@@ -145,15 +145,14 @@ async fn under_engine_2_a_declaration_changes_all_but_the_switch() {
     queue(service, "q", 1_000_000).await;
     let wanted = WantedQueue {
         name: "q".into(),
-        owner: Owner { object: object.clone(), deletion: DeletionPolicy::Delete },
+        owner: Owner { object, deletion: DeletionPolicy::Delete },
         attributes: QueueAttributes { paused: true, ..QueueAttributes::default() },
         dead_letter: None,
         takeover: Takeover::Undeclared,
         grants: Vec::new(),
     };
-    let mut extras = crate::declare::Extras::default();
-    extras.set(object, true, &[]);
-    let declared = service.declare_with(Realm::Cluster, &[wanted], &extras, Leaving::Others).await;
+    let wanted = QueueDeclaration { trace: true, ..wanted.into() };
+    let declared = service.declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
     assert_eq!(declared.problems[0].error, ServiceError::NeedsUpgrade);
     assert!(service.find("q").await.unwrap().attributes.paused);
     let switched = Tracer::new(service, true).switch(Object::Queue("q"), true).await;

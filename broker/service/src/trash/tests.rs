@@ -58,7 +58,13 @@ async fn declare_taking(service: &Service, namespace: &str, name: &str, takeover
         takeover,
         grants: Vec::new(),
     };
-    assert!(service.declare(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems.is_empty());
+    assert!(
+        service
+            .declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Named(&[]))
+            .await
+            .problems
+            .is_empty()
+    );
 }
 
 fn team(service: &Service, namespace: &str) -> Service {

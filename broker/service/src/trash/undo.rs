@@ -13,7 +13,6 @@ use crate::{Core, Service, run_to_end};
 
 /// Why nothing was undone or erased.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum UndoError {
     /// The caller sees no entry of this id.
     #[error("the trash has no entry {0}; it may have been undone or erased, or its time is over")]

@@ -8,7 +8,7 @@ use cmq_engine::attributes::DeadLetterRule;
 use cmq_engine::browse::{Blockage, MessageState};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_replication::GroupId;
-use cmq_replication::browse::STEP_LOOKS_MAX;
+use cmq_replication::runtime::browse::STEP_LOOKS_MAX;
 
 use super::{BodyPart, CALL_LOOKS_MAX, PAGE_MESSAGES_MAX, SeenMessage};
 use crate::types::ServiceError;

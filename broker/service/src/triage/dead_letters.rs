@@ -9,7 +9,7 @@ use cmq_admin::triage::{DeadLetterGroup, DeadLetterGroups};
 use cmq_engine::attributes::{QueueId, QueueKind};
 use cmq_engine::browse::{MessageView, Place, Visited};
 use cmq_engine::catalogue::QueueEntry;
-use cmq_replication::browse::{Filter, LookedUp, STEP_LOOKS_MAX, Walk};
+use cmq_replication::runtime::browse::{Filter, LookedUp, STEP_LOOKS_MAX, Walk};
 use cmq_replication::{GroupId, Request};
 use futures_util::future::join_all;
 

@@ -7,7 +7,7 @@ use cmq_engine::command::StaleHandle;
 use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::{Deleted, Handled};
 use cmq_engine::version::LEDGER_SINCE;
-use cmq_replication::browse::{Filter, STEP_LOOKS_MAX, Walk};
+use cmq_replication::runtime::browse::{Filter, STEP_LOOKS_MAX, Walk};
 use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
 

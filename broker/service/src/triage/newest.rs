@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::{MessageView, Place};
 use cmq_replication::GroupId;
-use cmq_replication::browse::{STEP_LOOKS_MAX, Stretch, Walk};
+use cmq_replication::runtime::browse::{STEP_LOOKS_MAX, Stretch, Walk};
 
 use super::walk::Page;
 use super::{CALL_LOOKS_MAX, MessageQuery, SEARCHED_MESSAGES_MAX, TriageError};

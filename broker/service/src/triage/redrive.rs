@@ -12,8 +12,6 @@ use crate::Service;
 use crate::reference::MessageRef;
 use crate::types::ServiceError;
 
-/// The released name of its log lines.
-const TARGET: &str = "cmq_service::operator::redrive";
 /// A redrive of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Redriven {
@@ -59,8 +57,7 @@ impl Service {
         let ended = Some(before).filter(|before| before.number > 0);
         let command = CatalogueCommand::Redrive { name, target, rate, shards, ended };
         let to = to.map(str::to_owned);
-        let log =
-            move |queue: &str| tracing::info!(target: TARGET, queue, to = to.as_deref(), "redrive begun");
+        let log = move |queue: &str| tracing::info!(queue, to = to.as_deref(), "redrive begun");
         match self.change_and_log(command, log).await {
             Err(ServiceError::QueueChanged(_)) => return Err(TriageError::RedriveRunning),
             other => other?,
@@ -82,8 +79,7 @@ impl Service {
             return Ok(before);
         }
         let command = CatalogueCommand::StopRedrive { name: queue.into(), number };
-        self.change_and_log(command, |queue| tracing::info!(target: TARGET, queue, "redrive stopped"))
-            .await?;
+        self.change_and_log(command, |queue| tracing::info!(queue, "redrive stopped")).await?;
         self.redrive_progress(queue).await
     }
 
@@ -161,7 +157,7 @@ impl Service {
         let request = Request::Redrive { shard: found.shard, message: found.delivery, target };
         let to = to.map(str::to_owned);
         let log = move |queue: &str| {
-            tracing::info!(target: TARGET, queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
+            tracing::info!(queue, to = to.as_deref(), reference = %found.encode(), "dead letter sent back by an operator");
         };
         match self.core.operate(queue, request, log).await {
             Err(TriageError::WrongState) if target.is_none() => {

@@ -18,8 +18,6 @@ use crate::topics::take_origin;
 use crate::types::{Outgoing, ServiceError};
 use crate::{Core, Service, run_to_end, send};
 
-/// The released name of its log lines.
-const TARGET: &str = "cmq_service::operator::replace";
 const ORIGINAL_GONE: &str = "The original was deleted or moved meanwhile, so a consumer may get both.";
 const ORIGINAL_RECEIVED: &str = "A consumer received the original meanwhile, so both may be processed. Delete the original if it comes back.";
 
@@ -28,7 +26,6 @@ const REPLACE_SINCE: u32 = 3;
 
 /// Why a message was not replaced.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplaceError {
     /// The engine version in force cannot do it safely.
     #[error(
@@ -92,7 +89,7 @@ impl Service {
                 None => service.replace_copy(&queue, &original, head, body).await?,
             };
             replaced.warning = service.core.delete_original(&original.seen).await;
-            tracing::info!(target: TARGET,
+            tracing::info!(
                 queue = &*queue.name,
                 to = replaced.to,
                 reference,

@@ -9,7 +9,7 @@ use cmq_admin::triage::Decoded;
 use cmq_engine::browse::MessageView;
 use cmq_engine::head::{AttributeValue, MessageHead};
 use cmq_replication::GroupId;
-use cmq_replication::browse::LookedUp;
+use cmq_replication::runtime::browse::LookedUp;
 use memchr::memmem::{self, Finder};
 
 use super::decode::{Decoder, sns_attribute};
@@ -27,7 +27,6 @@ const ID_SEARCH_BYTES_MIN: usize = 16;
 
 /// Which messages are wanted. It succeeds [`MessageQuery`], and can grow.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Selection {
     /// States, times, the cursor, and the size of the page.
     pub query: MessageQuery,

@@ -6,7 +6,7 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::MessageHead;
 use cmq_engine::message::{DeliveryId, LaneId};
 use cmq_engine::outcome::Handled;
-use cmq_replication::browse::LookedUp;
+use cmq_replication::runtime::browse::LookedUp;
 use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
 

@@ -7,7 +7,7 @@ use cmq_engine::browse::{MessageView, Place};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::message::{BodyRef, DeliveryId, QueueEpoch};
 use cmq_replication::GroupId;
-use cmq_replication::browse::{Filter, LookedUp, Stretch, Walk};
+use cmq_replication::runtime::browse::{Filter, LookedUp, Stretch, Walk};
 use tokio::sync::SemaphorePermit;
 
 use super::sieve::{Findings, Sieve, Spent};

@@ -10,8 +10,7 @@ use super::*;
 
 /// Waits until the list has just these kinds.
 pub(super) async fn listed(service: &Service, kinds: &[ProblemKind]) -> Vec<ListedProblem> {
-    let mut query = ProblemQuery::default();
-    query.limit = 20;
+    let query = ProblemQuery { limit: 20, ..ProblemQuery::default() };
     let deadline = Instant::now() + SOON;
     loop {
         let problems = service.problems("broker".into(), &query).await.unwrap().problems;

@@ -31,7 +31,7 @@ pub(super) fn objects(lines: &[&str]) -> Vec<Value> {
 fn load(objects: &[Value], grace: Duration) -> Result<Loaded, ManifestError> {
     let path = PathBuf::from("a.yaml");
     let texts = Texts::from_reader(&path, format!("# all\n{}", json!(objects)).as_bytes())?;
-    Ok(Loaded { manifests: manifests::parse(&texts)?, path, texts, grace })
+    Ok(Loaded { manifests: manifests::parse(&texts, Naming::Shared)?, path, texts, grace })
 }
 
 impl Stage {

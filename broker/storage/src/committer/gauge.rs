@@ -15,7 +15,6 @@ const SATURATED_COMMITS: u32 = 1_024;
 
 /// How the disk syncs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SyncSpeed {
     /// The median of the last 16 small commits is below half a millisecond, or too few were timed.
     #[default]

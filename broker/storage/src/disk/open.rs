@@ -12,7 +12,7 @@ use super::super::log::Log;
 use super::super::log::replay::{Break, Lives};
 use super::super::manifest::table_folders;
 use super::super::offline::format1;
-use super::super::options::{MOVE_ROOM_BYTES, Options};
+use super::super::options::{MOVE_ROOM_BYTES, Options, Place};
 use super::super::pace::Pace;
 use super::super::pressure::Counters;
 use super::super::recent::Recent;
@@ -100,17 +100,7 @@ pub(super) fn delete_aside(dir: &Path) -> Result<(), StoreError> {
     std::fs::remove_dir_all(&aside).map_err(|error| io_error("delete replaced data", &aside, &error))
 }
 
-/// What a store's directory is.
-#[derive(Clone, Copy)]
-pub(super) enum Place {
-    /// A volume, or at most `cap` bytes of it.
-    Volume {
-        cap: Option<u64>,
-    },
-    Temporary,
-}
-
-pub(super) fn open(options: &Options, place: Place) -> Result<DiskStore, StoreError> {
+pub(super) fn open(options: &Options) -> Result<DiskStore, StoreError> {
     format1::refuse(&options.dir)?;
     // A symbolic link may be turned to another directory. Until the lock tells, nothing must be written there.
     let dir = std::fs::create_dir_all(&options.dir).and_then(|()| options.dir.canonicalize());
@@ -121,7 +111,7 @@ pub(super) fn open(options: &Options, place: Place) -> Result<DiskStore, StoreEr
     }
     check_not_half_repaired(dir)?;
     let mut volume = Volume::of(dir)?;
-    let ballast = match place {
+    let ballast = match options.place {
         Place::Temporary => None,
         Place::Volume { cap } => {
             volume.total = volume.total.min(cap.unwrap_or(u64::MAX));
@@ -175,7 +165,7 @@ pub(super) fn open(options: &Options, place: Place) -> Result<DiskStore, StoreEr
             scrub_interval: options.scrub_interval,
             last_batch: end.next.batch,
             durable: AtomicU64::new(end.next.batch),
-            space: match place {
+            space: match options.place {
                 Place::Volume { cap } => Space::look(dir, cap)?,
                 Place::Temporary => Space::of_temporary(dir)?,
             },

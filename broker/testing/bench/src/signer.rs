@@ -7,7 +7,7 @@ use std::path::Path;
 
 use cmq_harness::error::{Error, Result};
 use cmq_harness::process::Program;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 use time::OffsetDateTime;
 use time::macros::format_description;
@@ -53,7 +53,7 @@ pub struct Payload {
 
 impl From<String> for Payload {
     fn from(json: String) -> Self {
-        Self { hash: format!("{:x}", Sha256::digest(&json)), json }
+        Self { hash: base16ct::lower::encode_string(&Sha256::digest(&json)), json }
     }
 }
 
@@ -106,8 +106,12 @@ impl Signer {
         }
         names.pop();
         canonical.extend(["\n", &names, "\n", &payload.hash]);
-        let to_sign = format!("AWS4-HMAC-SHA256\n{timestamp}\n{scope}\n{:x}", Sha256::digest(canonical));
-        let signature = format!("{:x}", self.key.clone().chain_update(to_sign).finalize().into_bytes());
+        let to_sign = format!(
+            "AWS4-HMAC-SHA256\n{timestamp}\n{scope}\n{}",
+            base16ct::lower::encode_string(&Sha256::digest(canonical))
+        );
+        let signature =
+            base16ct::lower::encode_string(&self.key.clone().chain_update(to_sign).finalize().into_bytes());
         request.extend(["authorization: AWS4-HMAC-SHA256 Credential=", key_id, "/", scope]);
         request.extend([", SignedHeaders=", &names, ", Signature=", &signature, "\r\n\r\n", &payload.json]);
         request.into_bytes()

@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use cmq_engine::row::CHUNK_KIND;
-use cmq_replication::keys::KeyPrefix;
+use cmq_replication::log::keys::KeyPrefix;
 use cmq_storage::{Batch, ScanLimit, Store, StoreError, Tree, Write};
 
 /// Synced batches that can still be lost.

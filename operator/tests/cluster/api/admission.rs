@@ -1,6 +1,6 @@
 //! What is done to an object, and asked of it, before it is kept.
 
-use cmq_broker::manifests::definition;
+use cmq_manifests::definition;
 use serde_json::Value;
 
 use super::kinds::{self, Kind};

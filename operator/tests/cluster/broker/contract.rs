@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use cmq_admin::names::Naming;
 use cmq_admin::{DeclareAnswer, QueuePage, WaitReason};
-use cmq_broker::service::types::IfInUse;
-use cmq_broker::testing::SOON;
+use cmq_base::testing::SOON;
 use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::CatalogueCommand;
 use cmq_operator::admin::{DeclareRequest, DeclaredQueue, Withdrawal};
+use cmq_service::types::IfInUse;
 use fastrand::Rng;
 use serde_json::{Value, json};
 

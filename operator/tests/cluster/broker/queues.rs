@@ -8,13 +8,13 @@ use cmq_admin::{
     DeclaredBy, GrantsRequest, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm,
     Withdrawal,
 };
-use cmq_broker::api::admin::testing::declare_in_memory_with;
-use cmq_broker::service::declare::in_memory::InMemory;
-use cmq_broker::service::handover::queue_command;
-use cmq_broker::service::{grants, view};
+use cmq_api::admin::testing::declare_in_memory;
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, Declarer, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
 use cmq_operator::admin::{QueuePage, QueueStock};
+use cmq_service::declare::in_memory::InMemory;
+use cmq_service::handover::queue_command;
+use cmq_service::{grants, view};
 
 #[derive(Clone, Default)]
 pub(super) struct Queues(pub(super) InMemory);
@@ -55,7 +55,7 @@ impl Queues {
         assert!(is_explicit, "the operator names revision and policy of each withdrawal");
         let with_messages =
             Vec::from_iter(self.0.catalogue.queues().filter(|queue| self.0.count(queue) > 0).cloned());
-        let response = declare_in_memory_with(&mut self.0, naming, &serde_json::to_vec(request).unwrap());
+        let response = declare_in_memory(&mut self.0, naming, &serde_json::to_vec(request).unwrap());
         for queue in with_messages.iter().filter(|queue| !self.0.catalogue.has(queue.id)) {
             if queue.owner.as_ref().is_none_or(|owner| owner.deletion != DeletionPolicy::Delete) {
                 lost.push(format!("queue {} with {} messages", queue.name, self.0.count(queue)));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use cmq_broker::tls::{OPERATOR_NAME, dns_names, is_cluster_name};
+use cmq_net::tls::{OPERATOR_NAME, dns_names, is_cluster_name};
 use cmq_operator::admin::{Identity, LoadedCertificate};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -93,5 +93,5 @@ fn signed(leaf: &[u8], authorities: &str) -> bool {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    base16ct::lower::encode_string(&Sha256::digest(bytes))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use cmq_broker::tls::is_cluster_name;
+use cmq_net::tls::is_cluster_name;
 use cmq_operator::pki::certificate::{self, LEAF_LIFE, Pair, Usage};
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use cmq_engine::catalogue::{Catalogue, Role};
 use cmq_engine::codec::Writer;
 use cmq_engine::row::RowKey;
-use cmq_replication::copy::Row;
+use cmq_replication::backup::Row;
 use cmq_service::topics::{HttpTarget, Target};
 use hyper::StatusCode;
 use serde::Deserialize;

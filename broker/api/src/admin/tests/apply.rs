@@ -134,7 +134,7 @@ async fn a_subscription_stays_while_its_replacement_fails() {
     };
     apply(&broker, &text("old", 1), &[], true).await;
     let texts = Texts::from_reader("a.yaml".as_ref(), text("new", 2).as_bytes()).unwrap();
-    let wanted = cmq_manifests::parse_with(&texts, broker.service.naming()).unwrap().into_wanted(Prune::All);
+    let wanted = cmq_manifests::parse(&texts, broker.service.naming()).unwrap().into_wanted(Prune::All);
     let mut stale = plan(&wanted, &broker.service.survey(&wanted).await.unwrap(), &|_| true);
     apply(&broker, &text("new", 3), &[], true).await;
 

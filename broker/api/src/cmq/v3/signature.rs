@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use cmq_access::{Key, Keys, Policy};
-use cmq_base::hex;
 use hmac::Mac;
 use hyper::http::request::Parts;
 use sha2::{Digest, Sha256};
@@ -106,7 +105,7 @@ impl<'a> Claim<'a> {
         let fits = |headers: &str| {
             let request = format!("{method}\n{path}\n{query}\n{headers}\n{signed_headers}\n{body_hash}");
             let due = mac.clone().chain_update(hash(request.as_bytes())).finalize().into_bytes();
-            bool::from(hex::encode(&due).as_bytes().ct_eq(self.signature.as_bytes()))
+            bool::from(base16ct::lower::encode_string(&due).as_bytes().ct_eq(self.signature.as_bytes()))
         };
         // The SDK for Node.js signs the host without its port.
         [host, without_port(host)].into_iter().any(|host| {
@@ -119,5 +118,5 @@ impl<'a> Claim<'a> {
 }
 
 fn hash(bytes: &[u8]) -> String {
-    hex::encode(&Sha256::digest(bytes))
+    base16ct::lower::encode_string(&Sha256::digest(bytes))
 }

@@ -282,18 +282,21 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     }
     assert!(delay_all(service, "prod__jobs").await >= 64);
 
-    let queues = Vec::from_iter((0..QUEUES_MAX).map(|number| WantedQueue {
-        name: format!("staging__q{number}").into(),
-        owner: Owner {
-            object: Realm::Cluster.object("staging", &format!("q{number}")),
-            deletion: DeletionPolicy::Delete,
-        },
-        attributes: QueueAttributes::default(),
-        dead_letter: None,
-        takeover: Takeover::Nothing,
-        grants: Vec::new(),
+    let queues = Vec::from_iter((0..QUEUES_MAX).map(|number| {
+        WantedQueue {
+            name: format!("staging__q{number}").into(),
+            owner: Owner {
+                object: Realm::Cluster.object("staging", &format!("q{number}")),
+                deletion: DeletionPolicy::Delete,
+            },
+            attributes: QueueAttributes::default(),
+            dead_letter: None,
+            takeover: Takeover::Nothing,
+            grants: Vec::new(),
+        }
+        .into()
     }));
-    assert!(!service.declare(Realm::Cluster, &queues, Leaving::Named(&[])).await.problems.is_empty());
+    assert!(!service.declare_queues(Realm::Cluster, &queues, Leaving::Named(&[])).await.problems.is_empty());
     let named = |number: usize| object("staging", &format!("n{number}"));
     let topic = |number| json!({"object": named(number), "topicName": format!("n{number}")});
     let small =
@@ -334,7 +337,10 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     );
     site.teams.broker.node.handle.want_shares(false);
     assert_eq!(
-        service.declare(Realm::Cluster, &queues[QUEUES_MAX - 1_100..], Leaving::Named(&[])).await.problems,
+        service
+            .declare_queues(Realm::Cluster, &queues[QUEUES_MAX - 1_100..], Leaving::Named(&[]))
+            .await
+            .problems,
         []
     );
     site.end().await;

@@ -21,8 +21,7 @@ impl Site {
     }
 
     async fn retained(&self) -> Vec<String> {
-        let mut query = ProblemQuery::default();
-        query.limit = 10;
+        let query = ProblemQuery { limit: 10, ..ProblemQuery::default() };
         let list = self.service.problems(String::new(), &query).await.unwrap();
         list.problems.iter().filter(|it| it.kind == ProblemKind::Retained).map(ToString::to_string).collect()
     }

@@ -131,7 +131,7 @@ async fn a_declared_queue_takes_the_values_that_it_has() {
         grants: Vec::new(),
         takeover: Takeover::Nothing,
     };
-    broker.service.declare(Realm::Cluster, &[wanted], Leaving::Others).await;
+    broker.service.declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Others).await;
     let queue = Queue { broker: &broker, name: "q".to_owned() };
     for (name, value) in [("VisibilityTimeout", "30"), ("RedrivePolicy", ""), ("Policy", "")] {
         set(&queue, name, value).await.unwrap();

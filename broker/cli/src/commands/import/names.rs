@@ -4,7 +4,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use cmq_base::hex;
 use http::Uri;
 use sha2::{Digest, Sha256};
 
@@ -58,7 +57,11 @@ impl Identity {
                 (format!("{topic}-to-{}", short_target(target)), format!("{topic}\n{target}\n{arn}"))
             }
         };
-        format!("{}--{}", slug(&stem, STEM_LENGTH_MAX), hex::encode(&Sha256::digest(key)[..HASH_BYTES]))
+        format!(
+            "{}--{}",
+            slug(&stem, STEM_LENGTH_MAX),
+            base16ct::lower::encode_string(&Sha256::digest(key)[..HASH_BYTES])
+        )
     }
 }
 

@@ -5,7 +5,6 @@ use crate::codec::{DecodeError, Reader, Writer};
 
 /// One operation on the trash. `id` is that of a [`TrashEntry`](super::TrashEntry).
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TrashCommand {
     /// Says for how long the entries of later purges and deletions stay. Those that exist keep their time.
     KeepFor {

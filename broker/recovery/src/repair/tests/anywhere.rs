@@ -6,7 +6,8 @@ use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, DeduplicationScop
 use cmq_engine::command::StaleHandle;
 use cmq_engine::head::MessageHead;
 use cmq_engine::outcome::Deleted;
-use cmq_replication::{Received, body};
+use cmq_replication::Received;
+use cmq_replication::bodies::body;
 use fastrand::Rng;
 
 use super::*;

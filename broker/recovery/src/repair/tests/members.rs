@@ -1,7 +1,7 @@
 //! Who may be repaired: only a broker that decides alone.
 
 use cmq_engine::catalogue::Member;
-use cmq_replication::entry;
+use cmq_replication::log::entry;
 use cmq_storage::ScanLimit;
 use protobuf::Message as _;
 use raft::eraftpb::{

@@ -31,7 +31,10 @@ async fn grant(service: &Service, [on_dead, on_jobs]: [&str; 2]) {
         grants: serde_json::from_value(json!([{"serviceAccount": "*", "rights": [right]}])).unwrap(),
         takeover: Takeover::Nothing,
     });
-    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+    assert_eq!(
+        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
+        []
+    );
 }
 
 /// Stores enough for a redrive to outlast the test.

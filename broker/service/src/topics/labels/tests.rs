@@ -8,7 +8,7 @@ use cmq_engine::attributes::{QueueAttributes, QueueId};
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy, Owner, PutMode, QueueEntry, Realm};
 use cmq_engine::row::RowKey;
 use cmq_replication::GroupId;
-use cmq_replication::copy::format::{Block, BlockReader};
+use cmq_replication::backup::format::{Block, BlockReader};
 
 use super::*;
 use crate::{grants, schedules};

@@ -39,7 +39,10 @@ async fn start_declared(queue_owner: &str) -> (Service, TestNode) {
         grants: Vec::new(),
         takeover: Takeover::Nothing,
     };
-    assert_eq!(service.declare(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems, []);
+    assert_eq!(
+        service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Named(&[])).await.problems,
+        []
+    );
     assert!(declare(&service, orders()).await.is_empty());
     (service, node)
 }

@@ -46,8 +46,8 @@ fn wanted(namespace: &str, name: &str) -> WantedQueue {
 
 /// Replaces all queues of the operator by these, each given as namespace and stored name.
 async fn set_queues(service: &Service, queues: &[(&str, &str)]) {
-    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| wanted(namespace, name)));
-    assert_eq!(service.declare(Realm::Cluster, &wanted, Leaving::Others).await.problems, []);
+    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| wanted(namespace, name).into()));
+    assert_eq!(service.declare_queues(Realm::Cluster, &wanted, Leaving::Others).await.problems, []);
 }
 
 async fn declare(service: &Service, realm: Realm, list: &str, item: Value) {
@@ -206,7 +206,10 @@ async fn the_grants_of_its_target_revoke_an_unknown_subscriber_for_its_dead_lett
     let only_app = json!([{"namespace": "bank", "serviceAccount": "app", "rights": ["send"]}]);
     let target = WantedQueue { grants: serde_json::from_value(only_app).unwrap(), ..wanted("bank", "q") };
     let queues = [target, wanted("bank", "dead")];
-    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+    assert_eq!(
+        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
+        []
+    );
     subscribe(&caller(&service, "bank/app"), "t", "q", |it| it.dead_letter_queue = Some("dead".into())).await;
     store_as_released(&service).await;
     let unknown = subscription(&service, "t", "q").await;

@@ -23,8 +23,6 @@ use crate::tables::rewrite::KEPT_BYTES_MAX;
 use crate::tables::{FullCompaction, PILED_RUNS_MAX};
 use crate::{StoreError, Tree};
 
-const TARGET: &str = "cmq_storage::keeper::reclaim";
-
 /// How often the WAL's files are replaced, and all tables that have a deleted body are rewritten.
 ///
 /// Beyond it: the next erasure begins, under any load.
@@ -139,11 +137,10 @@ impl Eraser {
         }
         let (is_overdue, files_per_second) = (now >= self.deadline, start.files_per_second_since(previous));
         if erasure.left_out.is_none() || is_overdue && compact(pass, files_per_second)? {
-            tracing::info!(target: TARGET, seconds = began.elapsed().as_secs_f64(), "erased deleted bodies");
+            tracing::info!(seconds = began.elapsed().as_secs_f64(), "erased deleted bodies");
             self.note_erased(start);
         } else if is_overdue {
             tracing::warn!(
-                target: TARGET,
                 free_bytes = pass.store.free_bytes(),
                 "deleted bodies stay on the volume, because it lacks room, is too busy or has corrupt tables; see docs/production.md#deleted-messages"
             );
@@ -166,7 +163,7 @@ impl Eraser {
             File::create(&self.mark).and_then(|file| file.set_modified(time).and_then(|()| file.sync_all()));
         let set = set.map_err(|error| io_error("change a file", &self.mark, &error));
         if let Err(error) = set.and_then(|()| sync_name(&self.mark)) {
-            tracing::warn!(target: TARGET, %error, "could not note when deleted bodies were erased");
+            tracing::warn!(%error, "could not note when deleted bodies were erased");
         }
     }
 }
@@ -283,7 +280,7 @@ fn compact(pass: &Pass<'_>, files_per_second: f64) -> Result<bool, StoreError> {
     {
         return Ok(false);
     }
-    tracing::info!(target: TARGET, bytes, "compacts all tables, to erase deleted bodies");
+    tracing::info!(bytes, "compacts all tables, to erase deleted bodies");
     let compacted =
         unless_damaged(store.space().while_compacting(bytes, || store.tables().compact(Tree::Log)))?;
     Ok(compacted.inspect(|()| store.counters().forced_compaction()).is_some())

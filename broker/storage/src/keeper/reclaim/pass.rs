@@ -14,8 +14,6 @@ use crate::tables::census::{Keys, Listed};
 use crate::tables::rewrite::{DROPPED_BYTES_MAX, DROPPED_TABLES_MAX};
 use crate::{Room, StoreError, Tree};
 
-const TARGET: &str = "cmq_storage::keeper::reclaim";
-
 /// A rewrite that writes no more than so many bytes is done however little is free.
 pub(super) const FEW_BYTES: u64 = 1 << 20;
 
@@ -123,9 +121,9 @@ impl Turn<'_> {
     pub(super) fn rewrite(&mut self, tree: Tree, group: &Group, live_bytes: u64) -> Result<bool, StoreError> {
         let (pass, store) = (self.pass, self.pass.store);
         let bytes_before = store.tree_figures(tree).bytes;
-        tracing::debug!(target: TARGET, ?tree, bytes = group.bytes(), "a rewrite begins");
+        tracing::debug!(?tree, bytes = group.bytes(), "a rewrite begins");
         let is_done = store.tables().rewrite(tree, group.parts(), &mut pass.pace())?;
-        tracing::debug!(target: TARGET, ?tree, is_done, "a rewrite ends");
+        tracing::debug!(?tree, is_done, "a rewrite ends");
         if is_done {
             store.counters().forced_compaction();
             pass.freed_bytes
@@ -168,7 +166,7 @@ pub(super) fn fits(bytes: u64, free_bytes: u64) -> bool {
 pub(super) fn unless_damaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
     match result {
         Err(error @ (StoreError::Damaged { .. } | StoreError::Io(READ_A_ROW, _))) => {
-            tracing::error!(target: TARGET, %error, "could not win space back");
+            tracing::error!(%error, "could not win space back");
             Ok(None)
         }
         result => result.map(Some),

@@ -12,8 +12,6 @@ use crate::tables::census::{Census, Listed};
 use crate::tables::rewrite::KEPT_BYTES_MAX;
 use crate::{Room, StoreError};
 
-const TARGET: &str = "cmq_storage::keeper::reclaim";
-
 /// While sends are refused, a table is rewritten when this percentage of its bytes is dead.
 const DEAD_PERCENT_MIN_SHORT: u64 = 20;
 /// From this percentage on, waiting for the rest of a table to die saves too little.
@@ -113,7 +111,7 @@ pub(super) fn win_back(pass: &Pass<'_>, survey: &mut Survey) -> Result<(), Store
     sweep.rewrite(&mut ready)?;
     let lacks_room = sweep.lacks_room;
     if !std::mem::replace(&mut survey.lacks_room, lacks_room) && lacks_room {
-        tracing::warn!(target: TARGET, ?tree, free_bytes = store.free_bytes(), "no room to win space back");
+        tracing::warn!(?tree, free_bytes = store.free_bytes(), "no room to win space back");
     }
     Ok(())
 }

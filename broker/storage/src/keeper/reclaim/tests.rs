@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::budget::MemoryBudget;
-use crate::options::{Options, RESERVE_BYTES, ReclaimPolicy, VOLUME_BYTES_MIN};
+use crate::options::{Options, Place, RESERVE_BYTES, ReclaimPolicy, VOLUME_BYTES_MIN};
 use crate::pace::Pace;
 use crate::{Batch, Store, Write};
 
@@ -53,7 +53,8 @@ impl Fixture {
     /// With the smallest volume, which [`Self::leave_free`] can fill.
     fn capped() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self::of(DiskStore::open_capped(&options(dir.path(), 64 * MIB), Some(VOLUME_BYTES_MIN)).unwrap(), dir)
+        let place = Place::Volume { cap: Some(VOLUME_BYTES_MIN) };
+        Self::of(DiskStore::open(&Options { place, ..options(dir.path(), 64 * MIB) }).unwrap(), dir)
     }
 
     fn of(store: DiskStore, dir: tempfile::TempDir) -> Self {

@@ -25,11 +25,7 @@ const SQS: Protocol = Protocol::Sqs(Form::Json);
 ///
 /// # Errors
 /// A request fails.
-pub async fn plain_round(brokers: &[Server], load: Load, plan: Plan) -> Result<Sample> {
-    plain_round_with(brokers, load, Deletes::ByProtocol, plan).await
-}
-
-pub(crate) async fn plain_round_with(
+pub(crate) async fn plain_round(
     brokers: &[Server],
     load: Load,
     deletes: Deletes,
@@ -82,17 +78,7 @@ async fn on_new_queue<T>(broker: &Server, round: impl AsyncFnOnce(&str) -> Resul
 ///
 /// # Errors
 /// A request fails.
-pub async fn production_round(
-    brokers: &[Server],
-    tls: &Certificate,
-    credentials: &Credentials,
-    load: Load,
-    plan: Plan,
-) -> Result<Sample> {
-    production_round_with(brokers, tls, credentials, load, Deletes::ByProtocol, plan).await
-}
-
-pub(crate) async fn production_round_with(
+pub(crate) async fn production_round(
     brokers: &[Server],
     tls: &Certificate,
     credentials: &Credentials,

@@ -27,11 +27,7 @@ const GROUP: &str = "workers";
 ///
 /// # Errors
 /// It is not on the `PATH`, or does not start.
-pub async fn start(dir: &Path) -> Result<Server> {
-    start_with(dir, &Delays::default()).await
-}
-
-pub(crate) async fn start_with(dir: &Path, delays: &Delays) -> Result<Server> {
+pub(crate) async fn start(dir: &Path, delays: &Delays) -> Result<Server> {
     let address = Ports::reserve(1)?[0].client;
     let mut command = Command::new("redis-server");
     command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string(), "--save", ""]);
@@ -55,11 +51,7 @@ pub async fn version(server: &Server) -> Result<String> {
 ///
 /// # Errors
 /// A command fails.
-pub async fn round(server: &Server, load: Load, plan: Plan) -> Result<Sample> {
-    round_with(server, load, Deletes::ByProtocol, plan).await
-}
-
-pub(crate) async fn round_with(server: &Server, load: Load, deletes: Deletes, plan: Plan) -> Result<Sample> {
+pub(crate) async fn round(server: &Server, load: Load, deletes: Deletes, plan: Plan) -> Result<Sample> {
     let mut owner = create_stream(server).await?;
     let connect = async |number: usize| {
         let (name, count) = (number.to_string(), load.batch().to_string());

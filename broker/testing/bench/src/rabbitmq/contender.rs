@@ -25,11 +25,7 @@ use crate::tls::{Certificate, HOST};
 ///
 /// # Errors
 /// A call fails, or a message is not confirmed.
-pub async fn round(nodes: &Nodes, tls: Option<&Certificate>, load: Load, plan: Plan) -> Result<Sample> {
-    round_with(nodes, tls, load, Deletes::ByProtocol, plan).await
-}
-
-pub(crate) async fn round_with(
+pub(crate) async fn round(
     nodes: &Nodes,
     tls: Option<&Certificate>,
     load: Load,

@@ -24,16 +24,7 @@ impl Nodes {
     ///
     /// # Errors
     /// `rabbitmq-server` or `epmd` is not on the `PATH`, or a node does not start.
-    pub async fn start(dir: &Path, count: usize, tls: &Certificate) -> Result<Self> {
-        Self::start_with(dir, count, tls, &Delays::default()).await
-    }
-
-    pub(crate) async fn start_with(
-        dir: &Path,
-        count: usize,
-        tls: &Certificate,
-        delays: &Delays,
-    ) -> Result<Self> {
+    pub(crate) async fn start(dir: &Path, count: usize, tls: &Certificate, delays: &Delays) -> Result<Self> {
         let failed = || Error::io("cannot write the files of RabbitMQ");
         let cookie = dir.join(".erlang.cookie");
         fs::create_dir(dir)

@@ -1,13 +1,11 @@
 //! The broker beside Redis, RabbitMQ and the last release, and the path that production uses beside the plain one.
 
 mod chart;
-mod compat;
 mod contenders;
 mod options;
 mod row;
 mod tables;
 
-pub use compat::{clusters, single_servers};
 pub use options::PeersOptions;
 
 use std::fs;
@@ -56,13 +54,8 @@ pub async fn measure(
 /// A broker does not start, or a request fails.
 pub async fn production(bench: &Bench) -> Result<[Section; 2]> {
     let options = PeersOptions { only_brokers: true, ..PeersOptions::rates_of(Servers::One) };
-    let [rates, ratios] = rates_and_ratios(bench, &options).await?;
-    Ok([Section { title: "The production path".into(), ..rates }, ratios])
-}
-
-async fn rates_and_ratios(bench: &Bench, options: &PeersOptions) -> Result<[Section; 2]> {
-    let tables = compare(bench, None, options.servers[0], options).await?;
-    Ok([tables.rates(), tables.ratios()])
+    let tables = compare(bench, None, Servers::One, &options).await?;
+    Ok([Section { title: "The production path".into(), ..tables.rates() }, tables.ratios()])
 }
 
 async fn compare(

@@ -1,7 +1,7 @@
 //! One node is away for 10 seconds: the others serve meanwhile, and it catches up without a snapshot.
 
-use cmq_replication::calls::CALL_WITHIN_MS;
-use cmq_replication::fitness::{DISK_HANGS_MS, STALL_MS_MAX, STALLS_KEPT_MS};
+use cmq_replication::leadership::fitness::{DISK_HANGS_MS, STALL_MS_MAX, STALLS_KEPT_MS};
+use cmq_replication::requests::forwarder::CALL_WITHIN_MS;
 use cmq_replication::{NodeId, Reply};
 
 use super::{Phase, World};

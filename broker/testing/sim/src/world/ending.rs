@@ -7,8 +7,8 @@ use cmq_engine::catalogue::Catalogue;
 use cmq_engine::disposition::CONFIRMATION_WITHIN_MS;
 use cmq_engine::row::RowKey;
 use cmq_replication::driver::Driver;
-use cmq_replication::keys::KeyPrefix;
-use cmq_replication::roles::Role;
+use cmq_replication::log::keys::KeyPrefix;
+use cmq_replication::membership::roles::Role;
 use cmq_replication::{GroupId, NodeId, Reply};
 use cmq_storage::Tree;
 

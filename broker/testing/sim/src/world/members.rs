@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use cmq_engine::catalogue::{Catalogue, Member, REPLICATION_FACTORS, Seat};
-use cmq_replication::calls::CALL_WITHIN_MS;
 use cmq_replication::driver::Driver;
+use cmq_replication::requests::forwarder::CALL_WITHIN_MS;
 use cmq_replication::{GroupId, NodeId};
 
 use super::node::{Node, Running};

@@ -6,8 +6,8 @@ use cmq_engine::chunk::Pages;
 use cmq_engine::limits::REDRIVES_MAX;
 use cmq_engine::message::{DeliveryId, Slot};
 use cmq_engine::outcome::{Delivery, Handled};
-use cmq_replication::browse::{Filter, Walk};
 use cmq_replication::driver::Driver;
+use cmq_replication::runtime::browse::{Filter, Walk};
 use cmq_replication::{GroupId, NodeId, Reply};
 
 use super::World;

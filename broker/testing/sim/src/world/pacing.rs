@@ -11,7 +11,6 @@ const BURST_US: u64 = 50_000;
 
 /// How often a run reached the states that depend on the speed of disks and links.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Pacing {
     /// Entries that were pipelined on a fast disk, because the links were slow.
     pub pipelined_entries: u64,

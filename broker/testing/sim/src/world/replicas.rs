@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cmq_replication::roles::Role;
-use cmq_replication::{GroupId, NodeId, decode_hard_state, keys};
+use cmq_replication::log::keys;
+use cmq_replication::membership::roles::Role;
+use cmq_replication::{GroupId, NodeId, decode_hard_state};
 use cmq_storage::Tree;
 use raft::eraftpb::{ConfState, Message, MessageType};
 

@@ -5,7 +5,7 @@ use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueAttributes, QueueId, 
 use cmq_engine::catalogue::{CatalogueCommand, Growth, Labels, Owner, PutMode, Realm};
 use cmq_engine::command::{self, NewMessage};
 use cmq_engine::shard::RedriveProgress;
-use cmq_replication::body::Message;
+use cmq_replication::bodies::body::Message;
 use cmq_replication::deduplication::in_scope;
 use cmq_replication::{GroupId, Receive, Request};
 

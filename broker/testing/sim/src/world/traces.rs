@@ -54,7 +54,6 @@ impl World {
                     own.entries.insert((shard, index), events);
                 }
                 Report::Skipped { from_ms, to_ms } => own.skipped.push((from_ms, to_ms)),
-                other => unreachable!("the simulator must learn {other:?}"),
             }
         }
     }

@@ -12,7 +12,7 @@ use cmq_engine::version::{CONSISTENT_BACKUPS_SINCE, ENGINE_VERSIONS};
 use cmq_replication::NodeId;
 use cmq_replication::backup::HOLD_MS_MAX;
 use cmq_replication::backup::format::BlockReader;
-use cmq_replication::backup::restore::{Ageing, Successor, restore_with};
+use cmq_replication::backup::restore::{Ageing, Successor, restore};
 use cmq_replication::driver::Config;
 use cmq_service::Service;
 use cmq_sim::finding::{Finding, Verdict};
@@ -179,7 +179,7 @@ async fn check(cluster: &Cluster, backup: &Made) -> Verdict {
         writes.push(write);
         Ok(())
     };
-    restore_with(&mut BlockReader::new(&backup.bytes[..]), successor, Ageing::FromRestore, &mut put).unwrap();
+    restore(&mut BlockReader::new(&backup.bytes[..]), successor, Ageing::FromRestore, &mut put).unwrap();
     let machine = Arc::new(Machine::new(&cluster.plan));
     machine.disk.submit(Batch { number: 1, writes });
     machine.disk.complete(true);

@@ -411,7 +411,8 @@ async fn declare_queue(
         takeover: Takeover::Nothing,
         grants: Vec::new(),
     };
-    let problems = service.declare(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems;
+    let problems =
+        service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Named(&[])).await.problems;
     if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }
 }
 

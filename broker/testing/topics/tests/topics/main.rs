@@ -3,7 +3,6 @@
 //! have runs of their own.
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
-#![allow(deprecated, reason = "it also goes through the released adapters")]
 
 mod audit;
 mod backups;

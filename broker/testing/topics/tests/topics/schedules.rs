@@ -13,7 +13,7 @@ use cmq_engine::command::StaleHandle;
 use cmq_engine::faults::TickFault;
 use cmq_engine::tick::{MINUTE_MS, MISSED_MAX};
 use cmq_service::Service;
-use cmq_service::declare::{Extras, Leaving, Takeover, WantedQueue};
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
 use cmq_service::schedules::rfc3339;
 use cmq_service::types::MessageId;
 use cmq_sim::finding::{Finding, Verdict};
@@ -139,7 +139,6 @@ async fn declare(service: &Service, suspend: bool) -> Result<(), String> {
 }
 
 async fn declare_with(service: &Service, change: impl Fn(&mut Schedule)) -> Result<(), String> {
-    let mut extras = Extras::default();
     let wanted = QUEUES.map(|queue| {
         let object = Realm::Cluster.object("shop", queue);
         let schedules = SCHEDULES.map(|name| {
@@ -147,9 +146,8 @@ async fn declare_with(service: &Service, change: impl Fn(&mut Schedule)) -> Resu
             change(&mut schedule);
             schedule
         });
-        extras.set(object.clone(), false, &schedules);
         let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-        WantedQueue {
+        let base = WantedQueue {
             name: queue.into(),
             owner: Owner { object, deletion: DeletionPolicy::Delete },
             attributes: QueueAttributes {
@@ -161,9 +159,10 @@ async fn declare_with(service: &Service, change: impl Fn(&mut Schedule)) -> Resu
             dead_letter: None,
             takeover: Takeover::Nothing,
             grants: Vec::new(),
-        }
+        };
+        QueueDeclaration { schedules: schedules.into(), ..base.into() }
     });
-    let problems = service.declare_with(Realm::Cluster, &wanted, &extras, Leaving::Others).await.problems;
+    let problems = service.declare_queues(Realm::Cluster, &wanted, Leaving::Others).await.problems;
     if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }
 }
 

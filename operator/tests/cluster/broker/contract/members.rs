@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use cmq_admin::{BrokerInfo, Member, MembersAnswer, MembersRequest};
-use cmq_broker::api::admin::testing::BY;
+use cmq_api::admin::testing::BY;
 use cmq_broker::config::{Cli, Config};
 use cmq_harness::process::Ports;
 use cmq_operator::admin::CallError;

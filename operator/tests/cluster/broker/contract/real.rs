@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use cmq_broker::api::admin::testing::Broker;
-use cmq_broker::api::admin::{Console, Settings};
-use cmq_broker::tls::{Peers, Tls};
+use cmq_api::admin::testing::Broker;
+use cmq_api::admin::{Console, Settings};
+use cmq_net::tls::{Peers, Tls};
 use cmq_operator::admin::https::HttpsConnector;
 use cmq_operator::admin::{BrokerConnector, CallError, Identity, MembersRequest, PodAddress};
 use cmq_operator::metrics::Metrics;

@@ -15,7 +15,10 @@ async fn start_with_history(engine: u32) -> (Service, (TestNode, tempfile::TempD
     let attributes = QueueAttributes { rewind_seconds: 86_400, ..QueueAttributes::default() };
     let queues = ["q", "old", "new"]
         .map(|name| WantedQueue { attributes: attributes.clone(), ..wanted("bank", name) });
-    assert_eq!(service.declare(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
+    assert_eq!(
+        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
+        []
+    );
     subscribe(&service, "t", "q", |_| ()).await;
     service.set_naming(Naming::PerNamespace);
     set_quotas(&service, QUOTAS);

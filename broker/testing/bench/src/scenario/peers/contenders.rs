@@ -43,9 +43,9 @@ pub(super) async fn start(
     if !options.only_brokers {
         tool::check_installed(&["redis-server", "rabbitmq-server", "epmd"])?;
         if servers == Servers::One {
-            contenders.push(Contender::Redis(redis::start_with(dir, delays).await?));
+            contenders.push(Contender::Redis(redis::start(dir, delays).await?));
         }
-        let nodes = Rc::new(Nodes::start_with(&dir.join("rabbitmq"), servers as usize, &tls, delays).await?);
+        let nodes = Rc::new(Nodes::start(&dir.join("rabbitmq"), servers as usize, &tls, delays).await?);
         contenders.push(Contender::RabbitMq(nodes.clone()));
         contenders.extend(has_tls.then(|| Contender::RabbitMqTls(nodes, tls.clone())));
     }
@@ -104,17 +104,17 @@ impl Contender {
     pub(super) async fn round(&self, row: Row, plan: Plan) -> Result<Sample> {
         let (load, deletes) = (row.load(), row.deletes());
         match self {
-            Self::Redis(server) => redis::round_with(server, load, deletes, plan).await,
-            Self::RabbitMq(nodes) => rabbitmq::contender::round_with(nodes, None, load, deletes, plan).await,
+            Self::Redis(server) => redis::round(server, load, deletes, plan).await,
+            Self::RabbitMq(nodes) => rabbitmq::contender::round(nodes, None, load, deletes, plan).await,
             Self::RabbitMqTls(nodes, tls) => {
-                rabbitmq::contender::round_with(nodes, Some(tls), load, deletes, plan).await
+                rabbitmq::contender::round(nodes, Some(tls), load, deletes, plan).await
             }
             Self::Release(brokers) | Self::Plain(brokers) => {
-                broker::plain_round_with(brokers, load, deletes, plan).await
+                broker::plain_round(brokers, load, deletes, plan).await
             }
             Self::Production(brokers, tls) => {
                 let credentials = Credentials::of_benchmark();
-                broker::production_round_with(brokers, tls, &credentials, load, deletes, plan).await
+                broker::production_round(brokers, tls, &credentials, load, deletes, plan).await
             }
         }
     }
