@@ -49,14 +49,14 @@ def test_messages_reach_another_broker_whole_and_in_order(broker, start):
     assert "`cmq load`" in laptop.cmq("send", "work", "--lines", stdin=Path("saved").read_bytes()).stderr
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-be"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_the_export_of_the_console_is_loaded_as_windows_saves_it(broker, encoding):
     broker.declare("work")
     broker.cmq("send", "work", "上🚚\r\n", "-a", "a=é", "-g", "g")
     original = contents(broker, "work")
     with urllib.request.urlopen(f"{broker.url}/api/v1/queues/work/messages?body=full") as response:
         [listed] = json.load(response)["messages"]
-    broker.cmq("load", "work", stdin=(json.dumps(listed, ensure_ascii=False) + "\r\n \r\n").encode(encoding) * 2)
+    broker.cmq("load", "work", stdin=((json.dumps(listed, ensure_ascii=False) + "\r\n \r\n") * 2).encode(encoding))
     assert contents(broker, "work") == original * 3
 
 

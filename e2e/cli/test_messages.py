@@ -113,14 +113,16 @@ def test_files_from_windows_are_read(broker, encoding):
     # In UTF-16, 上 has the byte of a line feed.
     lines = [f"line {number} 上🚚" * 20 for number in range(40)]
     text = "\r\n".join(lines) + "\r\n"
-    for mark in ["", "\ufeff"]:
-        broker.cmq("send", "work", "--lines", stdin=((mark + text) * 2).encode(encoding))
-        broker.cmq("send", "work", "--text", stdin=(mark + text).encode(encoding))
+    broker.cmq("send", "work", "--lines", stdin=("\ufeff" + text).encode(encoding))
+    broker.cmq("send", "work", "--text", stdin=("\ufeff" + text).encode(encoding))
     warning = broker.cmq("send", "work", stdin=("\ufeff" + text).encode(encoding)).stderr
     assert ("pass --text" in warning) == (encoding == "utf-8")
-    assert broker.bodies("work") == [*lines, *lines, text] * 2 + ["\ufeff" + text if warning else text]
+    assert broker.bodies("work") == [*lines, text, "\ufeff" + text if warning else text]
     assert "line 2" in broker.error("send", "work", "--lines", stdin="\ufeffa\n🚚".encode(encoding)[:-2])
-    assert "at most" in broker.error("send", "work", "--lines", stdin=("a" * (3 << 20)).encode(encoding))
+    assert "at most" in broker.error("send", "work", "--lines", stdin=("\ufeff" + "a" * (3 << 20)).encode(encoding))
+    if encoding != "utf-8":
+        for flag in ["--lines", "--text"]:
+            assert "save the file as UTF-8" in broker.error("send", "work", flag, stdin=text.encode(encoding))
 
 
 @pytest.mark.parametrize("is_script", [False, True])

@@ -1,9 +1,11 @@
-//! Users' text: read from files in the encodings that their tools write, and escaped for terminals and logs.
+//! Users' text: read from files, and escaped for terminals and logs.
 
 pub mod yaml;
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Read};
+
+use encoding_rs::UTF_8;
 
 /// Reads and [`decode`]s a file or a pipe. Fails with [`ErrorKind::FileTooLarge`] beyond `bytes_max`.
 pub fn read(from: impl Read, bytes_max: u64) -> io::Result<String> {
@@ -14,40 +16,25 @@ pub fn read(from: impl Read, bytes_max: u64) -> io::Result<String> {
     decode(&bytes)
 }
 
-/// Decodes UTF-8, or UTF-16 as Windows PowerShell writes it. The error names the first invalid line.
+/// Decodes UTF-8, or the UTF-16 that a byte order mark announces, as from Windows PowerShell. The error names the first invalid line.
 pub fn decode(bytes: &[u8]) -> io::Result<String> {
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [1..0x80, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1..0x80, ..] => utf16(bytes, u16::from_be_bytes)?,
-        _ => str::from_utf8(bytes).map_err(|error| invalid_after(&bytes[..error.valid_up_to()]))?.to_owned(),
-    };
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
     // A YAML parser may take a NUL for the end of the file, and ignore the rest.
-    if let Some(nul) = text.find('\0') {
-        return Err(invalid_after(&text.as_bytes()[..nul]));
+    if !is_malformed && !text.contains('\0') {
+        return Ok(text.into_owned());
     }
-    // Concatenated files have a byte order mark wherever one of them began.
-    Ok(text.split_inclusive('\n').map(|line| line.trim_start_matches('\u{feff}')).collect())
+    let line = 1 + text.split('\n').take_while(|line| !line.contains(['\0', '\u{fffd}'])).count();
+    Err(io::Error::new(
+        ErrorKind::InvalidData,
+        format!("line {line} is not UTF-8 text; save the file as UTF-8"),
+    ))
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> io::Result<String> {
-    let (pairs, rest) = bytes.as_chunks();
-    let mut text = String::new();
-    for character in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        text.push(character.map_err(|_| invalid_after(text.as_bytes()))?);
-    }
-    if rest.is_empty() { Ok(text) } else { Err(invalid_after(text.as_bytes())) }
-}
-
-fn invalid_after(valid: &[u8]) -> io::Error {
-    let line = 1 + memchr::memchr_iter(b'\n', valid).count();
-    io::Error::new(ErrorKind::InvalidData, format!("line {line} is not UTF-8 text; save the file as UTF-8"))
-}
-
-/// PEM as the parser needs it. It would pass over a certificate that is indented, follows a byte order mark, or was appended
-/// to a file without a final newline.
+/// PEM as the parser needs it. It would silently pass over a certificate that is indented, or was appended to a file with a byte order
+/// mark of its own or without a final newline.
 pub fn normalize_pem(pem: &[u8]) -> Vec<u8> {
     // Comments between the sections may be in any encoding.
-    let text = decode(pem).unwrap_or_else(|_| String::from_utf8_lossy(pem).into_owned());
+    let (text, ..) = UTF_8.decode(pem);
     let text = text.replace('\u{feff}', "").replace("----------BEGIN", "-----\n-----BEGIN");
     text.lines().flat_map(|line| line.trim().bytes().chain(*b"\n")).collect()
 }
@@ -70,20 +57,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unicode_is_read_with_and_without_a_byte_order_mark() {
+    fn a_byte_order_mark_names_the_encoding() {
         let text = "# 订单 🚚\r\na: 1";
-        for file in [text.to_owned(), format!("\u{feff}{text}")] {
-            assert_eq!(decode(file.as_bytes()).unwrap(), text);
-            for unit in [u16::to_le_bytes, u16::to_be_bytes] {
-                assert_eq!(decode(&Vec::from_iter(file.encode_utf16().flat_map(unit))).unwrap(), text);
-            }
+        let marked = format!("\u{feff}{text}");
+        let [little, big] =
+            [u16::to_le_bytes, u16::to_be_bytes].map(|unit| marked.encode_utf16().flat_map(unit).collect());
+        for file in [Vec::from(text), little, big, marked.into_bytes()] {
+            assert_eq!(decode(&file).unwrap(), text);
         }
-        assert_eq!(decode("\u{feff}a\n\u{feff}b".as_bytes()).unwrap(), "a\nb");
     }
 
     #[test]
     fn other_encodings_are_refused_with_their_line() {
-        for file in [&b"a: 1\n# \xb6\xa9"[..], b"a: 1\n\0\0", b"\xff\xfe\n\0a", b"\xff\xfe\n\0\0\xd8"] {
+        for file in
+            [&b"a: 1\n# \xb6\xa9"[..], b"a: 1\n\0\0", b"\n\0a\0", b"\xff\xfe\n\0a", b"\xff\xfe\n\0\0\xd8"]
+        {
             let error = decode(file).unwrap_err();
             assert_eq!(error.to_string(), "line 2 is not UTF-8 text; save the file as UTF-8");
         }

@@ -1,4 +1,4 @@
-//! What users give to a command, in the encodings that their tools write: UTF-8 or UTF-16, with a byte order mark or without.
+//! What users give to a command: files, standard input and variables.
 
 mod lines;
 
@@ -13,8 +13,7 @@ pub(crate) use lines::Lines;
 
 /// The limit of the request that carries manifests. No other file is larger.
 const FILE_BYTES_MAX: u64 = 16 << 20;
-const NOT_TEXT: &str =
-    "a body must be UTF-8 or UTF-16 text; save it as UTF-8, or pipe binary data through `base64`";
+const NOT_TEXT: &str = "a body must be text; save the file as UTF-8, or pipe binary data through `base64`";
 
 /// The text of a file, or of standard input for `-`. An error names the file.
 pub(crate) fn text(path: &Path) -> Result<String> {
@@ -33,28 +32,15 @@ pub(crate) fn name(path: &Path) -> String {
 
 /// The body of one message. UTF-8 stays byte for byte. UTF-16, which no consumer could receive, is converted if it has a byte order mark.
 pub(crate) fn body(from: impl Read, bytes_max: usize) -> Result<String> {
-    let (mut bytes, mut reader) = (Vec::new(), from.take(encoded_bytes_max(bytes_max)));
+    // More than so many bytes of text take in UTF-16, with a byte order mark.
+    let (mut bytes, mut reader) = (Vec::new(), from.take(2 * (bytes_max as u64 + 4)));
     reader.read_to_end(&mut bytes).context("cannot read standard input")?;
     ensure!(reader.limit() > 0, "a message has at most {bytes_max} bytes");
-    let text = match bytes[..] {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => text::decode(&bytes).ok(),
-        _ => String::from_utf8(bytes).ok(),
-    };
-    text.context(NOT_TEXT)
+    String::from_utf8(bytes).or_else(|error| text::decode(error.as_bytes())).ok().context(NOT_TEXT)
 }
 
 /// An environment variable that is not empty. One that was set from a Windows file ends in a carriage return.
 pub(crate) fn variable(name: &str) -> Option<String> {
     let value = std::env::var(name).ok()?;
-    Some(trim(&value).to_owned()).filter(|value| !value.is_empty())
-}
-
-/// A single value, without the byte order mark and the line end of the file that it came from.
-pub(crate) fn trim(value: &str) -> &str {
-    value.trim_start_matches('\u{feff}').trim()
-}
-
-/// More than a text of so many bytes takes in UTF-16, with a byte order mark and a line end.
-fn encoded_bytes_max(utf8_bytes: usize) -> u64 {
-    2 * (utf8_bytes as u64 + 4)
+    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
 }

@@ -11,8 +11,6 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
-use crate::input;
-
 /// Far more than fits into the head of a request.
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 
@@ -73,8 +71,8 @@ fn run(command: &str) -> Result<String> {
 
 fn parse(output: &[u8]) -> Option<String> {
     let text = cmq_base::text::decode(output).ok()?;
-    let credential: Value = serde_json::from_str(input::trim(&text)).unwrap_or_default();
-    let token = credential["status"]["token"].as_str().unwrap_or(input::trim(&text));
+    let credential: Value = serde_json::from_str(text.trim()).unwrap_or_default();
+    let token = credential["status"]["token"].as_str().unwrap_or(text.trim());
     let is_base64 =
         |part: &str| part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_=".contains(&byte));
     (token.split('.').count() == 3 && token.split('.').all(is_base64)).then(|| token.to_owned())

@@ -53,7 +53,7 @@ impl Target {
 
     /// An empty one switches the variable off.
     fn token_command(&self) -> Option<&str> {
-        self.token_command.as_deref().map(input::trim).filter(|command| !command.is_empty())
+        self.token_command.as_deref().map(str::trim).filter(|command| !command.is_empty())
     }
 
     /// A command for the user's shell that reaches the same broker. It leaves out the key of a console link, and the token's command.
@@ -125,7 +125,7 @@ impl Target {
         key_from: Option<&Client>,
         remedy: &'static str,
     ) -> Result<Client> {
-        let is_https = self.link().is_some_and(|link| input::trim(&link).starts_with("https:"));
+        let is_https = self.link().is_some_and(|link| link.trim().starts_with("https:"));
         let name = format!("{}://{address}", if is_https { "https" } else { "http" });
         let (url, tls, key) = (parse_url(&name)?, self.tls(), key_from.and_then(Client::key));
         Client::new(Endpoint { url, key, sign_in: None, namespace: None, tls, name, remedy })
@@ -145,7 +145,7 @@ impl Target {
             link.is_some() || !self.signs_in(),
             "--token-command and {TOKEN_COMMAND} need the address of the sign-in, in --url or CMQ_URL"
         );
-        let link = input::trim(link.as_deref().unwrap_or(LOCAL_URL));
+        let link = link.as_deref().unwrap_or(LOCAL_URL).trim();
         let (url, key) = match link.split_once("#key=") {
             Some((url, key)) => (url, Some(key.to_owned())),
             None => (link, self.key_file.as_deref().map(read_key).transpose()?),

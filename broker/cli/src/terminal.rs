@@ -101,7 +101,7 @@ impl Terminal {
         let mut answer = String::new();
         stdin().read_line(&mut answer)?;
         ensure!(
-            matches!(crate::input::trim(&answer).to_lowercase().as_str(), "y" | "yes"),
+            matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"),
             "cancelled; nothing was changed"
         );
         Ok(())

@@ -82,7 +82,7 @@ impl WebIdentity {
         let form = form_urlencoded::Serializer::new(String::new())
             .extend_pairs([("Action", "AssumeRoleWithWebIdentity"), ("Version", "2011-06-15")])
             .extend_pairs([("RoleArn", self.role.as_str()), ("RoleSessionName", "cmq")])
-            .append_pair("WebIdentityToken", input::trim(&token))
+            .append_pair("WebIdentityToken", token.trim())
             .finish();
         let request =
             Request::post(&self.endpoint).header("content-type", "application/x-www-form-urlencoded");

@@ -146,7 +146,7 @@ impl Edit {
 
 /// The text of `file` after the user has edited it; nothing if it is the same.
 fn run_editor(file: &std::path::Path) -> Result<Option<String>> {
-    // `input::text` would take out the byte order marks of the message, and refuse its NULs.
+    // `input::text` would take out the byte order mark of the message, and refuse its NULs.
     let read =
         || std::fs::read_to_string(file).with_context(|| format!("cannot read {} as UTF-8", file.display()));
     let before = read()?;

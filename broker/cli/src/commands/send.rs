@@ -60,7 +60,7 @@ impl SendMessages {
             self.send(&client, terminal, vec![self.content.read_body()?]).await?;
             return Ok(Outcome::Success);
         }
-        let (mut lines, mut sent) = (Lines::new(announced_stdin(), BODY_BYTES_MAX)?, 0);
+        let (mut lines, mut sent) = (Lines::new(announced_stdin(), BODY_BYTES_MAX), 0);
         loop {
             let stopped = move || format!("stopped after {}", count(sent, "message"));
             let batch = lines.next_batch(BATCH_MAX).with_context(stopped)?;

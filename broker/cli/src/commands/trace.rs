@@ -6,7 +6,6 @@ use cmq_admin::trace::{Event, Gap, Location, Trace as Timeline, TraceSwitch};
 
 use super::Outcome;
 use crate::client::{Client, Path};
-use crate::input;
 use crate::target::Target;
 use crate::terminal::format::{cell, count, exact_time, word};
 use crate::terminal::{Terminal, table};
@@ -45,7 +44,7 @@ impl Trace {
             return switch(&client, kind, name, TraceSwitch::new(self.on), terminal).await;
         }
         let path = Path::new(["trace"])
-            .with_optional("id", self.id.as_deref().map(input::trim))
+            .with_optional("id", self.id.as_deref().map(str::trim))
             .with_optional("queue", self.queue)
             .with_optional("topic", self.topic)
             .with_optional("limit", self.limit);

@@ -1,62 +1,45 @@
 //! The lines of a pipe, decoded as they arrive.
 
-use std::io::{BufRead, BufReader, Chain, Cursor, Read};
+use std::io::{BufRead, BufReader, Read};
 
 use anyhow::{Context, Result, ensure};
+use encoding_rs::{Decoder, DecoderResult, UTF_8};
 
-/// How two bytes make a code unit; nothing for UTF-8.
-type Utf16 = Option<fn([u8; 2]) -> u16>;
-
-/// Reads UTF-8 or UTF-16. Line ends, and the byte order marks of concatenated files, belong to no line.
+/// Reads what [`cmq_base::text::decode`] takes. Line ends belong to no line.
 pub(crate) struct Lines<R> {
-    reader: BufReader<Chain<Cursor<Vec<u8>>, BufReader<R>>>,
-    utf16: Utf16,
-    /// A line feed, or a carriage return in a text that has none.
-    line_end: u8,
+    reader: BufReader<R>,
+    decoder: Decoder,
+    /// What has arrived of the next lines.
+    text: String,
+    rest: Rest,
     line_bytes_max: usize,
     number: u64,
 }
 
+/// What follows the text that has arrived.
+#[derive(PartialEq)]
+enum Rest {
+    Unread,
+    Nothing,
+    Malformed,
+}
+
 impl<R: Read> Lines<R> {
-    /// Waits for the first line, which tells the encoding and the line end.
-    pub(crate) fn new(reader: R, line_bytes_max: usize) -> Result<Self> {
-        let mut reader = BufReader::new(reader);
-        let utf16: Utf16 = match reader.fill_buf()? {
-            [0xff] | [0xff, 0xfe, ..] | [1..0x80, 0, 1..0x80, 0, ..] => Some(u16::from_le_bytes),
-            [0xfe] | [0xfe, 0xff, ..] | [0, 1..0x80, 0, 1..0x80, ..] => Some(u16::from_be_bytes),
-            _ => None,
-        };
-        let (mut start, mut has_line_feed) = (Vec::new(), false);
-        while !has_line_feed && (start.len() as u64) < super::encoded_bytes_max(line_bytes_max) {
-            // A code unit may be split between two reads.
-            let searched = start.len() - start.len() % 2;
-            let arrived = reader.fill_buf()?;
-            if arrived.is_empty() {
-                break;
-            }
-            start.extend_from_slice(arrived);
-            reader.consume(reader.buffer().len());
-            has_line_feed = contains(&start[searched..], utf16, b'\n');
-        }
-        let line_end = if !has_line_feed && contains(&start, utf16, b'\r') { b'\r' } else { b'\n' };
-        let reader = BufReader::new(Cursor::new(start).chain(reader));
-        Ok(Self { reader, utf16, line_end, line_bytes_max, number: 0 })
+    pub(crate) fn new(reader: R, line_bytes_max: usize) -> Self {
+        let (reader, decoder) = (BufReader::new(reader), UTF_8.new_decoder());
+        Self { reader, decoder, text: String::new(), rest: Rest::Unread, line_bytes_max, number: 0 }
     }
 
     /// Waits for one line that is not empty, and adds those that have already arrived, so that a slow pipe is not held back. Empty at the end.
     pub(crate) fn next_batch(&mut self, lines_max: usize) -> Result<Vec<String>> {
         let mut lines = Vec::new();
-        while lines.is_empty() || (lines.len() < lines_max && self.has_buffered_line()) {
+        while lines.is_empty() || (lines.len() < lines_max && self.text.contains('\n')) {
             self.number += 1;
-            let line = self.read_line().with_context(|| format!("line {}", self.number))?;
-            if line.is_empty() {
+            let Some(line) = self.read_line().with_context(|| format!("line {}", self.number))? else {
                 break;
-            }
-            let line =
-                line.strip_suffix("\r\n").or(line.strip_suffix(char::from(self.line_end))).unwrap_or(&line);
-            let line = line.trim_start_matches('\u{feff}');
+            };
             if !line.is_empty() {
-                lines.push(line.to_owned());
+                lines.push(line);
             }
         }
         Ok(lines)
@@ -67,34 +50,42 @@ impl<R: Read> Lines<R> {
         self.number
     }
 
-    fn has_buffered_line(&self) -> bool {
-        contains(self.reader.buffer(), self.utf16, self.line_end)
+    fn read_line(&mut self) -> Result<Option<String>> {
+        let mut searched = 0;
+        while self.rest == Rest::Unread && !self.text[searched..].contains('\n') {
+            searched = self.text.len();
+            // The last byte may be a carriage return.
+            self.check_length(searched.saturating_sub(1))?;
+            self.decode_more()?;
+        }
+        let end = self.text.find('\n').map(|at| at + 1);
+        let line = self.text.lines().next().map(String::from);
+        self.text.drain(..end.unwrap_or(self.text.len()));
+        let has_nul = line.as_ref().is_some_and(|line| line.contains('\0'));
+        ensure!(!has_nul && (end.is_some() || self.rest == Rest::Nothing), super::NOT_TEXT);
+        self.check_length(line.as_ref().map_or(0, String::len))?;
+        Ok(line)
     }
 
-    /// A line with its end.
-    fn read_line(&mut self) -> Result<String> {
-        let mut reader = self.reader.by_ref().take(super::encoded_bytes_max(self.line_bytes_max));
-        let line = if let Some(unit) = self.utf16 {
-            let (mut units, mut pair) = (Vec::new(), [0; 2]);
-            while units.last() != Some(&u16::from(self.line_end)) && !reader.fill_buf()?.is_empty() {
-                reader.read_exact(&mut pair).context(super::NOT_TEXT)?;
-                units.push(unit(pair));
-            }
-            String::from_utf16(&units).ok()
-        } else {
-            let mut bytes = Vec::new();
-            reader.read_until(self.line_end, &mut bytes)?;
-            String::from_utf8(bytes).ok()
+    fn check_length(&self, bytes: usize) -> Result<()> {
+        ensure!(bytes <= self.line_bytes_max, "a message has at most {} bytes", self.line_bytes_max);
+        Ok(())
+    }
+
+    fn decode_more(&mut self) -> Result<()> {
+        let bytes = self.reader.fill_buf()?;
+        let is_last = bytes.is_empty();
+        let room = self.decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+        self.text.reserve(room.expect("a buffer is far smaller than the address space"));
+        let (result, read) =
+            self.decoder.decode_to_string_without_replacement(bytes, &mut self.text, is_last);
+        self.reader.consume(read);
+        self.rest = match result {
+            DecoderResult::Malformed(..) => Rest::Malformed,
+            _ if is_last => Rest::Nothing,
+            _ => Rest::Unread,
         };
-        ensure!(reader.limit() > 0, "a message has at most {} bytes", self.line_bytes_max);
-        line.context(super::NOT_TEXT)
-    }
-}
-
-fn contains(text: &[u8], utf16: Utf16, character: u8) -> bool {
-    match utf16 {
-        Some(unit) => text.as_chunks().0.iter().any(|pair| unit(*pair) == u16::from(character)),
-        None => text.contains(&character),
+        Ok(())
     }
 }
 
@@ -102,26 +93,36 @@ fn contains(text: &[u8], utf16: Utf16, character: u8) -> bool {
 mod tests {
     use super::*;
 
-    fn read(bytes: &[u8]) -> Vec<String> {
-        let mut lines = Lines::new(bytes, 20_000).unwrap();
-        std::iter::from_fn(|| Some(lines.next_batch(16).unwrap()).filter(|it| !it.is_empty()))
-            .flatten()
-            .collect()
+    fn read(bytes: &[u8]) -> Result<Vec<String>> {
+        let (mut lines, mut all) = (Lines::new(bytes, 21_000), Vec::new());
+        while let Some(line) = lines.next_batch(1)?.pop() {
+            all.push(line);
+        }
+        Ok(all)
     }
 
     #[test]
-    fn a_carriage_return_ends_lines_only_in_a_text_without_line_feeds() {
-        let (long, many) = ("x".repeat(10_000), "ab\r".repeat(20_000));
+    fn lines_end_at_line_feeds() {
+        let long = "上".repeat(7_000);
         for (text, lines) in [
-            ("ab\rc\r\rd", vec!["ab", "c", "d"]),
             ("ab\r\nc\n\nd\r\n", vec!["ab", "c", "d"]),
             ("ab\rc\nd\re", vec!["ab\rc", "d\re"]),
-            (&format!("{long}\r{long}\r"), vec![long.as_str(); 2]),
-            (&many, vec!["ab"; 20_000]),
+            (&format!("{long}\r\n{long}"), vec![long.as_str(); 2]),
             ("", vec![]),
         ] {
-            assert_eq!(read(text.as_bytes()), lines);
-            assert_eq!(read(&Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes))), lines);
+            let utf16 = Vec::from_iter(format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes));
+            assert_eq!(read(text.as_bytes()).unwrap(), lines);
+            assert_eq!(read(&utf16).unwrap(), lines);
+        }
+    }
+
+    #[test]
+    fn what_is_no_text_is_refused_with_its_line() {
+        for bytes in [&b"a\n\xb6\n"[..], b"a\nb\xe4", b"\n\0a\0", b"\xff\xfe\n\0\0\xd8"] {
+            assert_eq!(
+                format!("{:#}", read(bytes).unwrap_err()),
+                format!("line 2: {}", super::super::NOT_TEXT)
+            );
         }
     }
 }

@@ -97,7 +97,7 @@ impl Records {
     pub(super) fn read(load: &Load, is_fifo: bool, now_ms: u64) -> Result<Self> {
         let reader: Box<dyn Read> =
             if load.file == *"-" { Box::new(announced_stdin()) } else { Box::new(File::open(&load.file)?) };
-        let mut lines = Lines::new(reader, LINE_BYTES_MAX)?;
+        let mut lines = Lines::new(reader, LINE_BYTES_MAX);
         let mut spool = BufWriter::new(tempfile::tempfile().context(NO_SPOOL)?);
         let mut total = 0;
         while let Some(text) = lines.next_batch(1)?.pop() {

@@ -3,12 +3,12 @@
 use std::fmt;
 
 use anyhow::{Context, Result, ensure};
+use encoding_rs::UTF_8;
 use serde::Deserialize;
 use serde_json::Value;
 
 use crate::aws::sqs::Message;
 use crate::commands::work::handler::Verdict;
-use crate::input;
 
 /// An error is printed for each message of its batch. The runtime prints the whole one.
 const ERROR_CHARS_MAX: usize = 500;
@@ -37,7 +37,7 @@ pub(super) struct FunctionError {
 }
 
 pub(super) fn verdict(response: &[u8], batch: &[Message]) -> Verdict {
-    match failed_ids(input::trim(&String::from_utf8_lossy(response)), batch) {
+    match failed_ids(UTF_8.decode(response).0.trim(), batch) {
         Ok(failed_ids) => Verdict::Handled { failed_ids },
         Err(error) => Verdict::Failed(shorten(&format!("{error:#}"))),
     }
