@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
 use serde_json::Value;
 
 use super::{Invalid, invalid};
@@ -16,10 +17,7 @@ pub(super) enum Pattern {
     CaselessSuffix(String),
     /// The literal parts around the stars.
     Wildcard(Vec<String>),
-    Cidr {
-        network: IpAddr,
-        bits: u32,
-    },
+    Cidr(IpNet),
 }
 
 impl Pattern {
@@ -73,10 +71,10 @@ impl Pattern {
             .parse()
             .map_err(|_| invalid(format!("Nonstandard IP address: {}", address.escape_debug())))?;
         let width = if network.is_ipv4() { 32 } else { 128 };
-        if bits > width {
-            return Err(invalid(format!("Malformed CIDR, mask bits must be at most {width}")));
-        }
-        Ok(Self::Cidr { network, bits })
+        let block = u8::try_from(bits).ok().and_then(|bits| IpNet::new(network, bits).ok());
+        block
+            .map(Self::Cidr)
+            .ok_or_else(|| invalid(format!("Malformed CIDR, mask bits must be at most {width}")))
     }
 
     pub(super) fn matches(&self, value: &Value) -> bool {
@@ -88,11 +86,7 @@ impl Pattern {
             Self::CaselessPrefix(prefix) => begins_with(lowercase(text), prefix.chars()),
             Self::CaselessSuffix(suffix) => begins_with(lowercase(text).rev(), suffix.chars().rev()),
             Self::Wildcard(parts) => matches_wildcard(parts, text),
-            Self::Cidr { network, bits } => match (network, text.parse()) {
-                (IpAddr::V4(a), Ok(IpAddr::V4(b))) => (a.to_bits() ^ b.to_bits()).leading_zeros() >= *bits,
-                (IpAddr::V6(a), Ok(IpAddr::V6(b))) => (a.to_bits() ^ b.to_bits()).leading_zeros() >= *bits,
-                _ => false,
-            },
+            Self::Cidr(block) => text.parse().is_ok_and(|address: IpAddr| block.contains(&address)),
         }
     }
 }
