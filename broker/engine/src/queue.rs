@@ -42,7 +42,7 @@ use crate::attributes::{DeadLetterPolicy, QueueAttributes, QueueId, QueueKind};
 use crate::catalogue::{Redrive, Rewind};
 use crate::chunk::{ChunkKey, NamedPages};
 use crate::deduplication::Deduplication;
-use crate::faults::{self, Fault, LossFault, TickFault};
+use crate::faults::{self, Fault};
 use crate::lane::{Head, Lane, ReadyKey};
 use crate::ledger::{Ledger, Removals};
 use crate::limits::{LANES_TOUCHED_MAX, OUT_MAX, PRIORITY_MAX, RECEIVES_IN_FRONT};
@@ -261,10 +261,10 @@ impl Queue {
     pub(crate) fn inherit(&mut self, purged: &Self) {
         (self.totals, self.uncounted, self.redrive) = (purged.totals, purged.uncounted, purged.redrive);
         self.watermarks.clone_from(&purged.watermarks);
-        if !LossFault::PurgeForgetsCounts.is_active() {
+        if !faults::is_active(Fault::PurgeForgetsCounts) {
             self.ledger = purged.ledger;
         }
-        if !TickFault::PurgeForgetsWatermark.is_active() {
+        if !faults::is_active(Fault::PurgeForgetsWatermark) {
             self.schedules.clone_from(&purged.schedules);
         }
     }

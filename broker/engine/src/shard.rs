@@ -29,7 +29,7 @@ use std::sync::Arc;
 use crate::attributes::QueueId;
 use crate::chunk::{Chunk, ChunkKey, NamedPages, Pages};
 use crate::command::{Command, NewMessage};
-use crate::faults::{self, Fault, LossFault};
+use crate::faults::{self, Fault};
 use crate::ledger::{DeletedQueue, RemovalCause, Removals};
 use crate::limits::{
     AGED_HOLES_MAX, DEDUPLICATION_IDS_MAX, HIDDEN_MAX, HOLES_MAX, IN_FLIGHT_RESERVE, LANES_MAX,
@@ -482,7 +482,7 @@ impl Shard {
                 }
             }
             self.on_queue(from, &Pages::default(), |queue, context| {
-                match LossFault::MoveCounted.is_active() {
+                match faults::is_active(Fault::MoveCounted) {
                     true => queue.count_removed(RemovalCause::Removed, 1, context),
                     false => queue.count_moved(context),
                 }

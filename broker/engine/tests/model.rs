@@ -65,7 +65,7 @@ proptest! {
 #[cfg(feature = "test-faults")]
 #[test]
 fn each_fault_is_found() {
-    use cmq_engine::faults::{Fault, LossFault, activate};
+    use cmq_engine::faults::{Fault, activate};
 
     for fault in [
         Fault::StaleLease,
@@ -84,22 +84,15 @@ fn each_fault_is_found() {
         Fault::FollowerForgotten,
         Fault::AttemptForgotten,
         Fault::BackoffIgnored,
+        Fault::ExpiryUncounted,
+        Fault::PurgeForgetsCounts,
+        Fault::MoveCounted,
+        Fault::FloorForgotten,
+        Fault::RestoreKeepsAge,
     ] {
         activate(Some(fault));
         let is_found = finds_a_fault();
         activate(None);
-        assert!(is_found, "{fault:?} was not found");
-    }
-    for fault in [
-        LossFault::ExpiryUncounted,
-        LossFault::PurgeForgetsCounts,
-        LossFault::MoveCounted,
-        LossFault::FloorForgotten,
-        LossFault::RestoreKeepsAge,
-    ] {
-        LossFault::activate(Some(fault));
-        let is_found = finds_a_fault();
-        LossFault::activate(None);
         assert!(is_found, "{fault:?} was not found");
     }
 }

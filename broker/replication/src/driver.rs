@@ -409,7 +409,8 @@ impl<T: Token> Driver<T> {
     }
 
     fn persisted(&mut self, batch: u64) {
-        let batch = if faults::confuses_syncs() { self.shared.batch.number() - 1 } else { batch };
+        let batch =
+            if faults::is_active(Fault::SyncsConfused) { self.shared.batch.number() - 1 } else { batch };
         let now_ms = self.shared.now_ms();
         self.shared.health.synced(self.shared.batch.age_ms(now_ms), now_ms);
         self.shared.batch.persisted(batch, self.shared.now_us());

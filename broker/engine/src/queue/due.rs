@@ -10,7 +10,7 @@
 use super::{AGAIN_LANE, Cause, Context, DELAYED_LANE, Move, Queue, priority_of};
 use crate::attributes::DeadLetterRule;
 use crate::chunk::ChunkKey;
-use crate::faults::{self, Fault, LossFault};
+use crate::faults::{self, Fault};
 use crate::lane::{LaneKind, Record, State};
 use crate::ledger::RemovalCause;
 use crate::limits::{CHUNK_MESSAGES, PARKED_RECORDS_MAX, RECEIVES_IN_FRONT, RETURNED_MAX};
@@ -34,7 +34,7 @@ impl Queue {
             }
             let lane = &self.lanes[&id];
             let record = lane.records.get(sequence).expect("a timer belongs to a record");
-            if matches!(record.state, State::Leased { .. }) && !faults::omits_timeouts() {
+            if matches!(record.state, State::Leased { .. }) && !faults::is_active(Fault::TimeoutsUntraced) {
                 context.trace.add_at(due_ms, record.slot.body, Step::TimedOut);
             }
             if record.is_held() {
@@ -315,7 +315,7 @@ impl Queue {
         } else {
             self.free_body(&slot, context);
             self.totals.expired += 1;
-            if !LossFault::ExpiryUncounted.is_active() {
+            if !faults::is_active(Fault::ExpiryUncounted) {
                 self.count_removed(RemovalCause::Expired, 1, context);
             }
             context.trace.add(slot.body, Step::Expired);

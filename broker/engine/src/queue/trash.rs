@@ -6,7 +6,7 @@
 use super::carried::Lease;
 use super::{Cause, Context, Move, Queue, priority_of};
 use crate::attributes::QueueId;
-use crate::faults::LossFault;
+use crate::faults::{self, Fault};
 use crate::lane::{Record, State};
 use crate::message::{DeliveryId, LaneId, Slot};
 use crate::row::RowKey;
@@ -90,7 +90,7 @@ impl Queue {
             State::Waiting { until_ms } => (until_ms, None),
             State::Returned { .. } | State::Finished => return None,
         };
-        Some(Hidden { until_ms, lease: lease.filter(|_| !LossFault::UndoForgetsLeases.is_active()) })
+        Some(Hidden { until_ms, lease: lease.filter(|_| !faults::is_active(Fault::UndoForgetsLeases)) })
     }
 
     /// Sends a message that was taken out of the queue to `target`. It keeps its age and its past as a dead letter.
@@ -107,7 +107,7 @@ impl Queue {
         // Receives begin anew, because in a FIFO group only the first messages may have had any.
         let receive_count = slot.receive_count - slot.receives_here();
         let first_received_ms = if receive_count == 0 { 0 } else { slot.first_received_ms };
-        let slot = match LossFault::UndoDropsOrigin.is_active() {
+        let slot = match faults::is_active(Fault::UndoDropsOrigin) {
             true => Slot::new(slot.body, slot.bytes, context.stamp_ms),
             false => Slot { receive_count, first_received_ms, ..slot },
         };

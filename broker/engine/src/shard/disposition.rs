@@ -3,7 +3,7 @@
 use super::{Prepared, Shard};
 use crate::chunk::Pages;
 use crate::disposition::{DISPOSITIONS_SINCE, Disposition, Fate};
-use crate::faults::DiskFault;
+use crate::faults::{self, Fault};
 use crate::outcome::{Delivery, Effects, Handled, Outcome};
 
 impl Shard {
@@ -14,7 +14,7 @@ impl Shard {
         if let Outcome::Received { deliveries, .. } = outcome
             && let Some(first) = deliveries.first()
             && self.engine.number >= DISPOSITIONS_SINCE
-            && !DiskFault::UnconfirmedCounts.is_active()
+            && !faults::is_active(Fault::UnconfirmedCounts)
             && let Some(queue) = self.queues.get_mut(&first.id.queue.queue)
         {
             queue.await_confirmations(deliveries);

@@ -4,7 +4,7 @@
 use super::Shard;
 use crate::chunk::Pages;
 use crate::command::StaleHandle;
-use crate::faults::LossFault;
+use crate::faults::{self, Fault};
 use crate::message::{DeliveryId, QueueEpoch};
 use crate::outcome::{Deleted, VisibilityChange};
 use crate::queue::{Context, Queue};
@@ -49,7 +49,7 @@ impl Shard {
     }
 
     fn delete_purged(&mut self, id: &DeliveryId, stale: StaleHandle, pages: &Pages) -> Deleted {
-        let Some(epoch) = self.trashed_with(id).filter(|_| !LossFault::TrashIgnoresDeletes.is_active())
+        let Some(epoch) = self.trashed_with(id).filter(|_| !faults::is_active(Fault::TrashIgnoresDeletes))
         else {
             let verdict =
                 self.on_queue(id.queue.queue, pages, |queue, context| queue.delete(id, stale, context));

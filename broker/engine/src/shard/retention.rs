@@ -3,7 +3,7 @@
 use super::Shard;
 use crate::attributes::QueueId;
 use crate::chunk::Pages;
-use crate::faults::LossFault;
+use crate::faults::{self, Fault};
 use crate::ledger::Expiry;
 use crate::queue::Queue;
 use crate::retention::RetentionFloor;
@@ -40,7 +40,7 @@ impl Shard {
         assert!(self.engine.has_ledgers(), "engine version {} has no retention floors", self.engine.number);
         let floor = RetentionFloor::starting_at(restored_ms.max(self.stamp_ms));
         let holding = self.queues.iter().filter(|(_, queue)| !queue.is_empty()).map(|(id, _)| *id);
-        for id in Vec::from_iter(holding.filter(|_| !LossFault::RestoreKeepsAge.is_active())) {
+        for id in Vec::from_iter(holding.filter(|_| !faults::is_active(Fault::RestoreKeepsAge))) {
             self.on_queue(id, &Pages::default(), |queue, context| queue.raise_floor(floor, context));
         }
         for epoch in Vec::from_iter(self.trash()) {
@@ -51,7 +51,7 @@ impl Shard {
     /// Lets a dead-letter queue keep a message that was sent at `sent_ms` for as long as `source` would.
     pub(super) fn pass_retention_on(&mut self, source: QueueId, target: QueueId, sent_ms: u64) {
         if self.engine.has_ledgers()
-            && !LossFault::FloorForgotten.is_active()
+            && !faults::is_active(Fault::FloorForgotten)
             && let Some(source) = self.queues.get(&source)
         {
             let age_ms = self.stamp_ms.saturating_sub(sent_ms);

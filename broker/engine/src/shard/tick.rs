@@ -4,7 +4,7 @@ use super::Shard;
 use crate::attributes::QueueId;
 use crate::chunk::Pages;
 use crate::command::NewMessage;
-use crate::faults::TickFault;
+use crate::faults::{self, Fault};
 use crate::message::BodyRef;
 use crate::outcome::{Outcome, Refusal};
 use crate::row::RowKey;
@@ -37,7 +37,7 @@ impl Shard {
             if !queue.schedules.has_room_for(tick) {
                 return Outcome::Refused(Refusal::ShardFull);
             }
-            if refusal.is_none() || TickFault::RefusalMovesWatermark.is_active() {
+            if refusal.is_none() || faults::is_active(Fault::RefusalMovesWatermark) {
                 queue.schedules.advance(tick);
                 context.dirty.mark(RowKey::Queue(queue.epoch));
             }

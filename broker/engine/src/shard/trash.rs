@@ -10,7 +10,7 @@ use super::{Shard, Sizes};
 use crate::attributes::{QueueAttributes, QueueId};
 use crate::catalogue::Change;
 use crate::chunk::{ChunkKey, NamedPages, Pages};
-use crate::faults::LossFault;
+use crate::faults::{self, Fault};
 use crate::ledger::{Ledger, RemovalCause, Removals};
 use crate::limits::{AGED_HOLES_MAX, LANES_TOUCHED_MAX};
 use crate::meaning::{QueueUpdate, TrashedEpoch};
@@ -87,7 +87,7 @@ impl Shard {
                 self.reinstate(QueueEpoch { queue: id, epoch: *epoch });
             }
             let ending = listed.iter().find(|it| Some(it.epoch) == self.epoch(id));
-            let ending = ending.filter(|_| !LossFault::TrashFiledLate.is_active());
+            let ending = ending.filter(|_| !faults::is_active(Fault::TrashFiledLate));
             if let Some(ending) = ending {
                 self.shut(ending);
             }
@@ -97,10 +97,10 @@ impl Shard {
             }
             let is_listed = |epoch: &QueueEpoch| listed.binary_search_by_key(epoch, |it| it.epoch).is_ok();
             let unlisted = self.trash.epochs_of(id).filter(|epoch| !is_listed(epoch));
-            for epoch in Vec::from_iter(unlisted.filter(|_| !LossFault::TrashStays.is_active())) {
+            for epoch in Vec::from_iter(unlisted.filter(|_| !faults::is_active(Fault::TrashStays))) {
                 self.erase(epoch);
             }
-            let unasked = LossFault::TrashDelivers.is_active().then_some(id);
+            let unasked = faults::is_active(Fault::TrashDelivers).then_some(id);
             returns.extend(listed.iter().map(|it| (it.epoch, it.returns_to.or(unasked))));
         }
         // A target may come later in the command than the epoch that returns to it.

@@ -429,10 +429,10 @@ proptest! {
 #[cfg(feature = "test-faults")]
 #[test]
 fn the_model_finds_each_planted_bug() {
-    use cmq_engine::faults::LossFault::{
-        self, TrashDelivers, TrashFiledLate, TrashIgnoresDeletes, TrashStays, UndoDropsOrigin,
-        UndoForgetsLeases,
+    use cmq_engine::faults::Fault::{
+        TrashDelivers, TrashFiledLate, TrashIgnoresDeletes, TrashStays, UndoDropsOrigin, UndoForgetsLeases,
     };
+    use cmq_engine::faults::activate;
     let send = |group| Op::Send { queue: 1, group, count: 3, is_delayed: false };
     let (receive, delete) = (Op::Receive { queue: 1, deletes: false }, Op::Finish { nth: 0, hides_ms: None });
     let ops = [send(1), receive, send(2), Op::Purge(1), Op::Wait(1), delete.clone(), Op::Undo(0), delete];
@@ -440,9 +440,9 @@ fn the_model_finds_each_planted_bug() {
     for fault in
         [TrashFiledLate, UndoDropsOrigin, TrashDelivers, TrashStays, UndoForgetsLeases, TrashIgnoresDeletes]
     {
-        LossFault::activate(Some(fault));
+        activate(Some(fault));
         let is_found = std::panic::catch_unwind(|| check(*ENGINE_VERSIONS.end(), &ops)).is_err();
-        LossFault::activate(None);
+        activate(None);
         assert!(is_found, "{fault:?}");
     }
 }

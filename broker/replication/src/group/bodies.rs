@@ -1,7 +1,7 @@
 //! Gets bodies to where they are needed: to a client, to a witness, or to a new holder.
 
 use bytes::Bytes;
-use cmq_engine::faults::{self, DiskFault, Fault};
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::message::BodyRef;
 use cmq_engine::outcome::Delivery;
 use cmq_storage::{StoreError, Tree};
@@ -136,7 +136,7 @@ impl<T: Token> Group<T> {
             Ok(received) => received,
             Err(error) => return self.read_elsewhere(error, waiter, deliveries, shared),
         };
-        if DiskFault::SeenLeaseReleased.is_active() {
+        if faults::is_active(Fault::SeenLeaseReleased) {
             self.release(&deliveries, waiter.attempt);
         }
         self.confirm(&deliveries);

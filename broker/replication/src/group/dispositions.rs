@@ -1,7 +1,7 @@
 //! Tells the log what became of local receives; see [`crate::requests::dispositions`].
 
 use cmq_engine::disposition::{DISPOSITIONS_SINCE, Disposition};
-use cmq_engine::faults::DiskFault;
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::outcome::Delivery;
 
 use super::Group;
@@ -15,7 +15,7 @@ impl<T: Token> Group<T> {
         // A receive with the same attempt id may have handed out the very same deliveries, at any node.
         if attempt.is_none()
             && self.machine.engine().number >= DISPOSITIONS_SINCE
-            && !DiskFault::UnseenLeaseKept.is_active()
+            && !faults::is_active(Fault::UnseenLeaseKept)
         {
             self.dispositions.add(deliveries.iter().map(Disposition::release));
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use cmq_engine::faults::DiskFault;
+use cmq_engine::faults::{self, Fault};
 
 use super::Group;
 use crate::leadership::leader_transfer::{self, Leader, Motive, Offers, Peer};
@@ -48,7 +48,7 @@ impl<T: Token> Group<T> {
     /// An election takes a sync of the candidate and then one of each voter. A node's own sync stops its timer, and a candidate's timeout
     /// grows with the syncs of the voters.
     fn tick_raft(&mut self, shared: &mut Shared<T>) {
-        let is_electing = self.raft.leader().is_none() && !DiskFault::ElectionsIgnoreSyncs.is_active();
+        let is_electing = self.raft.leader().is_none() && !faults::is_active(Fault::ElectionsIgnoreSyncs);
         let is_paused =
             shared.topology.is_alone() || self.is_congested() || is_electing && !self.is_vote_durable();
         let sync_ms = if is_electing { shared.health.quorum_sync_ms(&self.raft, shared.now_ms()) } else { 0 };

@@ -24,7 +24,7 @@ fn seeds(found_by: &str, name: &str) -> Vec<u64> {
 #[ignore = "takes minutes: `.ci/run simulations` runs it"]
 fn every_bug_is_found() {
     let found_by = fs::read_to_string(FOUND_BY).unwrap();
-    let faults = Mutex::new(Fault::ALL.iter());
+    let faults = Mutex::new(Fault::SEARCHED.iter());
     let (found, missed) = (Mutex::new(BTreeMap::new()), Mutex::new(Vec::new()));
     let next = || faults.lock().unwrap().next();
     // A bug has one thread: a second one would be in a needless run when the first has found it.

@@ -1,6 +1,6 @@
 //! Runs of a whole broker, each from its own seed.
 
-use cmq_engine::faults::{DiskFault, LossFault};
+use cmq_engine::faults::Fault;
 use cmq_sim::campaign::run_all;
 use cmq_sim::plan::Plan;
 use cmq_sim::{Pacing, Report, run, run_paced};
@@ -53,24 +53,20 @@ fn a_seed_gives_the_same_run_again() {
 #[test]
 fn a_trace_that_omits_timeouts_is_found() {
     assert_eq!(run(3, None, false).finding, None);
-    cmq_engine::faults::omit_timeouts(true);
-    let finding = run(3, None, false).finding;
-    cmq_engine::faults::omit_timeouts(false);
+    let finding = run(3, Some(Fault::TimeoutsUntraced), false).finding;
     assert_eq!(finding.map(|finding| finding.rule), Some("a trace skips a step"));
 }
 
 #[test]
 fn bugs_that_hide_or_cause_a_loss_are_found() {
     for (fault, rule) in [
-        (LossFault::ExpiryUncounted, "every message is accounted for"),
-        (LossFault::PurgeForgetsCounts, "counts never go back"),
-        (LossFault::MoveCounted, "only removals are counted"),
+        (Fault::ExpiryUncounted, "every message is accounted for"),
+        (Fault::PurgeForgetsCounts, "counts never go back"),
+        (Fault::MoveCounted, "only removals are counted"),
         // Dead letters expire on arrival, so fewer messages come out of a drain than were held.
-        (LossFault::FloorForgotten, "counts are wrong"),
+        (Fault::FloorForgotten, "counts are wrong"),
     ] {
-        LossFault::activate(Some(fault));
-        let found = (1..SEEDS).find_map(|seed| run(seed, None, false).finding);
-        LossFault::activate(None);
+        let found = (1..SEEDS).find_map(|seed| run(seed, Some(fault), false).finding);
         assert_eq!(found.map(|finding| finding.rule), Some(rule), "{fault:?}");
     }
 }
@@ -78,16 +74,14 @@ fn bugs_that_hide_or_cause_a_loss_are_found() {
 #[test]
 fn bugs_on_slow_disks_are_found() {
     for (fault, rule) in [
-        (DiskFault::ElectionsIgnoreSyncs, "sends succeed while a quorum can sync"),
-        (DiskFault::UnseenLeaseKept, "no dead letter without a delivery, unless a broker died"),
-        (DiskFault::UnconfirmedCounts, "no dead letter without a delivery, unless a broker died"),
-        (DiskFault::SeenLeaseReleased, "no two live leases"),
+        (Fault::ElectionsIgnoreSyncs, "sends succeed while a quorum can sync"),
+        (Fault::UnseenLeaseKept, "no dead letter without a delivery, unless a broker died"),
+        (Fault::UnconfirmedCounts, "no dead letter without a delivery, unless a broker died"),
+        (Fault::SeenLeaseReleased, "no two live leases"),
     ] {
         let mut seeds = (0..SEEDS).filter(|seed| Plan::new(*seed).has_slow_disks());
-        DiskFault::activate(Some(fault));
         let found_by =
-            seeds.find(|seed| run(*seed, None, false).finding.is_some_and(|found| found.rule == rule));
-        DiskFault::activate(None);
+            seeds.find(|seed| run(*seed, Some(fault), false).finding.is_some_and(|found| found.rule == rule));
         let seed = found_by.unwrap_or_else(|| panic!("no seed finds {fault:?}"));
         println!("{fault:?} is found by seed {seed}");
         assert_eq!(run(seed, None, false).finding, None);
@@ -97,9 +91,7 @@ fn bugs_on_slow_disks_are_found() {
 #[test]
 fn a_sync_that_counts_for_those_that_overlap_it_is_found() {
     let mut on_slow_disks = (0..SEEDS).filter(|seed| Plan::new(*seed).sync_us.1 > 2_000);
-    cmq_engine::faults::confuse_syncs(true);
-    let found_by = on_slow_disks.find(|seed| run(*seed, None, false).finding.is_some());
-    cmq_engine::faults::confuse_syncs(false);
+    let found_by = on_slow_disks.find(|seed| run(*seed, Some(Fault::SyncsConfused), false).finding.is_some());
     assert_eq!(run(found_by.expect("no seed finds it"), None, false).finding, None);
 }
 

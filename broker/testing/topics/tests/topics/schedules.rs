@@ -10,7 +10,7 @@ use cmq_base::testing::share;
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind, RETENTION_SECONDS};
 use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
 use cmq_engine::command::StaleHandle;
-use cmq_engine::faults::TickFault;
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::tick::{MINUTE_MS, MISSED_MAX};
 use cmq_service::Service;
 use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
@@ -202,8 +202,8 @@ fn plan(seed: u64, nodes: u64) -> Plan {
     Plan { nodes, engine: Engine::New, skew_ms: SKEW_MS, ..Plan::new(seed) }
 }
 
-fn run(seed: u64, fault: Option<TickFault>) -> Option<Finding> {
-    TickFault::activate(fault);
+fn run(seed: u64, fault: Option<Fault>) -> Option<Finding> {
+    faults::activate(fault);
     simulate(seed, plan(seed, if seed.is_multiple_of(4) { 1 } else { 3 }), under_faults).finding
 }
 
@@ -224,9 +224,7 @@ fn many_seeds_store_each_tick_once() {
 
 #[test]
 fn each_planted_bug_breaks_its_rule() {
-    for (fault, rule) in
-        [(TickFault::PurgeForgetsWatermark, ONCE), (TickFault::RefusalMovesWatermark, COMPLETE)]
-    {
+    for (fault, rule) in [(Fault::PurgeForgetsWatermark, ONCE), (Fault::RefusalMovesWatermark, COMPLETE)] {
         let mut findings = (0..LONG_SEEDS.end).filter_map(|seed| run(seed, Some(fault)));
         assert!(findings.any(|finding| finding.rule == rule), "{fault:?} is not found");
     }

@@ -11,7 +11,7 @@ use cmq_admin::trash::Trash;
 use cmq_base::testing::share;
 use cmq_engine::catalogue::Labels;
 use cmq_engine::command::StaleHandle;
-use cmq_engine::faults::LossFault;
+use cmq_engine::faults::{self, Fault};
 use cmq_engine::head::MessageHead;
 use cmq_engine::ledger::RemovalCause;
 use cmq_service::topics::{
@@ -348,8 +348,8 @@ fn require(holds: bool, rule: &'static str, detail: impl FnOnce() -> String) -> 
     if holds { Ok(()) } else { Err(Finding::new(rule, detail())) }
 }
 
-fn run(seed: u64, fault: Option<LossFault>) -> Option<Finding> {
-    LossFault::activate(fault);
+fn run(seed: u64, fault: Option<Fault>) -> Option<Finding> {
+    faults::activate(fault);
     let script = |cluster| async {
         let run = Run { audit: Audit::new(&cluster), cluster };
         run.audit.watch(run.script()).await
@@ -375,12 +375,12 @@ fn many_seeds_undo_all_that_was_kept() {
 #[test]
 fn each_planted_bug_of_the_trash_breaks_its_rule() {
     for (fault, rule) in [
-        (LossFault::TrashFiledLate, UNDO_RETURNS_ALL),
-        (LossFault::UndoDropsOrigin, UNDO_KEEPS_MESSAGES),
-        (LossFault::TrashDelivers, NONE_WITHOUT_UNDO),
-        (LossFault::TrashStays, ERASED_IS_FREED),
-        (LossFault::TrashIgnoresDeletes, DELETES_HOLD),
-        (LossFault::UndoForgetsLeases, DELETES_HOLD),
+        (Fault::TrashFiledLate, UNDO_RETURNS_ALL),
+        (Fault::UndoDropsOrigin, UNDO_KEEPS_MESSAGES),
+        (Fault::TrashDelivers, NONE_WITHOUT_UNDO),
+        (Fault::TrashStays, ERASED_IS_FREED),
+        (Fault::TrashIgnoresDeletes, DELETES_HOLD),
+        (Fault::UndoForgetsLeases, DELETES_HOLD),
     ] {
         // A fault that lets time jump ends all leases, so not every seed deletes in time.
         let finding = (0..LONG_SEEDS.end).find_map(|seed| run(seed, Some(fault)));
