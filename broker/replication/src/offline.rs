@@ -26,7 +26,7 @@ use raft::eraftpb::{ConfState, EntryType};
 use crate::GroupId;
 use crate::bodies::body;
 use crate::integrity::tails::Tail;
-use crate::log::entry::{self, Commands, Extension};
+use crate::log::entry::{self, Commands};
 use crate::log::keys::{self, KeyPrefix};
 use crate::log::{Progress, decode_hard_state};
 use crate::membership::roles::Roles;
@@ -242,11 +242,11 @@ impl GroupImage {
                 Ok(body)
             })?;
             if entry::has_commands(&read) {
-                let (decoded, extension, _) = entry::decode_whole(&read.data, self.id, index)?;
+                let (decoded, _) = entry::decode(&read.data, self.id, index)?;
                 // An entry that ends half-way has bodies too.
                 self.last = (index, read.term);
                 if applies {
-                    self.apply(&decoded, &extension, index, image)?;
+                    self.apply(&decoded, index, image)?;
                 }
             } else if read.get_entry_type() != EntryType::EntryNormal {
                 let change = entry::change_of_members(&read, self.id)?;
@@ -266,14 +266,9 @@ impl GroupImage {
         }
     }
 
-    fn apply(
-        &mut self,
-        entry: &entry::Entry,
-        Extension { dispositions, operations }: &Extension,
-        index: u64,
-        image: &Image,
-    ) -> Result<(), StoreError> {
+    fn apply(&mut self, entry: &entry::Entry, index: u64, image: &Image) -> Result<(), StoreError> {
         let prefix = self.prefix();
+        let entry::Entry { dispositions, operations, .. } = entry;
         let mut first = BodyRef { index, position: 0 };
         match (&entry.commands, &mut self.machine) {
             (Commands::Catalogue(commands), Machine::Catalogue(catalogue)) => {

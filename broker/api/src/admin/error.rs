@@ -155,7 +155,7 @@ impl From<TriageError> for ApiError {
 impl From<ReplaceError> for ApiError {
     fn from(error: ReplaceError) -> Self {
         match error {
-            ReplaceError::Operator(error) => error.into(),
+            ReplaceError::Triage(error) => error.into(),
             error => Self::new(StatusCode::CONFLICT, "refused", error.to_string()),
         }
     }

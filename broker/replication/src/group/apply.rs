@@ -15,7 +15,7 @@ use raft::eraftpb::{self, EntryType};
 use super::Group;
 use crate::bodies::local;
 use crate::integrity::hashes::{HASH_INTERVAL, StateHash};
-use crate::log::entry::{self, Commands, Extension};
+use crate::log::entry::{self, Commands};
 use crate::log::id::LogId;
 use crate::membership::roles::Role;
 use crate::membership::upgrade::check_engine;
@@ -72,16 +72,15 @@ impl<T: Token> Group<T> {
             }
             self.checkpointer.changed(shared.now_ms());
         } else if !committed.data.is_empty() {
-            let mut extension = Extension::default();
+            let (mut dispositions, mut operations) = (Vec::new(), Vec::new());
             let (stamp_ms, commands, bodies, callers) = match own {
                 // What this node wrote it need not read again.
                 Some(Proposal { stamp_ms, commands, callers, .. }) => {
                     (stamp_ms, commands, entry::bodies(&committed.data, self.id, committed.index)?, callers)
                 }
                 None => {
-                    let (entry, bodies);
-                    (entry, extension, bodies) =
-                        entry::decode_whole(&committed.data, self.id, committed.index)?;
+                    let (entry, bodies) = entry::decode(&committed.data, self.id, committed.index)?;
+                    (dispositions, operations) = (entry.dispositions, entry.operations);
                     let callers =
                         shared.forwarder.settle_entry(self.raft.node(), &entry.calls, entry.commands.len());
                     (entry.stamp_ms, entry.commands, bodies, callers)
@@ -93,12 +92,12 @@ impl<T: Token> Group<T> {
                         local::keep(bodies, &commands, committed.index, &self.raft, &mut shared.batch)?;
                     let bodies = (kept, committed.data.len());
                     self.apply_shard(&commands, stamp_ms, committed.index, bodies, callers, shared)?;
-                    self.apply_dispositions(&extension.dispositions, committed.index, shared);
+                    self.apply_dispositions(&dispositions, committed.index, shared);
                     self.report_trace(committed.index, shared);
                 }
                 Commands::Catalogue(commands) => {
                     self.apply_catalogue(&commands, stamp_ms, callers, shared);
-                    self.apply_operations(&extension.operations, stamp_ms, shared);
+                    self.apply_operations(&operations, stamp_ms, shared);
                 }
             }
             self.checkpointer.changed(shared.now_ms());

@@ -22,9 +22,9 @@ impl<T: Token> Group<T> {
     pub(super) fn take_proposal(&mut self, message: &Message, shared: &mut Shared<T>) -> Result<(), Fatal> {
         for proposed in &message.entries {
             if self.is_serving()
-                && let Ok((_, extension, _)) = entry::decode_whole(&proposed.data, self.id, 0)
+                && let Ok((entry, _)) = entry::decode(&proposed.data, self.id, 0)
             {
-                self.propose_stamped(&extension.operations, shared)?;
+                self.propose_stamped(&entry.operations, shared)?;
             }
         }
         Ok(())

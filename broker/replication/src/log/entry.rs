@@ -83,14 +83,9 @@ pub struct Entry {
     pub commands: Commands,
     /// Which commands nodes other than the leader wait for, by their positions.
     pub calls: Vec<(u32, CallId)>,
-}
-
-/// What an entry of engine version 4 may have beside its commands. [`Entry`] is released and cannot grow.
-#[derive(Debug, Default)]
-pub(crate) struct Extension {
-    /// Only in a shard.
+    /// Only in a shard, from engine version 4 on.
     pub(crate) dispositions: Vec<Disposition>,
-    /// Only in the catalogue.
+    /// Only in the catalogue, from engine version 4 on.
     pub(crate) operations: Vec<Proposed>,
 }
 
@@ -220,7 +215,7 @@ fn begin_header<'a>(head: &'a [u8], at: At) -> Result<(u64, u32, Reader<'a>), St
     Ok((stamp_ms, engine_version, from))
 }
 
-fn decode_header(head: &[u8], at: At) -> Result<(Entry, Extension), StoreError> {
+fn decode_header(head: &[u8], at: At) -> Result<Entry, StoreError> {
     let (stamp_ms, engine_version, mut from) = begin_header(head, at)?;
     let broken = |error: DecodeError| at.damaged(&error.to_string());
     let commands = decode_commands(&mut from, at.group == GroupId::CATALOGUE).map_err(broken)?;
@@ -231,21 +226,17 @@ fn decode_header(head: &[u8], at: At) -> Result<(Entry, Extension), StoreError> 
         if is_there { Ok((position, call)) } else { Err(from.error()) }
     };
     let calls = from.list(commands.len(), call).map_err(broken)?;
-    let extension = decode_extension(&mut from, at.group).map_err(broken)?;
-    Ok((Entry { stamp_ms, engine_version, commands, calls }, extension))
-}
-
-fn decode_extension(from: &mut Reader<'_>, group: GroupId) -> Result<Extension, DecodeError> {
     let proposed = |from: &mut Reader<'_>| {
         Ok((CallId { node: from.int()?, number: from.int()? }, CatalogueCommand::decode_operation(from)?))
     };
-    let mut extension = Extension::default();
-    match group {
+    // The extension follows, if the entry has one.
+    let (mut dispositions, mut operations) = (Vec::new(), Vec::new());
+    match at.group {
         _ if from.is_empty() => {}
-        GroupId::CATALOGUE => extension.operations = from.list(OPERATIONS_MAX, proposed)?,
-        _ => extension.dispositions = from.list(ENTRY_BODIES_MAX, Disposition::decode)?,
+        GroupId::CATALOGUE => operations = from.list(OPERATIONS_MAX, proposed).map_err(broken)?,
+        _ => dispositions = from.list(ENTRY_BODIES_MAX, Disposition::decode).map_err(broken)?,
     }
-    Ok(extension)
+    Ok(Entry { stamp_ms, engine_version, commands, calls, dispositions, operations })
 }
 
 fn decode_commands(from: &mut Reader<'_>, is_catalogue: bool) -> Result<Commands, DecodeError> {
@@ -272,23 +263,14 @@ fn decode_commands(from: &mut Reader<'_>, is_catalogue: bool) -> Result<Commands
 /// # Errors
 /// When the data is damaged, or written for a newer engine.
 pub fn decode(data: &Bytes, group: GroupId, index: u64) -> Result<(Entry, Vec<Bytes>), StoreError> {
-    decode_whole(data, group, index).map(|(entry, _, bodies)| (entry, bodies))
-}
-
-/// As [`decode`], with the extension that follows the commands. Whoever applies the entry needs it.
-pub(crate) fn decode_whole(
-    data: &Bytes,
-    group: GroupId,
-    index: u64,
-) -> Result<(Entry, Extension, Vec<Bytes>), StoreError> {
     let at = At { group, index };
     let parts = split(data, at)?;
-    let (entry, extension) = decode_header(&parts.head, at)?;
+    let entry = decode_header(&parts.head, at)?;
     let bodies = split_bodies(&parts.tail, at)?;
     if !bodies.is_empty() && bodies.len() != entry.commands.bodies() {
         return Err(at.damaged("its commands have another number of bodies"));
     }
-    Ok((entry, extension, bodies))
+    Ok((entry, bodies))
 }
 
 /// Whether an entry asks the state machine for something. Others are Raft's own: changes of members, and the first of a term.
@@ -413,7 +395,7 @@ pub fn from_rows(
         entry.data = head;
     } else if !head.is_empty() {
         split(&head, at)?;
-        let commands = decode_header(&head, at)?.0.commands;
+        let commands = decode_header(&head, at)?.commands;
         let bodies: Vec<Option<Bytes>> = (0..commands.bodies() as u16).map(body).collect::<Result<_, _>>()?;
         let mut data = BytesMut::from(&head[..]);
         bodies.iter().for_each(|body| data.put_u32(body.as_ref().map_or(0, Bytes::len) as u32));
@@ -456,7 +438,17 @@ mod tests {
         let again = from_rows(&header, SHARD, 5, |at| Ok(body_rows.get(usize::from(at)).cloned())).unwrap();
         assert_eq!(again, entry);
         let (decoded, rows) = decode(&again.data, SHARD, 5).unwrap();
-        assert_eq!(decoded, Entry { stamp_ms: 42, engine_version: 1, commands, calls: CALLS.to_vec() });
+        assert_eq!(
+            decoded,
+            Entry {
+                stamp_ms: 42,
+                engine_version: 1,
+                commands,
+                calls: CALLS.to_vec(),
+                dispositions: Vec::new(),
+                operations: Vec::new()
+            }
+        );
         for (row, body) in rows.iter().zip(&bodies) {
             assert_eq!(body::read(row.clone(), &String::new).unwrap().text, body);
         }

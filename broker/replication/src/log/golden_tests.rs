@@ -13,11 +13,10 @@ use cmq_engine::message::{BodyRef, DeliveryId, LaneId, QueueEpoch};
 use cmq_engine::outcome::Delivery;
 use cmq_storage::StoreError;
 
-use super::entry::{self, Commands, Entry, Extension};
+use super::entry::{self, Commands, Entry};
 use crate::GroupId;
 use crate::bodies::body::{self, Message};
 use crate::requests::forwarder::CallId;
-use crate::requests::operations::Proposed;
 use file::cases;
 
 const CALLS: [CallId; 2] = [CallId { node: 201, number: 5_000_000_202 }, CallId { node: 203, number: 204 }];
@@ -27,15 +26,20 @@ const CALLS: [CallId; 2] = [CallId { node: 201, number: 5_000_000_202 }, CallId 
 struct Whole {
     entry: Entry,
     bodies: Vec<Bytes>,
-    dispositions: Vec<Disposition>,
-    operations: Vec<Proposed>,
 }
 
 impl Whole {
     fn of(commands: Commands) -> Self {
         let calls = (0..).zip(CALLS).take(commands.len()).collect();
-        let entry = Entry { stamp_ms: 1_700_000_000_205, engine_version: 4, commands, calls };
-        Self { entry, bodies: Vec::new(), dispositions: Vec::new(), operations: Vec::new() }
+        let entry = Entry {
+            stamp_ms: 1_700_000_000_205,
+            engine_version: 4,
+            commands,
+            calls,
+            dispositions: Vec::new(),
+            operations: Vec::new(),
+        };
+        Self { entry, bodies: Vec::new() }
     }
 
     fn commands(&self) -> &Commands {
@@ -43,23 +47,22 @@ impl Whole {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let Entry { stamp_ms, engine_version, commands, calls } = &self.entry;
-        if !self.dispositions.is_empty() {
-            entry::encode_dispositions(*stamp_ms, *engine_version, &self.dispositions)
-        } else if !self.operations.is_empty() {
-            entry::encode_operations(*stamp_ms, *engine_version, &self.operations)
+        // A new field does not compile here. Give it a case.
+        let Entry { stamp_ms, engine_version, commands, calls, dispositions, operations } = &self.entry;
+        if !dispositions.is_empty() {
+            entry::encode_dispositions(*stamp_ms, *engine_version, dispositions)
+        } else if !operations.is_empty() {
+            entry::encode_operations(*stamp_ms, *engine_version, operations)
         } else {
             entry::encode(*stamp_ms, *engine_version, commands, calls, &self.bodies)
         }
     }
 
     fn decode(bytes: &[u8], group: GroupId) -> Result<Self, StoreError> {
-        let (entry, extension, rows) = entry::decode_whole(&Bytes::copy_from_slice(bytes), group, 1)?;
-        // A new extension does not compile here. Give it a field above, and a case.
-        let Extension { dispositions, operations } = extension;
+        let (entry, rows) = entry::decode(&Bytes::copy_from_slice(bytes), group, 1)?;
         rows.iter().try_for_each(|row| body::check(row, &String::new))?;
         let bodies = rows.iter().map(|row| row.slice(body::PREFIX..)).collect();
-        Ok(Self { entry, bodies, dispositions, operations })
+        Ok(Self { entry, bodies })
     }
 }
 
@@ -106,7 +109,9 @@ fn dispositions() -> Whole {
             dead_letter: None,
         })
     };
-    Whole { dispositions: vec![release(412), release(413)], ..Whole::of(Commands::Shard(Vec::new())) }
+    let mut whole = Whole::of(Commands::Shard(Vec::new()));
+    whole.entry.dispositions = vec![release(412), release(413)];
+    whole
 }
 
 fn changes() -> Whole {
@@ -115,11 +120,12 @@ fn changes() -> Whole {
 }
 
 fn operations() -> Whole {
-    let operations = vec![
+    let mut whole = Whole::of(Commands::Catalogue(Vec::new()));
+    whole.entry.operations = vec![
         (CALLS[0], CatalogueCommand::Trash(TrashCommand::Erase { id: 601 })),
         (CALLS[1], CatalogueCommand::KeepDeadCopies(QueueId(602))),
     ];
-    Whole { operations, ..Whole::of(Commands::Catalogue(Vec::new())) }
+    whole
 }
 
 #[test]

@@ -65,13 +65,13 @@ impl GroupImage {
         found
     }
 
-    /// The operations of an entry of the catalogue, which [`Self::entries`] cannot list. None where the entry is unreadable.
+    /// The operations of an entry of the catalogue. None where the entry is unreadable.
     pub fn operations(&self, image: &Image, index: u64) -> Vec<CatalogueCommand> {
         let read = || {
             let row = image.get(Tree::Log, &self.prefix().header(index)).ok()??;
             let read =
                 entry::from_rows(&row, self.id, index, |_| Ok(None)).ok().filter(entry::has_commands)?;
-            Some(entry::decode_whole(&read.data, self.id, index).ok()?.1.operations)
+            Some(entry::decode(&read.data, self.id, index).ok()?.0.operations)
         };
         read().into_iter().flatten().map(|(_, operation)| operation).collect()
     }

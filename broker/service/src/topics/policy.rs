@@ -1,5 +1,4 @@
-//! What owners choose for a full backlog and for a deletion. It is stored in labels that no client can set, because the types of the
-//! settings are released.
+//! What owners choose for a full backlog and for a deletion. It is stored in labels that no client can set.
 
 use cmq_admin::names::Naming;
 use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};

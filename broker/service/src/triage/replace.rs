@@ -35,12 +35,12 @@ pub enum ReplaceError {
     NeedsUpgrade,
     /// For a reason that other calls have too.
     #[error(transparent)]
-    Operator(#[from] TriageError),
+    Triage(#[from] TriageError),
 }
 
 impl From<ServiceError> for ReplaceError {
     fn from(error: ServiceError) -> Self {
-        Self::Operator(error.into())
+        Self::Triage(error.into())
     }
 }
 

@@ -60,7 +60,7 @@ async fn a_consumer_keeps_an_original_that_it_receives_during_the_edit() {
         editing.as_mut().await;
         match editing.take_output().unwrap() {
             Err(error) => {
-                assert!(matches!(error, ReplaceError::Operator(TriageError::CannotGo)), "{error}")
+                assert!(matches!(error, ReplaceError::Triage(TriageError::CannotGo)), "{error}")
             }
             Ok(replaced) if original["id"] != received => assert_eq!(replaced.warning, None),
             Ok(replaced) => {
