@@ -135,10 +135,10 @@ fn ticks(from_ms: u64, to_ms: u64) -> impl Iterator<Item = u64> {
 /// Declares schedules for every minute.
 async fn declare(service: &Service, suspend: bool) -> Result<(), String> {
     let deadline = Some((DEADLINE_MS / 1_000) as u32);
-    declare_with(service, |it| (it.starting_deadline_seconds, it.suspend) = (deadline, suspend)).await
+    declare_each(service, |it| (it.starting_deadline_seconds, it.suspend) = (deadline, suspend)).await
 }
 
-async fn declare_with(service: &Service, change: impl Fn(&mut Schedule)) -> Result<(), String> {
+async fn declare_each(service: &Service, change: impl Fn(&mut Schedule)) -> Result<(), String> {
     let wanted = QUEUES.map(|queue| {
         let object = Realm::Cluster.object("shop", queue);
         let schedules = SCHEDULES.map(|name| {
@@ -257,7 +257,7 @@ fn without_a_deadline_the_latest_tick_is_stored_once_after_all_brokers_were_down
     const DAY_MS: u64 = 1_440 * MINUTE_MS;
     let script = |cluster: Arc<Cluster>| async move {
         cluster.start();
-        cluster.retry(async |service| declare_with(&service, |it| it.cron = "@daily".into()).await).await;
+        cluster.retry(async |service| declare_each(&service, |it| it.cron = "@daily".into()).await).await;
         let (consumer, mut rng) =
             (Consumer { cluster: cluster.clone(), seen: BTreeMap::new() }, cluster.rng());
         let first_ms = now_ms(&cluster).next_multiple_of(DAY_MS);
