@@ -183,7 +183,7 @@ impl Declarer {
     /// Plans, and does what need not wait.
     async fn reconcile(&mut self, service: &Service) -> Result<Executed, ServiceError> {
         let mut plan = self.plan(service).await?;
-        let outline = (plan.steps().map(|(step, _)| step.base.action).collect(), self.grace.waiting());
+        let outline = (plan.steps().map(|(step, _)| step.action).collect(), self.grace.waiting());
         if outline != self.outline {
             (self.outline, self.retry) = (outline, None);
         }
@@ -198,7 +198,7 @@ impl Declarer {
 
         self.problems.send_modify(|problems| problems.set_undone(&plan));
         let (pending, held) = (self.report.pending(&plan), self.grace.waiting());
-        let closed = || plan.steps().filter(|(step, _)| step.base.action == ApplyAction::Close);
+        let closed = || plan.steps().filter(|(step, _)| step.action == ApplyAction::Close);
         self.is_settled = pending + held + closed().count() == 0;
         // While the files are refused, the plan lacks the removals that are still to come.
         if !self.is_refused {

@@ -88,7 +88,7 @@ pub(crate) fn supports_handover(broker: &Broker) -> bool {
 /// Whether the pods of a Broker remember which object has left a queue.
 pub(crate) fn supports_take_back(broker: &Broker) -> bool {
     let version = broker.status.as_ref().and_then(|status| status.engine_version);
-    version >= Some(cmq_admin::take_back::NAMESPACE_UIDS_SINCE.into())
+    version >= Some(cmq_admin::NAMESPACE_UIDS_SINCE.into())
 }
 
 /// Whether the spec of a Broker gives each namespace its own names.

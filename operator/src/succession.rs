@@ -212,7 +212,12 @@ pub(crate) async fn hand_over<K: Renamable>(
         return Err(verdict);
     }
     finalizer::put(&context.api::<K>(&to.namespace), successor).await?;
-    let request = HandoverRequest::new(kind, &from.namespace, &from.name, &to.name);
+    let request = HandoverRequest {
+        kind,
+        namespace: from.namespace.to_string(),
+        from: from.name.to_string(),
+        to: to.name.to_string(),
+    };
     let mut verdict = Verdict::waiting(Reason::BrokerNotReady, "");
     for pod in context.pods(broker).await? {
         verdict = match context.connector.hand_over(&pod, &request).await {

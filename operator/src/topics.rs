@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use cmq_admin::HandoverKind;
-use cmq_admin::topics::{Declarations, ObjectName, SubscriptionDeletion, Withdrawal};
+use cmq_admin::topics::{DeclareTopicsRequest, ObjectName, SubscriptionDeletion, TopicWithdrawal};
 use cmq_crds::subscription::Subscription;
 use cmq_crds::topic::Topic;
 use futures_util::future;
@@ -160,7 +160,7 @@ pub(crate) trait PubSubKind: Watchable + Serialize {
     ) -> impl Future<Output = Result<Self::Row, Verdict>> + Send;
 
     /// The request that deletes an object of this kind from its broker.
-    fn withdrawal(item: Withdrawal) -> Declarations;
+    fn withdrawal(item: TopicWithdrawal) -> DeclareTopicsRequest;
 
     /// Keeps the binding Secret, if the kind has one.
     fn keep_binding(

@@ -87,7 +87,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Keys, Error> {
     }
     let keys = Vec::from_iter(lists.into_iter().flatten());
     KeyEntry::check_all(&keys).map_err(|problem| Error::Keys { path: path(), problem })?;
-    let keys = keys.into_iter().map(|KeyEntry { key, service_account, may_create, inbox, .. }| {
+    let keys = keys.into_iter().map(|KeyEntry { key, service_account, may_create, inbox }| {
         let scope = service_account.map(Scope::of_identity).or(key.namespaces.map(Scope::new));
         let scope = scope.map(|scope| scope.for_static_key(&key.id).with_creation(may_create));
         Key::new(&key.id, &key.secret, scope).for_inbox(inbox)
@@ -118,7 +118,7 @@ fn explain(error: &serde_saphyr::Error, text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use cmq_admin::ACCESS_KEYS_MAX;
+    use cmq_admin::access::ACCESS_KEYS_MAX;
 
     use super::*;
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
 
-use cmq_admin::ACCESS_KEYS_MAX;
+use cmq_admin::access::ACCESS_KEYS_MAX;
 
 use super::{exchange, file, people};
 

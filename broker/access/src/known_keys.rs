@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use cmq_admin::ACCESS_KEYS_MAX;
+use cmq_admin::access::ACCESS_KEYS_MAX;
 
 use crate::limited_keys::{LimitedKeys, Limits};
 use crate::{Key, Keys};

@@ -1,11 +1,9 @@
 //! `POST /api/v1/apply`.
 
-mod plan;
+use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-pub use plan::{ApplyCall, ApplyReport, Loss, PlannedObject};
 
 /// Manifests to apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,6 +20,9 @@ pub struct ApplyRequest {
     /// Apply the files even if that drops messages.
     #[serde(default)]
     pub accept_loss: bool,
+    /// The `losses` of a dry run. Nothing is changed if the plan has another loss, or drops more messages. Overrides `acceptLoss`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept_only: Option<Vec<Loss>>,
 }
 
 /// A file of Queues, Topics and Subscriptions.
@@ -38,12 +39,14 @@ pub struct ManifestFile {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApplyResponse {
-    /// False if nothing was changed: it is a dry run, an object has a problem, or `acceptLoss` is needed.
+    /// False if nothing was changed: it is a dry run, an object has a problem, or a loss is not accepted.
     pub applied: bool,
     /// Each object of the files, and each that is pruned.
     pub objects: Vec<AppliedObject>,
     /// What is valid, but may not do what its author expects.
     pub warnings: Vec<String>,
+    /// All that the plan removes. Missing if the broker is too old for `acceptOnly`.
+    pub losses: Option<Vec<Loss>>,
 }
 
 /// What happens to one object.
@@ -64,6 +67,23 @@ pub struct AppliedObject {
     pub drops: u64,
     /// Why the action is impossible, or failed.
     pub problem: Option<String>,
+    /// The messages that a removed object still has afterwards.
+    #[serde(default)]
+    pub keeps: u64,
+    /// What its removal waits for, beside the consumers of a queue.
+    pub waits: Option<String>,
+}
+
+impl AppliedObject {
+    /// Kind, namespace and name, as in [`Loss::object`].
+    pub fn title(&self) -> String {
+        format!("{} {}/{}", self.kind, self.namespace, self.name)
+    }
+
+    /// A loss of this object.
+    pub fn loss(&self, effect: String, messages: u64) -> Loss {
+        Loss { object: self.title(), effect, messages }
+    }
 }
 
 /// What is done to an object.
@@ -97,4 +117,22 @@ pub struct FieldChange {
     pub from: String,
     /// The new value, likewise.
     pub to: String,
+}
+
+/// Something that a plan removes: an object, messages, a protection or a right.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Loss {
+    /// Such as `Queue shop/orders`.
+    pub object: String,
+    /// What happens to the object, for people. It has no counts, so it stays the same while messages come and go.
+    pub effect: String,
+    /// An upper bound of the messages that are dropped.
+    pub messages: u64,
+}
+
+/// Without the count, so the text identifies a loss across plans.
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.object, self.effect)
+    }
 }

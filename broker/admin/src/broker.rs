@@ -3,7 +3,10 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What a broker says of itself.
+use crate::people::Person;
+
+/// The part of [`BrokerStatus`] that is the same for every caller. The operator learns from it which program a pod runs, so it must
+/// be readable whatever that is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerInfo {
@@ -89,7 +92,7 @@ pub struct LoadedCertificate {
     pub not_after_ms: i64,
 }
 
-/// The state of a broker, how clients connect to it, and what the caller may do.
+/// A broker, and what the caller may do with it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BrokerStatus {
@@ -112,6 +115,14 @@ pub struct BrokerStatus {
     pub creates_queues: bool,
     /// The time of the clock that queues use.
     pub now_ms: u64,
+    /// The namespace to which the caller is confined.
+    pub namespace: Option<String>,
+    /// The caller, if it has signed in.
+    pub person: Option<Person>,
+    /// For how long a purge or deletion can be undone. 0: not at all.
+    pub undo_seconds: u64,
+    /// While a member is short of disk space: the bytes of messages beyond which a purge or deletion cannot be undone.
+    pub undo_bytes_max: Option<u64>,
 }
 
 /// The clock that queues use.

@@ -1,11 +1,16 @@
 //! `POST /api/v1/declare`.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The first engine version whose brokers read [`DeclareRequest::namespace_uids`].
+pub const NAMESPACE_UIDS_SINCE: u32 = 5;
+
 /// Queues to declare and to withdraw; `S` is the spec of a Queue object, as a type or as text.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields, bound(deserialize = "S: Deserialize<'de>"))]
+#[serde(deny_unknown_fields, rename_all = "camelCase", bound(deserialize = "S: Deserialize<'de>"))]
 pub struct DeclareRequest<S> {
     /// Queues that should be as their objects say.
     #[serde(default)]
@@ -13,6 +18,9 @@ pub struct DeclareRequest<S> {
     /// Objects whose queues should go.
     #[serde(default)]
     pub withdraw: Vec<Withdrawal>,
+    /// The UID of each namespace of `queues`. Without it, an object needs `adopt` to take back what it has left.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub namespace_uids: BTreeMap<String, String>,
 }
 
 /// One Queue object.
@@ -74,7 +82,7 @@ pub enum DeletionPolicy {
     DeleteIfEmpty,
 }
 
-/// What became of a [`DeclareRequest`]; objects that are in none of the lists were as they should be.
+/// What became of a [`DeclareRequest`]. Objects that are in none of the lists were as they should be.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DeclareAnswer {
@@ -86,6 +94,21 @@ pub struct DeclareAnswer {
     pub withdrawn: Vec<Withdrawn>,
     /// Revision of the queue that changed last, for [`Withdrawal::revision`]; None: the broker takes none there.
     pub revision: Option<u64>,
+    /// The objects of the call whose queue has another name on the broker than in their spec.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<StoredName>,
+}
+
+/// The name that the queue of an object has on the broker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredName {
+    /// Namespace of the object.
+    pub namespace: String,
+    /// Name of the object.
+    pub name: String,
+    /// The name by which every caller reaches the queue.
+    pub queue_name: String,
 }
 
 /// A queue that a declare call changed.

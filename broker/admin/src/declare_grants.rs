@@ -7,9 +7,8 @@ use crate::HandoverKind;
 use crate::access::Grant;
 
 /// Who may use the queue or topic of an object from now on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct GrantsRequest {
     /// `Queue` or `Topic`.
     pub kind: HandoverKind,
@@ -26,26 +25,9 @@ pub struct GrantsRequest {
     #[serde(default)]
     pub subscribers: Vec<String>,
     /// For a Queue: its schedules end too, until it is declared again.
-    #[serde(default, rename = "endSchedules", skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub end_schedules: bool,
     /// For a Queue: `grants` is ignored, and the queue keeps those that it has.
-    #[serde(default, rename = "keepGrants", skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_grants: bool,
-}
-
-impl GrantsRequest {
-    /// A request without publishers and subscribers.
-    pub fn new(kind: HandoverKind, namespace: &str, name: &str, grants: Vec<Grant>) -> Self {
-        let (namespace, name) = (namespace.into(), name.into());
-        Self {
-            kind,
-            namespace,
-            name,
-            grants,
-            publishers: Vec::new(),
-            subscribers: Vec::new(),
-            end_schedules: false,
-            keep_grants: false,
-        }
-    }
 }

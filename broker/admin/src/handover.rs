@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// Two objects of one kind and namespace.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct HandoverRequest {
     /// Kind of both objects.
     pub kind: HandoverKind,
@@ -18,18 +17,11 @@ pub struct HandoverRequest {
     pub to: String,
 }
 
-impl HandoverRequest {
-    /// A request to make `to` the owner of what `from` declared.
-    pub fn new(kind: HandoverKind, namespace: &str, from: &str, to: &str) -> Self {
-        Self { kind, namespace: namespace.into(), from: from.into(), to: to.into() }
-    }
-}
-
 /// The kind of a renamed object.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HandoverKind {
     /// A Queue.
+    #[default]
     Queue,
     /// A Topic.
     Topic,
@@ -40,15 +32,7 @@ pub enum HandoverKind {
 /// The result of a handover.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct HandoverResponse {
     /// False if `from` owned nothing, as when the call is repeated.
     pub changed: bool,
-}
-
-impl HandoverResponse {
-    /// A response that says whether an owner changed.
-    pub fn new(changed: bool) -> Self {
-        Self { changed }
-    }
 }

@@ -1,20 +1,19 @@
 //! The admin API of a broker as JSON: what it takes and what it answers, for the broker and for those who call it.
 //!
-//! Requests are read strictly. Unknown fields of an answer are left alone, and unknown words are `Other`: a newer broker may say
-//! more.
+//! Each message has one type. Requests are read strictly, so a field that is added must be left out at its default: a broker of the last
+//! release would refuse it. No request uses `serde(flatten)`, which builds a tree of every unknown field before it refuses one.
+//! Unknown fields of an answer are left alone, and unknown words are `Other`: a newer broker may say more.
 //!
-//! This crate never carries out a call. Start at [`QueueDetails`]; `broker/api/src/admin/routes.rs` lists the calls.
+//! This crate never carries out a call. Start at [`QueueDetails`]; `docs/reference/admin-api.md` lists the calls.
 
 pub mod access;
 mod apply;
 mod broker;
 mod cluster;
-pub mod created;
 mod declare;
 mod declare_grants;
 mod force;
 mod handover;
-mod keys;
 mod members;
 mod messages;
 pub mod names;
@@ -29,35 +28,31 @@ pub mod settings;
 mod shortening;
 mod size;
 mod stats;
-pub mod take_back;
 pub mod topics;
 pub mod trace;
 mod traffic;
 pub mod trash;
 pub mod triage;
 
-pub use apply::{
-    AppliedObject, ApplyAction, ApplyCall, ApplyReport, ApplyRequest, ApplyResponse, FieldChange, Loss,
-    ManifestFile, PlannedObject,
-};
+pub use apply::{AppliedObject, ApplyAction, ApplyRequest, ApplyResponse, FieldChange, Loss, ManifestFile};
 pub use broker::{
     BrokerInfo, BrokerStatus, BrokerTls, Clock, EngineInfo, EngineWait, LastBackup, LoadedCertificate,
 };
 pub use cluster::{Cluster, ClusterMember, MemberHealth};
 pub use declare::{
     Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeduplicationScope, DeletionPolicy,
-    Problem, ProblemCode, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
+    NAMESPACE_UIDS_SINCE, Problem, ProblemCode, StoredName, WaitReason, Withdrawal, Withdrawn,
+    WithdrawnState,
 };
 pub use declare_grants::GrantsRequest;
 pub use force::ForceNewCluster;
 pub use handover::{HandoverKind, HandoverRequest, HandoverResponse};
-pub use keys::{ACCESS_KEYS_MAX, AccessKey, KEY_NAMESPACES_MAX, check_access_keys};
 pub use members::{Member, MemberStatus, MembersAnswer, MembersRequest};
-pub use messages::{Attribute, Body, GivenUp, Message, MessagePage, MessageState, Metadata};
+pub use messages::{Attribute, Body, GivenUp, ListedMessage, Message, MessageList, MessageState, Metadata};
 pub use operations::{MessageDone, QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 pub use queues::{
-    DeadLetterPolicy, DeclaredBy, MessageCounts, QueueAttributes, QueueDetails, QueueKind, QueueList,
-    QueuePage, QueueRow, QueueSummary, Realm, ShardCounts,
+    CreatedBy, DeadLetterPolicy, DeclaredBy, FormerDeclarer, MessageCounts, QueueAttributes, QueueDetails,
+    QueueKind, QueueList, QueueSummary, Realm, ShardCounts,
 };
 pub use settings::QueueSettings;
 pub use shortening::Shortening;
@@ -65,8 +60,7 @@ pub use size::byte_size;
 pub use stats::{Counters, History, Totals};
 pub use traffic::{
     AcknowledgeRequest, AcknowledgeResponse, NewMessage, PublishRequest, PublishResponse, ReceiveRequest,
-    ReceiveResponse, ReceivedMessage, SendBatch, SendEntry, SendRequest, SendResponse, SendResult, Sent,
-    VisibilityRequest,
+    ReceiveResponse, ReceivedMessage, SendRequest, SendResponse, SendResult, Sent, VisibilityRequest,
 };
 
 use schemars::JsonSchema;

@@ -1,14 +1,19 @@
 //! Messages as they are listed, without being received.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::topics::CopyOrigin;
+use crate::triage::Decoded;
 
 /// A page of messages. It may be short or empty, and still have a cursor.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct MessagePage {
+pub struct MessageList {
     /// The messages that match.
-    pub messages: Vec<Message>,
+    pub messages: Vec<ListedMessage>,
     /// Where the next page begins; null on the last.
     pub cursor: Option<String>,
     /// How many messages the call scanned.
@@ -16,6 +21,39 @@ pub struct MessagePage {
     /// With `order=newest`: the queue is too long to sort whole, so the pages leave messages out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
+    /// How many messages the call read. The sum over all pages is the progress of a search.
+    #[serde(default)]
+    pub searched: usize,
+    /// Messages in which `search` found nothing before it reached a limit of decoding. The rest of them may have the text.
+    #[serde(default)]
+    pub partly_searched: usize,
+    /// In a search: the messages of the queue that are in the requested states.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub total: Option<u64>,
+}
+
+/// A message in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ListedMessage {
+    /// What every message has.
+    #[serde(flatten)]
+    pub message: Message,
+    /// Its priority, unless that is 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<u8>,
+    /// Of a copy that a subscription gave up. Shown together with the body or its prefix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<CopyOrigin>,
+    /// As much of the decoded body as was requested, if it has an encoding.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decoded: Option<Decoded>,
+    /// The decoded values of the attributes that have an encoding, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub decoded_attributes: BTreeMap<String, String>,
+    /// Where `search` found its text: `body`, `decoded body`, `attribute NAME` or `metadata`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub found_in: Option<String>,
 }
 
 /// A message in a queue.

@@ -3,15 +3,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::DeclareAnswer;
-
 /// Every protocol allows underscores in a name, and Kubernetes allows none in a namespace.
 const SEPARATOR: &str = "__";
 const NAMESPACE_CHARS_MAX: usize = 63;
 
 /// Where the name of a declared queue or topic is unique.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Naming {
     /// On the whole broker.
     #[default]
@@ -51,52 +48,6 @@ pub fn split(name: &str) -> Option<(&str, &str)> {
 pub fn remedy_for_lost_naming(wanted: &str, stored: &str) -> Option<&'static str> {
     let remedy = "--naming per-namespace on the broker, as before (spec.naming: PerNamespace in a Broker)";
     split(stored).is_some_and(|(_, short)| short == wanted).then_some(remedy)
-}
-
-/// The response of `POST /api/v1/declare`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "DeclareAnswer")]
-#[non_exhaustive]
-pub struct DeclareReport {
-    /// What became of the objects.
-    #[serde(flatten)]
-    pub base: DeclareAnswer,
-    /// The objects of the call whose queue has another name on the broker than in their spec.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub names: Vec<StoredName>,
-}
-
-impl DeclareReport {
-    /// A report with these parts.
-    pub fn new(base: DeclareAnswer, names: Vec<StoredName>) -> Self {
-        Self { base, names }
-    }
-
-    /// The name of an object's queue on the broker. None: it is that of the spec.
-    pub fn queue_name(&self, namespace: &str, name: &str) -> Option<&str> {
-        let found = self.names.iter().find(|it| it.namespace == namespace && it.name == name);
-        found.map(|it| &*it.queue_name)
-    }
-}
-
-/// The name that the queue of an object has on the broker.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[non_exhaustive]
-pub struct StoredName {
-    /// Namespace of the object.
-    pub namespace: String,
-    /// Name of the object.
-    pub name: String,
-    /// The name by which every caller reaches the queue.
-    pub queue_name: String,
-}
-
-impl StoredName {
-    /// The entry for one object.
-    pub fn new(namespace: &str, name: &str, queue_name: &str) -> Self {
-        Self { namespace: namespace.into(), name: name.into(), queue_name: queue_name.into() }
-    }
 }
 
 #[cfg(test)]

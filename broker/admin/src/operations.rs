@@ -40,7 +40,7 @@ pub struct RedriveRequest {
     pub to: Option<String>,
 }
 
-/// The latest redrive of a queue.
+/// The latest redrive of a queue, with its rate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Redrive {
@@ -56,6 +56,12 @@ pub struct Redrive {
     pub moved: u64,
     /// Messages that stay, because their queue is deleted or full, or they came from none.
     pub kept: u64,
+    /// Messages a second at most.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<u16>,
+    /// Why the broker stopped it: whoever started it has lost the right to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stop_reason: Option<String>,
 }
 
 /// How far a redrive is.

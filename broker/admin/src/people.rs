@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::keys::is_namespace;
+use crate::access::is_namespace;
 
 /// The header that confines the call of a person to one namespace.
 pub const NAMESPACE_HEADER: &str = "x-cmq-namespace";
@@ -18,7 +18,6 @@ pub const ROLES_MAX: usize = 256;
 /// What a person may do. Each role includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Role {
     /// See names, counts, charts and problems, but no body and no attribute.
     View,
@@ -51,7 +50,6 @@ impl fmt::Display for Role {
 /// Whose ID tokens a broker takes, and the roles that their groups have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct People {
     /// What the claim `iss` must be. The issuer's discovery document is below this URL.
     pub issuer: String,
@@ -157,7 +155,6 @@ pub fn secure_origin(url: &str) -> Option<&str> {
 /// The role of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RoleBinding {
     /// A value of the claim of groups.
     pub group: String,
@@ -173,16 +170,8 @@ fn not_null<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<
     Ok(Some(Option::deserialize(deserializer)?.unwrap_or_default()))
 }
 
-impl RoleBinding {
-    /// Gives `group` a role in `namespace`, or with None on the whole broker.
-    pub fn new(group: String, role: Role, namespace: Option<String>) -> Self {
-        Self { group, role, namespace }
-    }
-}
-
 /// A caller who has signed in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct Person {
     /// The claim that `nameClaim` chooses.
     pub name: String,
@@ -192,28 +181,13 @@ pub struct Person {
     pub scopes: Vec<RoleScope>,
 }
 
-impl Person {
-    /// Somebody who calls with `role`.
-    pub fn new(name: String, role: Role, scopes: Vec<RoleScope>) -> Self {
-        Self { name, role, scopes }
-    }
-}
-
 /// The highest role that a person has in one scope.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct RoleScope {
     /// The value for the header `X-Cmq-Namespace`. Null: the whole broker.
     pub namespace: Option<String>,
     /// The role there.
     pub role: Role,
-}
-
-impl RoleScope {
-    /// `role` in `namespace`, or with None on the whole broker.
-    pub fn new(namespace: Option<String>, role: Role) -> Self {
-        Self { namespace, role }
-    }
 }
 
 #[cfg(test)]

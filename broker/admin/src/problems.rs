@@ -14,7 +14,6 @@ pub use cluster::{of_cluster, staleness};
 /// What needs attention, the most urgent first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ProblemList {
     /// Sorted by severity, and then by kind. Each kind that occurs has at least one entry.
     pub problems: Vec<ListedProblem>,
@@ -53,7 +52,6 @@ impl ProblemList {
 
 /// Problems that a list leaves out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct OmittedProblems {
     /// Their kind.
     pub kind: ProblemKind,
@@ -63,7 +61,6 @@ pub struct OmittedProblems {
 
 /// One problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct ListedProblem {
     /// What is wrong, for programs.
     pub kind: ProblemKind,
@@ -93,7 +90,6 @@ impl Display for ListedProblem {
 /// What a problem is about, by the names that the other calls take. Without any field it is the whole broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "ProblemSubject")]
-#[non_exhaustive]
 pub struct Subject {
     /// The namespace that owns the subject, or whose quota it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -155,7 +151,6 @@ impl Display for Subject {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ProblemSeverity")]
-#[non_exhaustive]
 pub enum Severity {
     /// Messages are lost, refused or held up, or soon will be.
     Error,
@@ -181,7 +176,6 @@ impl Severity {
 /// Kinds of problems. Those of one severity are listed in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum ProblemKind {
     /// The catalogue or a shard has no leader that this broker can reach.
     NoLeader,

@@ -4,21 +4,26 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::access::Grant;
+use crate::removals::RemovalCount;
 use crate::{Counters, History, QueueSettings};
 
-/// A page of queues in the order of names.
+/// A page of queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct QueuePage {
+#[serde(rename_all = "camelCase")]
+pub struct QueueList {
     /// The queues.
-    pub queues: Vec<QueueRow>,
+    pub queues: Vec<QueueSummary>,
     /// Where the next page begins; nothing on the last.
     pub cursor: Option<String>,
+    /// When the counters were read, by the wall clock.
+    pub at_ms: u64,
 }
 
-/// One queue with its counts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+/// A queue in a list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct QueueRow {
+#[schemars(rename = "QueueSummaryWithCreator")]
+pub struct QueueSummary {
     /// Name on the wire.
     pub name: String,
     /// How it orders messages.
@@ -27,13 +32,35 @@ pub struct QueueRow {
     pub declared_by: Option<DeclaredBy>,
     /// What is in it.
     pub counts: MessageCounts,
+    /// What happened to its messages.
+    pub counters: Counters,
+    /// Receives that wait for a message at this broker. Other brokers may have more.
+    pub waiting_here: u64,
+    /// Whether receives get no messages.
+    pub paused: bool,
+    /// The queue that takes its dead letters.
+    pub dead_letter_queue: Option<String>,
+    /// Whether it takes the dead letters of a queue or a subscription.
+    pub is_dead_letter_queue: bool,
+    /// Its last hour, if that was requested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<History>,
+    /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created_by: Option<CreatedBy>,
+    /// Whether it refuses new messages, and will be deleted once it is empty. Left out if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed: bool,
+    /// The callers at all brokers that have received from it within five minutes, or hold one of its messages.
+    pub consumers: u64,
 }
 
 /// How a queue orders messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum QueueKind {
     /// As they come, mostly.
+    #[default]
     Standard,
     /// Strictly inside of a message group.
     Fifo,
@@ -60,6 +87,26 @@ pub enum Realm {
     Cluster,
 }
 
+/// Who created a queue or topic for a namespace.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CreatedBy {
+    /// The namespace to which it belongs.
+    pub namespace: String,
+    /// The ServiceAccount of that namespace. Nothing for a key with `namespaces`.
+    pub service_account: Option<String>,
+}
+
+/// The object that declared a queue before it was retained or deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FormerDeclarer {
+    /// The UID of its namespace.
+    pub namespace_uid: String,
+    /// Its name.
+    pub name: String,
+}
+
 /// Messages of a queue, or of its part on one shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -81,42 +128,8 @@ pub struct MessageCounts {
     pub late_work_seconds: Option<u32>,
 }
 
-/// A page of queues, with their activity.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct QueueList {
-    /// The queues.
-    pub queues: Vec<QueueSummary>,
-    /// Where the next page begins; null on the last.
-    pub cursor: Option<String>,
-    /// When the counters were read, by the wall clock.
-    pub at_ms: u64,
-}
-
-/// A queue in a list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct QueueSummary {
-    /// Name, kind, owner and counts.
-    #[serde(flatten)]
-    pub row: QueueRow,
-    /// What happened to its messages.
-    pub counters: Counters,
-    /// Receives that wait for a message at this broker. Other brokers may have more.
-    pub waiting_here: u64,
-    /// Whether receives get no messages.
-    pub paused: bool,
-    /// The queue that takes its dead letters.
-    pub dead_letter_queue: Option<String>,
-    /// Whether it takes the dead letters of a queue or a subscription.
-    pub is_dead_letter_queue: bool,
-    /// Its last hour, if that was requested.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub history: Option<History>,
-}
-
 /// Everything about one queue.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct QueueDetails {
     /// Name on the wire.
@@ -150,6 +163,25 @@ pub struct QueueDetails {
     pub waiting_here: u64,
     /// When the counters were read, by the wall clock.
     pub at_ms: u64,
+    /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub created_by: Option<CreatedBy>,
+    /// Whether it refuses sends, and will be deleted once it is empty. Left out if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed: bool,
+    /// Left out unless the queue has outlived its object. That object takes it back when it is applied again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_declarer: Option<FormerDeclarer>,
+    /// What SQS clients call it, at the broker's `clientUrl`. They may use any address of the broker instead.
+    pub url: String,
+    /// What redrive policies and SNS subscriptions call it.
+    pub arn: String,
+    /// Whether a client has asked for server-side encryption, which the broker does not do.
+    pub asks_for_encryption: bool,
+    /// For how long it keeps its messages now. Dead letters and an undo can make that longer than its `retentionSeconds`.
+    pub retention_in_force_seconds: u32,
+    /// The messages that went although no consumer had deleted them, for each cause that has occurred.
+    pub removals: Vec<RemovalCount>,
 }
 
 /// The settings of a queue, with those that only FIFO queues have.

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// The removals of one cause since the queue was created, or since engine version 4. They survive restarts and purges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RemovalCount {
     /// Why the messages went.
     pub cause: RemovalCause,
@@ -16,17 +15,9 @@ pub struct RemovalCount {
     pub latest_ms: u64,
 }
 
-impl RemovalCount {
-    /// The count with these fields.
-    pub fn new(cause: RemovalCause, messages: u64, latest_ms: u64) -> Self {
-        Self { cause, messages, latest_ms }
-    }
-}
-
 /// Why messages went.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum RemovalCause {
     /// They reached the end of their retention.
     Expired,

@@ -26,7 +26,6 @@ pub const TIME_ZONE_DEFAULT: &str = "UTC";
 /// An item of `spec.schedules` of a Queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Schedule {
     /// Unique in its queue.
     pub name: String,
@@ -67,7 +66,6 @@ fn default_time_zone() -> String {
 /// A schedule that is in force, and its progress. Times are Unix milliseconds by the clock of the queues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct ScheduleStatus {
     /// What is declared.
     #[serde(flatten)]
@@ -84,23 +82,9 @@ pub struct ScheduleStatus {
     pub problem: Option<String>,
 }
 
-impl From<Schedule> for ScheduleStatus {
-    fn from(schedule: Schedule) -> Self {
-        Self {
-            schedule,
-            last_tick_ms: None,
-            next_tick_ms: None,
-            missed: 0,
-            last_miss_ms: None,
-            problem: None,
-        }
-    }
-}
-
 /// The schedules of one queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct QueueSchedules {
     /// The name of the queue.
     pub queue: String,
@@ -112,7 +96,6 @@ pub struct QueueSchedules {
 
 /// A page of the queues that have schedules, in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct SchedulePage {
     /// Their schedules, without bodies.
     pub queues: Vec<QueueSchedules>,

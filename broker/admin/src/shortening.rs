@@ -6,7 +6,6 @@ use crate::{MessageCounts, QueueDetails};
 
 /// A change that makes a queue keep messages for a shorter time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Shortening {
     /// The field of the Queue's spec.
     pub field: &'static str,
@@ -56,10 +55,10 @@ impl fmt::Display for Shortening {
 impl QueueDetails {
     /// Whether it may hold messages that are older than its oldest one in sight, because dead letters and returned messages come in any
     /// order of age. Only those that came under engine version 6 are always in sight.
-    pub fn may_hide_older_messages(&self, retention_in_force_seconds: u32) -> bool {
+    pub fn may_hide_older_messages(&self) -> bool {
         let MessageCounts { ready, in_flight, delayed, .. } = self.counts;
         ready + in_flight + delayed > 1
             && (!self.dead_letter_sources.is_empty()
-                || retention_in_force_seconds > self.attributes.settings.retention_seconds)
+                || self.retention_in_force_seconds > self.attributes.settings.retention_seconds)
     }
 }

@@ -10,7 +10,6 @@ use crate::Message;
 /// What one broker knows of a message, or of the latest messages of a queue or topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Trace {
     /// The result in a few sentences, for people.
     pub summary: String,
@@ -29,7 +28,6 @@ pub struct Trace {
 /// A queue, a topic, or a subscription with its topic, by their stored names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TracePlace")]
-#[non_exhaustive]
 pub struct Place {
     /// The queue.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,7 +55,6 @@ impl fmt::Display for Place {
 /// A message in a queue, or a copy that a subscription has not delivered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "TraceLocation")]
-#[non_exhaustive]
 pub struct Location {
     /// What has it.
     #[serde(flatten)]
@@ -72,18 +69,10 @@ pub struct Location {
     pub holder: Option<Caller>,
 }
 
-impl Location {
-    /// One that is neither parked nor held.
-    pub fn new(place: Place, message: Message) -> Self {
-        Self { place, parked: false, message, holder: None }
-    }
-}
-
 /// One step in the life of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "TraceEvent")]
-#[non_exhaustive]
 pub struct Event {
     /// When, in Unix milliseconds.
     pub at_ms: u64,
@@ -124,18 +113,10 @@ pub struct Event {
     pub trace_id: Option<String>,
 }
 
-impl Event {
-    /// An event without details.
-    pub fn new(at_ms: u64, place: Place, kind: String) -> Self {
-        Self { at_ms, place, kind, ..Self::default() }
-    }
-}
-
 /// A time of which events may be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "TraceGap")]
-#[non_exhaustive]
 pub struct Gap {
     /// Whose events. It has no names if `detail` lists the places.
     #[serde(flatten)]
@@ -150,23 +131,9 @@ pub struct Gap {
     pub detail: String,
 }
 
-impl Gap {
-    /// A gap of a place. A time that is None is open.
-    pub fn new(
-        place: Place,
-        from_ms: Option<u64>,
-        to_ms: Option<u64>,
-        cause: String,
-        detail: String,
-    ) -> Self {
-        Self { place, from_ms, to_ms, cause, detail }
-    }
-}
-
 /// Who made a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Caller {
     /// The ServiceAccount, else the id of the access key, else `anonymous`. `others` stands for all beyond a limit.
     pub name: String,
@@ -191,7 +158,6 @@ impl fmt::Display for Caller {
 /// Who has received from a queue lately, at any broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Consumers {
     /// In the order of their names.
     pub consumers: Vec<Consumer>,
@@ -204,7 +170,6 @@ pub struct Consumers {
 /// One caller of a queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct Consumer {
     /// Who it is.
     pub caller: Caller,
@@ -228,15 +193,7 @@ pub struct Consumer {
 
 /// Whether a queue or topic is traced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub struct TraceSwitch {
     /// As `spec.trace`.
     pub trace: bool,
-}
-
-impl TraceSwitch {
-    /// On or off.
-    pub fn new(trace: bool) -> Self {
-        Self { trace }
-    }
 }

@@ -34,45 +34,12 @@ pub struct NewMessage {
     /// Its `AWSTraceHeader`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace_header: Option<String>,
-}
-
-/// Messages to send. If one is invalid, none is stored.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(rename = "SendRequest")]
-#[non_exhaustive]
-pub struct SendBatch {
-    /// 1 to 16. Those of one FIFO group are stored in this order, up to the first that fails.
-    pub messages: Vec<SendEntry>,
-}
-
-impl FromIterator<SendEntry> for SendBatch {
-    fn from_iter<I: IntoIterator<Item = SendEntry>>(messages: I) -> Self {
-        Self { messages: Vec::from_iter(messages) }
-    }
-}
-
-/// A message to send.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[schemars(rename = "NewMessage")]
-#[non_exhaustive]
-pub struct SendEntry {
-    /// What brokers of 0.2 take too.
-    #[serde(flatten)]
-    pub message: NewMessage,
     /// 0 to 9, for a message without a group. Higher ones are received first. Default: 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<u8>,
     /// Its CMQ tags; at most 5.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tags: Vec<String>,
-}
-
-impl From<NewMessage> for SendEntry {
-    fn from(message: NewMessage) -> Self {
-        Self { message, ..Self::default() }
-    }
 }
 
 /// The outcome of a send.
@@ -159,19 +126,11 @@ pub struct AcknowledgeRequest {
 /// A new visibility timeout for received messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct VisibilityRequest {
     /// 1 to 16.
     pub receipt_handles: Vec<String>,
     /// How long they are hidden from now, up to 12 hours after the receive. 0 ends the timeout.
     pub visibility_seconds: u32,
-}
-
-impl VisibilityRequest {
-    /// Hides these deliveries for so many seconds from now.
-    pub fn new(receipt_handles: Vec<String>, visibility_seconds: u32) -> Self {
-        Self { receipt_handles, visibility_seconds }
-    }
 }
 
 /// The outcome of an acknowledgement, or of a change of visibility.

@@ -1,7 +1,5 @@
 //! The trash: purges and deletions that can still be undone.
 
-use std::ops::Range;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +13,6 @@ pub const UNDO_SECONDS_MAX: u32 = 1_296_000;
 /// What can come back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Trash {
     /// For how long a purge or deletion can be undone. 0: not at all, because of `--undo-seconds`, or until an upgrade is finished.
     pub undo_seconds: u64,
@@ -30,7 +27,6 @@ pub struct Trash {
 /// The messages that one purge or deletion has removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct TrashEntry {
     /// Names the entry in calls. It is never used again.
     pub id: u64,
@@ -58,28 +54,6 @@ pub struct TrashEntry {
 }
 
 impl TrashEntry {
-    /// An entry of no namespace that is not returning. `held` is its messages and their bytes, and `kept_ms` its time in the trash.
-    pub fn new(
-        id: u64,
-        kind: TrashKind,
-        name: String,
-        queue_id: u32,
-        held: (u64, u64),
-        kept_ms: Range<u64>,
-    ) -> Self {
-        Self {
-            id,
-            kind,
-            name,
-            queue_id,
-            messages: held.0,
-            bytes: held.1,
-            removed_ms: kept_ms.start,
-            until_ms: kept_ms.end,
-            ..Self::default()
-        }
-    }
-
     /// Its alias, or else its name.
     pub fn shown_name(&self) -> &str {
         self.alias.as_deref().unwrap_or(&self.name)
@@ -89,7 +63,6 @@ impl TrashEntry {
 /// What an entry of the trash holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum TrashKind {
     /// The messages of a queue that was purged.
     PurgedQueue,
@@ -108,7 +81,6 @@ pub enum TrashKind {
 /// How to undo.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct UndoRequest {
     /// Restores a deleted queue under this name, which must be free. Not for teams.
     pub new_name: Option<String>,
@@ -117,7 +89,6 @@ pub struct UndoRequest {
 /// An undo that has begun, or is complete.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Undone {
     /// The queue or `TOPIC/SUBSCRIPTION` that gets the messages.
     pub name: String,
@@ -127,17 +98,9 @@ pub struct Undone {
     pub restored: bool,
 }
 
-impl Undone {
-    /// The response to an undo.
-    pub fn new(name: String, messages: u64, restored: bool) -> Self {
-        Self { name, messages, restored }
-    }
-}
-
 /// What has left the trash for good.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Erased {
     /// How many messages.
     pub messages: u64,

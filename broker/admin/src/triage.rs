@@ -6,7 +6,7 @@ mod groups;
 mod history;
 mod topics;
 
-pub use dead_letters::{DeadLetterGroup, DeadLetterGroups, RedriveStatus, Replaced, Replacement};
+pub use dead_letters::{DeadLetterGroup, DeadLetterGroups, Replaced, Replacement};
 pub use decoded::Decoded;
 pub use groups::{BlockedGroup, BlockedGroups};
 pub use history::{Mark, MarkedHistory};

@@ -4,15 +4,14 @@ use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
-use cmq_admin::created::CreatedBy;
-use cmq_admin::people::{NAMESPACE_HEADER, Person, Role};
-use cmq_admin::{BrokerStatus, Cluster, DeclaredBy, ErrorAnswer, ErrorDetail};
+use cmq_admin::people::{NAMESPACE_HEADER, Role};
+use cmq_admin::{BrokerStatus, Cluster, CreatedBy, DeclaredBy, ErrorAnswer, ErrorDetail};
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request, Uri};
 use hyper::body::Incoming;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::kubernetes::{Namespace, Owner};
@@ -98,12 +97,8 @@ impl Client {
 
     /// Fails if a person lacks the role for a later step of `action`, so that a command does not stop halfway.
     pub(crate) async fn require_role(&self, needed: Role, action: &str) -> Result<()> {
-        #[derive(Deserialize)]
-        struct Caller {
-            person: Option<Person>,
-        }
         if self.endpoint.sign_in.is_some()
-            && let Caller { person: Some(person) } = self.get(&Path::new(["broker"])).await?
+            && let Some(person) = self.broker().await?.person
             && person.role < needed
         {
             bail!(

@@ -1,7 +1,7 @@
 //! Stores the messages of a move or a load, and waits while the queue cannot take them.
 
 use anyhow::{Result, ensure};
-use cmq_admin::{Attribute, Body, MessagePage, NewMessage, SendBatch, SendEntry, SendResponse, SendResult};
+use cmq_admin::{Attribute, Body, MessageList, NewMessage, SendRequest, SendResponse, SendResult};
 
 use crate::aws::sqs;
 use crate::client::{ApiError, Client, Path, classify_repeatable};
@@ -16,7 +16,7 @@ pub(crate) trait Storable {
     fn size(&self) -> usize;
 
     /// Returns the same each time, so that a FIFO queue deduplicates a repeated send.
-    fn to_message(&self, is_fifo: bool) -> SendEntry;
+    fn to_message(&self, is_fifo: bool) -> NewMessage;
 }
 
 pub(crate) struct Destination<'a> {
@@ -45,8 +45,8 @@ impl<'a> Destination<'a> {
             .with("state", "in_flight")
             .with("id", &message.message_id);
         // The broker may refuse the id of a foreign server as malformed. Other errors recur at the send.
-        let Ok(page) = self.client.get::<MessagePage>(&path).await else { return Ok(()) };
-        let is_here = page.messages.iter().any(|found| found.sqs_id == message.message_id);
+        let Ok(page) = self.client.get::<MessageList>(&path).await else { return Ok(()) };
+        let is_here = page.messages.iter().any(|found| found.message.sqs_id == message.message_id);
         ensure!(!is_here, "source and destination are the same queue");
         Ok(())
     }
@@ -75,7 +75,8 @@ impl<'a> Destination<'a> {
         let path = Path::new(["queues", self.queue, "messages"]);
         let largest = messages.iter().map(|message| message.size()).fold(1, usize::max);
         let part = messages.iter().take((SEND_BYTES_MAX / largest).max(1));
-        let request = SendBatch::from_iter(part.map(|message| message.to_message(self.is_fifo)));
+        let request =
+            SendRequest { messages: part.map(|message| message.to_message(self.is_fifo)).collect() };
         let SendResponse { results } =
             self.client.post_once(&path, &request).await.map_err(classify_repeatable)?;
         let outcomes = results.into_iter().map(|result| match result {
@@ -91,13 +92,13 @@ impl Storable for sqs::Message {
         self.bytes()
     }
 
-    fn to_message(&self, is_fifo: bool) -> SendEntry {
+    fn to_message(&self, is_fifo: bool) -> NewMessage {
         let attributes = self.message_attributes.iter().map(|(name, attribute)| Attribute {
             name: name.clone(),
             data_type: attribute.data_type.clone(),
             value: attribute.value().to_owned(),
         });
-        SendEntry::from(NewMessage {
+        NewMessage {
             body: Body::Text(self.body.clone()),
             attributes: attributes.collect(),
             group: self.attributes.get("MessageGroupId").map(String::from),
@@ -107,6 +108,7 @@ impl Storable for sqs::Message {
             // The message has already waited at the source. FIFO messages cannot override the delay of their queue.
             delay_seconds: (!is_fifo).then_some(0),
             trace_header: self.attributes.get("AWSTraceHeader").map(String::from),
-        })
+            ..NewMessage::default()
+        }
     }
 }

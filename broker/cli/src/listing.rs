@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
-use cmq_admin::topics::{ListedMessage, MessageList};
+use cmq_admin::{ListedMessage, MessageList};
 use indicatif::HumanCount;
 
 use crate::client::{Client, Path};
@@ -58,12 +58,12 @@ impl Listing {
         let Some(subscription) = self.subscription.as_ref().filter(|_| !self.backlog) else {
             return note(format_args!("No message found in {}.", self.queue));
         };
-        let row = &subscription.status().row;
+        let status = subscription.status();
         note(format_args!("No parked message found in {subscription}."));
-        if row.backlog > 0 {
-            note(format_args!("Its backlog has {}: pass --backlog.", count(row.backlog, "message")));
+        if status.backlog > 0 {
+            note(format_args!("Its backlog has {}: pass --backlog.", count(status.backlog, "message")));
         }
-        if let Some(queue) = &row.dead_letter_queue {
+        if let Some(queue) = &status.dead_letter_queue {
             note(format_args!("For its dead letters, run `cmq peek {queue}`."));
         }
     }

@@ -42,7 +42,7 @@ pub(crate) async fn connect(
 async fn refuse_topic(client: &Client, name: &str) -> Result<()> {
     let path = Path::new(["topics"]).with("search", name);
     let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
-    if topics.iter().any(|topic| topic.name == name)
+    if topics.iter().any(|topic| topic.row.name == name)
         && let Err(error) = client.get::<QueueDetails>(&Path::new(["queues", name])).await
         && ApiError::code_of(&error) == Some("queue_not_found")
     {
@@ -70,21 +70,21 @@ fn choose(
     name: &str,
 ) -> Result<SubscriptionStatus> {
     candidates.retain(|one| namespace.is_none_or(|namespace| namespace.may_mean(one, name)));
-    if let Some(exact) = candidates.iter().position(|one| one.row.name == name) {
+    if let Some(exact) = candidates.iter().position(|one| one.name == name) {
         return Ok(candidates.swap_remove(exact));
     }
     let is_named =
         |object: &DeclaredBy| object.name == name || format!("{}.{}", object.namespace, object.name) == name;
-    let has_object = |one: &SubscriptionStatus| one.row.declared_by.as_ref().is_some_and(is_named);
+    let has_object = |one: &SubscriptionStatus| one.declared_by.as_ref().is_some_and(is_named);
     let several = if candidates.iter().any(has_object) {
         candidates.retain(has_object);
         "several namespaces have a subscription"
     } else {
-        candidates.retain(|one| one.row.endpoint == name || one.alias.as_deref() == Some(name));
+        candidates.retain(|one| one.endpoint == name || one.alias.as_deref() == Some(name));
         "several subscriptions deliver to"
     };
     if candidates.len() > 1 {
-        let names = Vec::from_iter(candidates.iter().map(|one| format!("{topic}/{}", one.row.name)));
+        let names = Vec::from_iter(candidates.iter().map(|one| format!("{topic}/{}", one.name)));
         bail!("{several} {name}; name one of {}", names.join(", "));
     }
     candidates
@@ -104,9 +104,7 @@ impl Subscription {
     /// The path of one of its calls, such as `parked/redrive`.
     pub(crate) fn path(&self, call: &str) -> Path {
         Path::new(
-            ["topics", &self.topic, "subscriptions", &self.status.row.name]
-                .into_iter()
-                .chain(call.split('/')),
+            ["topics", &self.topic, "subscriptions", &self.status.name].into_iter().chain(call.split('/')),
         )
     }
 }

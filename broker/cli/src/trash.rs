@@ -1,14 +1,12 @@
 //! The trash as the user of a command sees it.
 
 use anyhow::{Context, Result, bail};
-use cmq_admin::QueueDetails;
-use cmq_admin::created::WithCreator;
 use cmq_admin::names::qualify;
 use cmq_admin::topics::SubscriptionStatus;
 use cmq_admin::trash::{Erased, Trash, TrashEntry};
+use cmq_admin::{BrokerStatus, QueueDetails};
 use http::Method;
 use indicatif::HumanBytes;
-use serde::Deserialize;
 
 use crate::client::{ApiError, Client, Path, UnknownCall};
 use crate::kubernetes::Namespace;
@@ -85,7 +83,7 @@ pub(crate) async fn erase(client: &Client, entries: &[&TrashEntry]) -> Result<u6
 }
 
 /// Erases all that the trash has of a queue, and of earlier queues of its name and namespace.
-pub(crate) async fn erase_queue(client: &Client, details: &WithCreator<QueueDetails>) -> Result<()> {
+pub(crate) async fn erase_queue(client: &Client, details: &QueueDetails) -> Result<()> {
     let namespace = namespace_of(details);
     let is_named = |entry: &TrashEntry| entry.name == details.name || entry.queue_id == details.id;
     let is_own = |entry: &TrashEntry| entry.queue_id == details.id || entry.namespace.as_deref() == namespace;
@@ -94,7 +92,7 @@ pub(crate) async fn erase_queue(client: &Client, details: &WithCreator<QueueDeta
 
 /// The same for a subscription.
 pub(crate) async fn erase_subscription(client: &Client, status: &SubscriptionStatus) -> Result<()> {
-    let name = format!("{}/{}", status.row.topic, status.row.name);
+    let name = format!("{}/{}", status.topic, status.name);
     erase_named(client, &name, |entry| entry.name == name, |entry| entry.namespace == status.tenant).await
 }
 
@@ -129,14 +127,7 @@ pub(crate) async fn erase_named(
 
 /// The sentence that ends the question before a purge or deletion of so many messages. The trash keeps nothing that is empty.
 pub(crate) async fn undo_notice(client: &Client, messages: u64, erases: bool) -> Result<String> {
-    /// A broker from before the trash lacks the field.
-    #[derive(Default, Deserialize)]
-    #[serde(default, rename_all = "camelCase")]
-    struct Status {
-        undo_seconds: u64,
-        undo_bytes_max: Option<u64>,
-    }
-    let Status { undo_seconds, undo_bytes_max } = client.get(&Path::new(["broker"])).await?;
+    let BrokerStatus { undo_seconds, undo_bytes_max, .. } = client.broker().await?;
     Ok(match (undo_seconds, undo_bytes_max) {
         (1.., _) if erases => {
             "It also erases what the trash has under this name, and cannot be undone.".into()
@@ -166,10 +157,8 @@ mod tests {
         let stored =
             ["shop__orders", "bank__orders", "shop__jobs", "shop__jobs", "shop__events/shop.mail", "jobs"];
         let entries = Vec::from_iter(stored.into_iter().zip(1..).map(|(name, id)| {
-            let mut entry = TrashEntry::default();
-            (entry.id, entry.name) = (id, name.into());
-            entry.namespace = name.split_once("__").map(|(namespace, _)| namespace.into());
-            entry
+            let namespace = name.split_once("__").map(|(namespace, _)| namespace.into());
+            TrashEntry { id, name: name.into(), namespace, ..TrashEntry::default() }
         }));
         let ids =
             |entries, name| named(entries, name).map(|all| Vec::from_iter(all.iter().map(|it| it.id))).ok();

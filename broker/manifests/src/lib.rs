@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use cmq_admin::access::Grant;
 use cmq_admin::names::Naming;
-use cmq_admin::topics::{Declarations, ObjectName};
+use cmq_admin::topics::{DeclareTopicsRequest, ObjectName};
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
 use cmq_engine::catalogue::DeletionPolicy;
 
@@ -137,7 +137,7 @@ pub struct Manifests {
     /// The values of filters that YAML misreads, by their Subscription.
     misread: Vec<(ObjectName, Problem)>,
     secrets: topics::Secrets,
-    topic_objects: Declarations,
+    topic_objects: DeclareTopicsRequest,
 }
 
 /// A queue that exists already, as far as manifests cannot change it.
@@ -224,7 +224,7 @@ impl Manifests {
     }
 
     /// The topics and subscriptions, as the request that declares them.
-    pub fn topic_objects(&self) -> &Declarations {
+    pub fn topic_objects(&self) -> &DeclareTopicsRequest {
         &self.topic_objects
     }
 

@@ -3,9 +3,7 @@
 use std::collections::HashMap;
 
 use cmq_admin::names::Naming;
-use cmq_admin::topics::{
-    Declarations, DeclaredSubscription, HttpTarget, Secret, SubscriptionDeclaration, Target, TopicDeclaration,
-};
+use cmq_admin::topics::{DeclareTopicsRequest, DeclaredSubscription, HttpTarget, Secret, Target};
 
 use super::object::Object;
 use super::queue::Queue;
@@ -24,7 +22,7 @@ mod tests;
 /// What the Topics and Subscriptions of a set of files amount to.
 #[derive(Debug, Default)]
 pub(super) struct Resolved {
-    pub(super) declarations: Declarations,
+    pub(super) declarations: DeclareTopicsRequest,
     pub(super) problems: Vec<Problem>,
     /// What works in a cluster but not with these files alone, or the other way round.
     pub(super) warnings: Vec<Warning>,
@@ -70,10 +68,6 @@ impl<'a> Resolver<'a> {
             return Err(object.problem(&["spec", "topicName"], problem, allowed));
         }
         check_declared_topic(&topic).map_err(|error| rejected(object, &["spec"], &error))?;
-        let mut topic = TopicDeclaration::from(topic);
-        topic.when_backlog_full = object.content.when_backlog_full;
-        topic.trace = object.content.trace;
-        topic.deletion_policy = object.content.deletion_policy;
         self.resolved.declarations.topics.push(topic);
         Ok(())
     }
@@ -103,14 +97,14 @@ impl<'a> Resolver<'a> {
             // Without its credentials, the endpoint would reject messages until they are given up.
             paused: spec.paused || lacks_secret,
             base_url: None,
+            deletion_policy: spec.deletion_policy,
+            draining: false,
         };
         check_declared_subscription(&subscription, &topic.declaration()).map_err(|error| match error {
             TopicError::Filter(_) => rejected(object, &["spec", filter_field], &error),
             TopicError::Endpoint(_) => rejected(object, &["spec", "http"], &error),
             _ => rejected(object, &["spec"], &error),
         })?;
-        let mut subscription = SubscriptionDeclaration::from(subscription);
-        subscription.deletion_policy = spec.deletion_policy;
         self.resolved.declarations.subscriptions.push(subscription);
         Ok(())
     }

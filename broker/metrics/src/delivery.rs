@@ -61,7 +61,7 @@ impl DeliveryFigures {
     pub(super) fn families(&self) -> Vec<MetricFamily> {
         let of_each = OF_EACH.map(|(name, help, value)| {
             let series = |one: &SubscriptionStatus| {
-                gauge_of(&[("subscription", &one.row.name), ("topic", &one.row.topic)], value(one))
+                gauge_of(&[("subscription", &one.name), ("topic", &one.topic)], value(one))
             };
             family(name, help, MetricType::GAUGE, self.shown.iter().map(series).collect())
         });
@@ -75,7 +75,7 @@ fn backlog_usage(status: &SubscriptionStatus) -> f64 {
 }
 
 fn backlog_age(status: &SubscriptionStatus) -> f64 {
-    status.row.oldest_age_ms.unwrap_or(0) as f64 / 1_000.0
+    status.oldest_age_ms.unwrap_or(0) as f64 / 1_000.0
 }
 
 fn parked(status: &SubscriptionStatus) -> f64 {
@@ -102,10 +102,10 @@ mod tests {
 
     fn status(name: &str, scale: u32) -> SubscriptionStatus {
         let mut one = SubscriptionStatus::default();
-        (one.row.topic, one.row.name) = ("t".into(), name.into());
+        (one.topic, one.name) = ("t".into(), name.into());
         (one.backlog_percent, one.parked_percent) = (10 * scale, 20 * scale);
         (one.parked, one.missed, one.suspended_since_ms) = (scale.into(), 7, Some(1));
-        one.row.oldest_age_ms = Some((3_000 * scale).into());
+        one.oldest_age_ms = Some((3_000 * scale).into());
         one.oldest_parked_age_ms = Some((4_000 * scale).into());
         one
     }

@@ -1,6 +1,6 @@
 //! Topics and subscriptions. Counters are of this broker, and add up; gauges are of the cluster, and the same at every broker.
 
-use cmq_admin::topics::SubscriptionRow;
+use cmq_admin::topics::SubscriptionStatus;
 use prometheus::proto::{Metric, MetricFamily, MetricType};
 
 use super::families::{counter, counter_of, family, gauge, gauge_of};
@@ -28,7 +28,7 @@ pub struct TopicsFigures {
 #[derive(Clone, Debug)]
 pub struct SubscriptionFigures {
     /// Its status.
-    pub row: SubscriptionRow,
+    pub status: SubscriptionStatus,
     /// What this broker did for it.
     pub totals: TopicTotals,
 }
@@ -65,13 +65,13 @@ const GAUGES: [Series; 3] = [
         "backlog_messages",
         "Messages that wait for a subscription, including those that its FIFO topic has not fanned \
         out.",
-        |one| one.row.backlog as f64,
+        |one| one.status.backlog as f64,
     ),
     ("oldest_message_age_seconds", "Age of the oldest message that waits for a subscription.", |one| {
-        one.row.oldest_age_ms.unwrap_or(0) as f64 / 1_000.0
+        one.status.oldest_age_ms.unwrap_or(0) as f64 / 1_000.0
     }),
     ("failing", "1 while a subscription fails to deliver. Its status has the cause.", |one| {
-        f64::from(one.row.failure.is_some())
+        f64::from(one.status.failure.is_some())
     }),
 ];
 
@@ -144,6 +144,6 @@ fn of_each(
 ) -> MetricFamily {
     let metrics = subscriptions
         .iter()
-        .map(|one| metric(&[("subscription", &one.row.name), ("topic", &one.row.topic)], value(one)));
+        .map(|one| metric(&[("subscription", &one.status.name), ("topic", &one.status.topic)], value(one)));
     family(&format!("cmq_subscription_{name}"), help, kind, metrics.collect())
 }

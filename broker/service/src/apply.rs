@@ -11,8 +11,8 @@ mod survey;
 
 use std::collections::HashMap;
 
-use cmq_admin::topics::{Declarations, ObjectName};
-use cmq_admin::{ApplyReport, Loss};
+use cmq_admin::topics::{DeclareTopicsRequest, ObjectName};
+use cmq_admin::{ApplyResponse, Loss};
 use cmq_engine::catalogue::Realm;
 
 use crate::Service;
@@ -30,7 +30,7 @@ pub(crate) const REALM: Realm = Realm::Manifests;
 #[derive(Debug, Default)]
 pub struct Wanted {
     queues: Vec<QueueDeclaration>,
-    topics: Declarations,
+    topics: DeclareTopicsRequest,
     prune: Prune,
     /// By kind and object.
     omitted: HashMap<(String, ObjectName), Vec<Guarded>>,
@@ -63,7 +63,7 @@ pub enum ApplyMode {
 
 impl Wanted {
     /// The objects must be valid as a set.
-    pub fn declaring(queues: Vec<QueueDeclaration>, topics: Declarations, prune: Prune) -> Self {
+    pub fn declaring(queues: Vec<QueueDeclaration>, topics: DeclareTopicsRequest, prune: Prune) -> Self {
         Self { queues, topics, prune, ..Self::default() }
     }
 
@@ -95,7 +95,7 @@ impl Service {
         wanted: &Wanted,
         mode: ApplyMode,
         shown: Option<&[Loss]>,
-    ) -> Result<ApplyReport, ServiceError> {
+    ) -> Result<ApplyResponse, ServiceError> {
         let mut plan = plan(wanted, &self.survey(wanted).await?, &|_| true);
         let shown: Option<HashMap<_, _>> =
             shown.map(|losses| losses.iter().map(|loss| (loss.to_string(), loss.messages)).collect());
@@ -104,16 +104,14 @@ impl Service {
             None => !needs_consent || mode == ApplyMode::AcceptLoss,
         };
         let others = [plan.grave_losses(), plan.minor_losses()].concat();
-        let mut report = ApplyReport::default();
-        report.applied = mode != ApplyMode::DryRun
-            && plan.steps.iter().all(|step| step.base.problem.is_none())
+        let applied = mode != ApplyMode::DryRun
+            && plan.steps.iter().all(|step| step.problem.is_none())
             && plan.omissions().iter().all(|loss| is_accepted(loss, true))
             && others.iter().all(|loss| is_accepted(loss, loss.messages > 0));
         let losses = [plan.omissions(), &others].concat();
-        if report.applied {
+        if applied {
             self.execute(&mut plan).await?;
         }
-        (report.objects, report.warnings, report.losses) = (plan.steps, plan.warnings, Some(losses));
-        Ok(report)
+        Ok(ApplyResponse { applied, objects: plan.steps, warnings: plan.warnings, losses: Some(losses) })
     }
 }

@@ -7,14 +7,13 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use cmq_admin::access::{GRANTS_TAG, Grant, Right};
-use cmq_admin::created::CreatedBy;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, Creator, Labels, QueueEntry};
 use cmq_engine::version::CREATORS_SINCE;
 use parking_lot::Mutex;
 
 use crate::types::ServiceError;
-use crate::{Core, Scope, Service, grants, run_to_end, view};
+use crate::{Core, Scope, Service, grants, run_to_end};
 
 /// The end of a sentence that begins with "may not".
 const NO_CREATION: &str = "create queues; declare a Queue, or allow it by mayCreate: true in the key's entry, or for a \
@@ -60,11 +59,6 @@ impl Service {
             scope.creator().is_some_and(|caller| owners.contains(&Some(caller)))
         };
         entry.owner.is_none() && self.directory.scope().is_none_or(is_own)
-    }
-
-    /// Who created the queue of a stored name for a namespace.
-    pub fn creator_of(&self, stored: &str) -> Option<CreatedBy> {
-        view::created_by(&self.directory.find(stored)?.labels)
     }
 
     /// Refuses a caller that may not change an undeclared queue or topic.

@@ -25,7 +25,6 @@ pub async fn hand_over(service: &Service, request: &HandoverRequest) -> Result<b
         }
         HandoverKind::Topic => handover::topic(&service.core, &from, to).await,
         HandoverKind::Subscription => handover::subscription(&service.core, &from, to).await,
-        other => Err(TopicError::Invalid(format!("a {other:?} cannot be handed over"))),
     }
 }
 

@@ -8,7 +8,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use cmq_admin::names::{Naming, qualify, split};
-use cmq_admin::topics::{Declarations, Target};
+use cmq_admin::topics::{DeclareTopicsRequest, Target};
 use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Realm};
 
@@ -75,15 +75,15 @@ impl Service {
     }
 
     /// Replaces the names of topics and queues in declarations by their stored names.
-    pub fn resolve_declarations(&self, realm: Realm, declarations: &mut Declarations) {
-        for topic in declarations.topics.iter_mut().map(|item| &mut item.base) {
+    pub fn resolve_declarations(&self, realm: Realm, declarations: &mut DeclareTopicsRequest) {
+        for topic in &mut declarations.topics {
             // Manifests always adopt, so several namespaces would compete for a client's topic.
             let (namespace, adopts) = (&topic.object.namespace, topic.adopt && realm == Realm::Cluster);
             topic.topic_name = declared_name(self.naming(), namespace, &topic.topic_name, adopts, |name| {
                 self.core.any_topic(name)
             });
         }
-        for subscription in declarations.subscriptions.iter_mut().map(|item| &mut item.base) {
+        for subscription in &mut declarations.subscriptions {
             let target = if let Target::Queue(name) = &mut subscription.target { Some(name) } else { None };
             for name in target.into_iter().chain(&mut subscription.dead_letter_queue) {
                 *name = self.declared_queue_name(&subscription.object.namespace, name);

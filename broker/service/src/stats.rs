@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::triage::MarkedHistory;
-use cmq_admin::{History, QueueList, QueueRow, QueueSummary};
+use cmq_admin::{History, QueueList, QueueSummary};
 use cmq_base::wall_clock;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
@@ -62,12 +62,6 @@ pub struct QueueQuery {
 }
 
 impl Service {
-    /// How many callers [`crate::trace::Tracer::consumers`] lists for the queue of a stored name. It takes their leases on trust.
-    pub fn consumer_count(&self, stored: &str) -> u64 {
-        let consumers = self.core.recorder.consumers();
-        self.directory.find(stored).map_or(0, |queue| consumers.count(queue.id, self.clock().0) as u64)
-    }
-
     /// The stats of each queue, in order. The driver goes on with its work between pages of them.
     ///
     /// # Errors
@@ -209,18 +203,19 @@ impl Monitor {
         let stats = self.service.stats_of(&queues).await?;
         let (now_ms, _) = self.service.clock();
         let summaries = queues.iter().zip(stats).map(|(queue, stats)| QueueSummary {
-            row: QueueRow {
-                name: queue.name.to_string(),
-                kind: view::kind(&queue.attributes),
-                declared_by: queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
-                counts: view::counts(&stats.counts, now_ms),
-            },
+            name: queue.name.to_string(),
+            kind: view::kind(&queue.attributes),
+            declared_by: queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
+            counts: view::counts(&stats.counts, now_ms),
             counters: view::counters(&stats.totals),
             waiting_here: stats.waiting,
             paused: queue.attributes.paused,
             dead_letter_queue: queue.attributes.dead_letter.and_then(|it| self.service.name_of(it.queue)),
             is_dead_letter_queue: snapshot.is_dead_letter_queue(queue.id),
             history: query.with_history.then(|| self.history(Some(queue.id))),
+            created_by: view::created_by(&queue.labels),
+            closed: queue.attributes.closed,
+            consumers: self.service.core.recorder.consumers().count(queue.id, now_ms) as u64,
         });
         Ok(QueueList { queues: summaries.collect(), cursor, at_ms: wall_clock::now_ms() })
     }

@@ -134,13 +134,13 @@ impl<'a> Tracer<'a> {
         let (view, timeline) = self.scan(move |view| Timeline::of_id(view, id)).await?;
         let mut search = Search::new(self.service, &view, within);
         search.run(id, &timeline).await?;
-        let mut trace = Trace::default();
-        trace.partial = search.is_partial();
+        let partial = search.is_partial();
         let places = timeline.places.iter().copied().chain(search.places()).chain(within);
-        trace.gaps = view.gaps(places.collect(), timeline.began_ms);
+        let gaps = view.gaps(places.collect(), timeline.began_ms);
         let blocker = search.blocker().await?;
-        trace.locations = search.into_locations(&timeline).collect();
-        (trace.events, trace.omitted) = (timeline.events, timeline.omitted);
+        let locations = search.into_locations(&timeline).collect();
+        let (events, omitted) = (timeline.events, timeline.omitted);
+        let mut trace = Trace { summary: String::new(), locations, partial, events, omitted, gaps };
         self.add_aliases(&mut trace);
         trace.summary = describe::summary(&trace, id.message.is_none(), blocker);
         Ok(trace)
@@ -154,9 +154,9 @@ impl<'a> Tracer<'a> {
         let _permit = self.service.core.walk_permit()?;
         let (view, timeline) =
             self.scan(move |view| Timeline::latest(view, of, limit.min(EVENTS_MAX))).await?;
-        let mut trace = Trace::default();
-        (trace.events, trace.omitted, trace.gaps) =
-            (timeline.events, timeline.omitted, view.gaps([of].into(), None));
+        let gaps = view.gaps([of].into(), None);
+        let mut trace =
+            Trace { events: timeline.events, omitted: timeline.omitted, gaps, ..Trace::default() };
         self.add_aliases(&mut trace);
         trace.summary = match trace.events.len() {
             0 => "This broker has no events.".into(),
@@ -172,12 +172,11 @@ impl<'a> Tracer<'a> {
     pub async fn consumers(&self, queue: &str) -> Result<Consumers, TriageError> {
         let (queue, recorder) = (self.service.find(queue).await?.id, &self.service.core.recorder);
         let in_flight = locate::in_flight(self.service, queue).await?;
-        let mut list = Consumers::default();
-        list.now_ms = self.service.clock().0;
-        list.since_ms = list.now_ms.saturating_sub(consumers::IDLE_MS).max(recorder.started_ms());
+        let now_ms = self.service.clock().0;
+        let since_ms = now_ms.saturating_sub(consumers::IDLE_MS).max(recorder.started_ms());
         let rows = recorder.consumers().rows(queue);
-        list.consumers = consumers::summed(rows, &in_flight, &self.service.uuids()?, list.now_ms);
-        Ok(list)
+        let consumers = consumers::summed(rows, &in_flight, &self.service.uuids()?, now_ms);
+        Ok(Consumers { consumers, now_ms, since_ms })
     }
 
     /// Starts what tells the other brokers of this one's calls, and writes each event to `log`. It runs until `stop`,

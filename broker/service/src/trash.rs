@@ -74,29 +74,34 @@ impl Service {
     pub async fn trash(&self) -> Result<Trash, ServiceError> {
         let held = self.own_trash().await?;
         let header = self.core.replica.trash_header().await?;
-        let mut trash = Trash::default();
-        trash.undo_seconds = header.and(self.core.undo_time.seconds()).map_or(0, u64::from);
+        let undo_seconds = header.and(self.core.undo_time.seconds()).map_or(0, u64::from);
         let (_, evictions) = header.unwrap_or_default();
         let Tally { messages, latest_ms, .. } =
             if self.directory.scope().is_none() { evictions } else { Tally::default() };
-        trash.evicted_messages = messages;
-        trash.evicted_ms = (messages > 0).then_some(latest_ms);
+        let mut entries = Vec::new();
         let alias_of = self.directory.former_aliases();
         for held in held.iter().filter(|held| held.messages > 0) {
             let entry = &held.entry;
             let present = self.core.directory.find_id(entry.queue.id).filter(|it| entry.may_return_to(it));
             let name = present.map_or_else(|| held.name(), |queue| queue.name.to_string());
-            let (size, kept_ms) = ((held.messages, held.bytes), entry.at_ms..entry.until_ms());
-            let mut listed = ListedEntry::new(entry.id, held.kind(), name, entry.queue.id.0, size, kept_ms);
-            listed.namespace = held.tenant().map(Into::into);
-            listed.returning = entry.returns_to.is_some();
-            listed.alias = held
-                .subscription()
-                .and_then(|(topic, name)| Some(format!("{topic}/{}", alias_of(topic, name)?)));
-            trash.entries.push(listed);
+            let alias = |(topic, name)| Some(format!("{topic}/{}", alias_of(topic, name)?));
+            entries.push(ListedEntry {
+                id: entry.id,
+                kind: held.kind(),
+                name,
+                queue_id: entry.queue.id.0,
+                alias: held.subscription().and_then(alias),
+                namespace: held.tenant().map(Into::into),
+                messages: held.messages,
+                bytes: held.bytes,
+                removed_ms: entry.at_ms,
+                until_ms: entry.until_ms(),
+                returning: entry.returns_to.is_some(),
+            });
         }
-        trash.entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.id));
-        Ok(trash)
+        entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.id));
+        let evicted_ms = (messages > 0).then_some(latest_ms);
+        Ok(Trash { undo_seconds, entries, evicted_messages: messages, evicted_ms })
     }
 
     /// Drops an entry of the trash for good. None: all that the caller sees. Messages that are returning belong to their queue, and stay.

@@ -48,7 +48,7 @@ pub(crate) fn removals(removals: &Removals) -> impl Iterator<Item = RemovalCount
             RemovalCause::HistoryDropped => removals::RemovalCause::HistoryDropped,
         };
         let tally = removals.of(*cause);
-        RemovalCount::new(shown, tally.messages, tally.latest_ms)
+        RemovalCount { cause: shown, messages: tally.messages, latest_ms: tally.latest_ms }
     })
 }
 
@@ -61,16 +61,20 @@ pub fn kind(attributes: &QueueAttributes) -> admin::QueueKind {
 }
 
 /// Who created the queue or topic with these labels for a namespace.
-pub fn created_by(labels: &cmq_engine::catalogue::Labels) -> Option<admin::created::CreatedBy> {
-    labels.creator().map(|creator| admin::created::CreatedBy::new(creator.namespace, creator.service_account))
+pub fn created_by(labels: &cmq_engine::catalogue::Labels) -> Option<admin::CreatedBy> {
+    labels.creator().map(|creator| admin::CreatedBy {
+        namespace: creator.namespace.into(),
+        service_account: creator.service_account.map(Into::into),
+    })
 }
 
 /// The object that may take a retained queue back.
-pub fn former_declarer(
-    queue: &cmq_engine::catalogue::QueueEntry,
-) -> Option<admin::take_back::FormerDeclarer> {
+pub fn former_declarer(queue: &cmq_engine::catalogue::QueueEntry) -> Option<admin::FormerDeclarer> {
     let declarer = queue.labels.declarer().filter(|_| queue.is_retained())?;
-    Some(admin::take_back::FormerDeclarer::new(&declarer.namespace_uid, &declarer.name))
+    Some(admin::FormerDeclarer {
+        namespace_uid: declarer.namespace_uid.to_string(),
+        name: declarer.name.to_string(),
+    })
 }
 
 /// The object that declares a queue, a topic or a subscription.

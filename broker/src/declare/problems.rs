@@ -31,7 +31,7 @@ impl Problems {
                 continue;
             };
             // A team learns that its messages will go. The loss of a protection may name other teams.
-            let namespace = (loss.messages > 0).then_some(&*step.base.namespace);
+            let namespace = (loss.messages > 0).then_some(&*step.namespace);
             self.losses.push((subject(namespace, *queue), loss.clone(), until));
         }
     }
@@ -40,8 +40,8 @@ impl Problems {
     pub(super) fn set_undone(&mut self, plan: &Plan) {
         let undone = plan.steps().filter_map(|(step, queue)| {
             // The list shows by itself what is closed and waits to be empty.
-            let waits = step.waits.as_ref().filter(|_| step.base.action != ApplyAction::Close);
-            Some((subject(None, queue), step.title(), step.base.problem.as_ref().or(waits)?.clone()))
+            let waits = step.waits.as_ref().filter(|_| step.action != ApplyAction::Close);
+            Some((subject(None, queue), step.title(), step.problem.as_ref().or(waits)?.clone()))
         });
         self.undone = undone.collect();
     }

@@ -33,13 +33,13 @@ impl Report {
     pub(super) fn pending(&mut self, plan: &Plan) -> usize {
         let (earlier, mut new) = (std::mem::take(&mut self.problems), 0);
         for (step, queue) in plan.steps() {
-            let Some(error) = step.base.problem.as_ref().or(step.waits.as_ref()).map(escape) else {
+            let Some(error) = step.problem.as_ref().or(step.waits.as_ref()).map(escape) else {
                 continue;
             };
             let problem = format!("{}: {error}", escape(step.title()));
             if !earlier.contains(&problem) {
                 new += 1;
-                let owner = escape(REALM.object(&step.base.namespace, &step.base.name));
+                let owner = escape(REALM.object(&step.namespace, &step.name));
                 match queue {
                     _ if new > LOGGED_MAX => {}
                     Some(queue) => {

@@ -4,17 +4,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_admin::names::DeclareReport;
-use cmq_admin::take_back::DeclareCall;
-use cmq_crds::queue::QueueSpec;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use super::breaker::Breaker;
 use super::{
-    BrokerConnector, CallError, Change, DeclareRequest, DeclaredQueue, PodAddress, Problem, ProblemCode,
-    Withdrawal, Withdrawn,
+    BrokerConnector, CallError, Change, DeclareAnswer, DeclareRequest, DeclaredQueue, PodAddress, Problem,
+    ProblemCode, Withdrawal, Withdrawn,
 };
 use crate::wakes::Key;
 
@@ -81,7 +78,7 @@ struct Request {
 #[derive(Clone)]
 enum Item {
     /// With the UID of its namespace.
-    Declare(Box<cmq_admin::DeclaredQueue<QueueSpec>>, Option<String>),
+    Declare(Box<DeclaredQueue>, Option<String>),
     Withdraw(Withdrawal),
 }
 
@@ -96,21 +93,15 @@ impl Batcher {
         Self(Arc::new(Inner { connector, brokers: Mutex::default() }))
     }
 
-    /// Declares one queue to the Broker of these pods; the first pod that answers is asked.
+    /// Declares one queue to the Broker of these pods; the first pod that answers is asked. Also returns the queue's name on the
+    /// broker, if that is not the one of its spec.
     ///
     /// # Errors
     /// When no pod answers, or the call as a whole is refused.
-    pub async fn declare(&self, pods: &[PodAddress], queue: DeclaredQueue) -> Result<Declared, CallError> {
-        let DeclaredQueue { namespace, name, adopt, spec } = queue;
-        let queue = cmq_admin::DeclaredQueue { namespace, name, adopt, spec };
-        Ok(self.declare_named(pods, queue, None).await?.0)
-    }
-
-    /// As [`declare`](Self::declare), with the queue's name on the broker if that is not the one of its spec.
-    pub(crate) async fn declare_named(
+    pub async fn declare(
         &self,
         pods: &[PodAddress],
-        queue: cmq_admin::DeclaredQueue<QueueSpec>,
+        queue: DeclaredQueue,
         namespace_uid: Option<&str>,
     ) -> Result<(Declared, Option<String>), CallError> {
         match self.request(pods, Item::Declare(Box::new(queue), namespace_uid.map(Into::into))).await? {
@@ -237,8 +228,8 @@ impl Inner {
     }
 
     /// Asks one pod after the other until one answers.
-    async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareReport, CallError> {
-        let mut body = DeclareCall::default();
+    async fn ask(&self, key: &Key, batch: &[Request]) -> Result<DeclareAnswer, CallError> {
+        let mut body = DeclareRequest::default();
         for request in batch {
             match &request.item {
                 Item::Declare(queue, uid) => {
@@ -273,26 +264,22 @@ impl Inner {
 
     /// A pod that does not answer may still carry out the call much later, when a new object has a queue of the same name. So
     /// withdrawals name the revision of now, which an empty call tells.
-    async fn ask_pod(
-        &self,
-        pod: &PodAddress,
-        body: &mut DeclareCall<QueueSpec>,
-    ) -> Result<DeclareReport, CallError> {
+    async fn ask_pod(&self, pod: &PodAddress, body: &mut DeclareRequest) -> Result<DeclareAnswer, CallError> {
         if !body.withdraw.is_empty() {
             let revision = self.connector.declare(pod, &DeclareRequest::default()).await?.revision;
             for withdrawal in &mut body.withdraw {
                 withdrawal.revision = revision;
             }
         }
-        self.connector.declare_in_namespaces(pod, body).await
+        self.connector.declare(pod, body).await
     }
 }
 
 /// Hands the parts of an answer to those who asked.
-fn settle(batch: Vec<Request>, DeclareReport { base: answer, names, .. }: DeclareReport) {
+fn settle(batch: Vec<Request>, answer: DeclareAnswer) {
     let key = |namespace: &str, name: &str| (namespace.to_owned(), name.to_owned());
     let mut names: HashMap<_, _> =
-        names.into_iter().map(|stored| ((stored.namespace, stored.name), stored.queue_name)).collect();
+        answer.names.into_iter().map(|stored| ((stored.namespace, stored.name), stored.queue_name)).collect();
     let mut problems: HashMap<_, _> = answer
         .problems
         .into_iter()

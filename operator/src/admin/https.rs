@@ -5,14 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_admin::names::DeclareReport;
 use cmq_admin::problems::ProblemList;
 use cmq_admin::schedules::SchedulePage;
-use cmq_admin::take_back::DeclareCall;
-use cmq_admin::{ErrorAnswer, GrantsRequest, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX, topics};
-use cmq_crds::queue::QueueSpec;
+use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse, SubscriptionList};
+use cmq_admin::{ErrorAnswer, GrantsRequest, HandoverRequest, HandoverResponse, QUEUES_PAGE_MAX};
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::{CONTENT_TYPE, HeaderName};
 use hyper::{Method, Request};
@@ -30,7 +27,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, Identity,
-    MembersAnswer, MembersRequest, PodAddress, QueueDeclarations, QueuePage, QueueStock, transcode,
+    MembersAnswer, MembersRequest, PodAddress, QueueDetails, QueueList, Reply,
 };
 use crate::metrics::Metrics;
 use crate::names;
@@ -181,65 +178,32 @@ where
     C: Clone + Send + Sync,
     Tls<C>: Connect + Clone + Send + Sync + 'static,
 {
-    fn info<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<BrokerInfo, CallError>> {
+    fn info<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, BrokerInfo> {
         self.call(pod, read("info", "/api/v1/broker".into())).boxed()
     }
 
-    fn declare<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a DeclareRequest,
-    ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
-        async move { Ok(self.declare_queue_objects(pod, &transcode(pod, request)?).await?.base) }.boxed()
-    }
-
-    fn declare_queue_objects<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a QueueDeclarations,
-    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
+    fn declare<'a>(&'a self, pod: &'a PodAddress, request: &'a DeclareRequest) -> Reply<'a, DeclareAnswer> {
         let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
         self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()
     }
 
-    fn declare_in_namespaces<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a DeclareCall<QueueSpec>,
-    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
-        let call = write("declare", Method::POST, "/api/v1/declare", request, DECLARE_TIME);
-        self.call(pod, Call { queues: request.queues.len() + request.withdraw.len(), ..call }).boxed()
-    }
-
-    fn problems<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<ProblemList, CallError>> {
+    fn problems<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, ProblemList> {
         let call = read("problems", "/api/v1/problems?limit=5".into());
         self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
     }
 
-    fn queues<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
+    fn queues<'a>(&'a self, pod: &'a PodAddress, cursor: Option<&'a str>) -> Reply<'a, QueueList> {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("queues", format!("/api/v1/queues?limit={QUEUES_PAGE_MAX}{cursor}"));
         self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
     }
 
-    fn queue<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<QueueStock, CallError>> {
+    fn queue<'a>(&'a self, pod: &'a PodAddress, name: &'a str) -> Reply<'a, QueueDetails> {
         let call = read("queue", format!("/api/v1/queues/{name}"));
         self.call(pod, Call { queues: QUEUES_PAGE_MAX, ..call }).boxed()
     }
 
-    fn schedules<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<SchedulePage, CallError>> {
+    fn schedules<'a>(&'a self, pod: &'a PodAddress, cursor: Option<&'a str>) -> Reply<'a, SchedulePage> {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("schedules", format!("/api/v1/schedules?limit={SCHEDULES_PAGE}{cursor}"));
         self.call(pod, Call { queues: SCHEDULES_PAGE * QUEUES_PER_SCHEDULE_LIST, ..call }).boxed()
@@ -248,16 +212,8 @@ where
     fn declare_topics<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a topics::DeclareRequest,
-    ) -> BoxFuture<'a, Result<topics::DeclareResponse, CallError>> {
-        async move { Ok(self.declare_topic_objects(pod, &request.clone().into()).await?.into()) }.boxed()
-    }
-
-    fn declare_topic_objects<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a topics::Declarations,
-    ) -> BoxFuture<'a, Result<topics::Outcomes, CallError>> {
+        request: &'a DeclareTopicsRequest,
+    ) -> Reply<'a, DeclareTopicsResponse> {
         let call =
             write("declare_topics", Method::POST, "/api/v1/declare/topics", request, DECLARE_TOPIC_TIME);
         let rows = request.subscriptions.len()
@@ -271,15 +227,7 @@ where
         &'a self,
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<topics::SubscriptionPage, CallError>> {
-        async move { super::transcode(pod, &self.subscription_statuses(pod, cursor).await?) }.boxed()
-    }
-
-    fn subscription_statuses<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
+    ) -> Reply<'a, SubscriptionList> {
         let cursor = cursor.map(|cursor| format!("&cursor={cursor}")).unwrap_or_default();
         let call = read("subscriptions", format!("/api/v1/subscriptions?limit={SUBSCRIPTIONS_PAGE}{cursor}"));
         self.call(pod, Call { queues: SUBSCRIPTIONS_PAGE * QUEUES_PER_SUBSCRIPTION, ..call }).boxed()
@@ -289,7 +237,7 @@ where
         &'a self,
         pod: &'a PodAddress,
         request: &'a GrantsRequest,
-    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+    ) -> Reply<'a, HandoverResponse> {
         self.call(
             pod,
             write("set_grants", Method::POST, "/api/v1/declare/grants", request, DECLARE_TOPIC_TIME),
@@ -297,7 +245,7 @@ where
         .boxed()
     }
 
-    fn has_self_service<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<bool, CallError>> {
+    fn has_self_service<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, bool> {
         let access = self.call::<serde_json::Value>(pod, read("access", "/api/v1/access".into()));
         async move { Ok(access.await?["selfService"] == true) }.boxed()
     }
@@ -306,12 +254,12 @@ where
         &'a self,
         pod: &'a PodAddress,
         request: &'a HandoverRequest,
-    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+    ) -> Reply<'a, HandoverResponse> {
         self.call(pod, write("hand_over", Method::POST, "/api/v1/handover", request, DECLARE_TOPIC_TIME))
             .boxed()
     }
 
-    fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
+    fn members<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, MembersAnswer> {
         self.call(pod, read("members", "/api/v1/members".into())).boxed()
     }
 
@@ -319,11 +267,11 @@ where
         &'a self,
         pod: &'a PodAddress,
         request: &'a MembersRequest,
-    ) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
+    ) -> Reply<'a, MembersAnswer> {
         self.call(pod, write("set_members", Method::PUT, "/api/v1/members", request, ORDER_TIME)).boxed()
     }
 
-    fn finish_upgrade<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<EngineInfo, CallError>> {
+    fn finish_upgrade<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, EngineInfo> {
         let call = read("finish_upgrade", "/api/v1/upgrade/finish".into());
         self.call(pod, Call { method: Method::POST, time: ORDER_TIME, ..call }).boxed()
     }

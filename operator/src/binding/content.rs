@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_admin::AccessKey;
-use cmq_admin::access::scaler_token;
+use cmq_admin::access::{AccessKey, scaler_token};
 use cmq_crds::broker::Broker;
 
 use crate::names;

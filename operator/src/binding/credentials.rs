@@ -3,7 +3,7 @@
 //! Programs are set up for one of the two: a pod that mounts no token needs the key, and one that mounts it may need the variables that
 //! come with it. So unless `bindingCredentials` says otherwise, a binding stays with what it has for as long as that works.
 
-use cmq_admin::AccessKey;
+use cmq_admin::access::AccessKey;
 use cmq_crds::queue::BindingCredentials;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;

@@ -2,8 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use cmq_admin::AccessKey;
-use cmq_admin::access::KeyEntry;
+use cmq_admin::access::{AccessKey, KeyEntry};
 use cmq_crds::broker::Broker;
 use cmq_crds::reference::SecretKeyRef;
 use k8s_openapi::api::core::v1::Secret;

@@ -38,7 +38,7 @@ impl Bindable for InForce<Queue> {
 
 #[cfg(test)]
 mod tests {
-    use cmq_admin::AccessKey;
+    use cmq_admin::access::AccessKey;
     use serde_json::{Value, json};
 
     use super::*;

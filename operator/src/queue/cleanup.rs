@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_admin::QueueRow;
+use cmq_admin::QueueSummary;
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::{DeletionPolicy, Queue};
 use futures_util::future::join_all;
@@ -426,7 +426,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
 
 /// Whether the broker has a queue of this name that the object does not declare. A withdrawal would not look at it.
 async fn is_name_taken(context: &Context, pods: &[PodAddress], queue: &Queue) -> Result<bool, CallError> {
-    let of_another = |row: &QueueRow| {
+    let of_another = |row: &QueueSummary| {
         let is_named_so = row.name.eq_ignore_ascii_case(queue.wire_name());
         (is_named_so && counts::object_of(row) != Some(Key::of(queue))).then_some(())
     };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_admin::problems::ProblemKind;
-use cmq_admin::{QueueRow, Realm};
+use cmq_admin::{QueueSummary, Realm};
 use cmq_crds::queue::schedule::ScheduleStatus;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
@@ -207,7 +207,7 @@ async fn read(
         return Ok(HashMap::new());
     }
     // Queues that clients made themselves have no object to show their counts.
-    let ours = |queue: &QueueRow| {
+    let ours = |queue: &QueueSummary| {
         let key = object_of(queue).filter(|key| known.contains(key))?;
         Some((key, Coarse::from(&queue.counts)))
     };
@@ -218,7 +218,7 @@ async fn read(
 pub(super) async fn list<T, Kept: Default + Extend<T>>(
     context: &Context,
     pod: &PodAddress,
-    keep: impl Fn(&QueueRow) -> Option<T>,
+    keep: impl Fn(&QueueSummary) -> Option<T>,
 ) -> Result<Kept, CallError> {
     let (mut kept, mut cursor) = (Kept::default(), None);
     for _ in 0..PAGES_MAX {
@@ -233,7 +233,7 @@ pub(super) async fn list<T, Kept: Default + Extend<T>>(
 }
 
 /// The Queue object that declares a queue.
-pub(super) fn object_of(queue: &QueueRow) -> Option<Key> {
+pub(super) fn object_of(queue: &QueueSummary) -> Option<Key> {
     let by = queue.declared_by.as_ref().filter(|by| by.realm == Realm::Cluster)?;
     Some(Key::new(&*by.namespace, &*by.name))
 }

@@ -84,9 +84,14 @@ pub(super) async fn enforce_grants(
     if was_declared(queue)
         && (end_schedules || context.brokers.get(&broker).is_some_and(|broker| !broker.spec.is_anonymous()))
     {
-        let mut request =
-            GrantsRequest::new(HandoverKind::Queue, &key.namespace, &key.name, queue.spec.grants.clone());
-        request.end_schedules = end_schedules;
+        let request = GrantsRequest {
+            kind: HandoverKind::Queue,
+            namespace: key.namespace.to_string(),
+            name: key.name.to_string(),
+            grants: queue.spec.grants.clone(),
+            end_schedules,
+            ..GrantsRequest::default()
+        };
         grants::enforce(context, &broker, &request, verdict).await;
     }
 }
@@ -180,7 +185,7 @@ async fn declare_supported(
     mut request: DeclaredQueue,
     waiting: &mut Option<Verdict>,
 ) -> Result<(Declared, Option<String>), CallError> {
-    let answer = context.batcher.declare_named(pods, request.clone(), namespace_uid).await?;
+    let answer = context.batcher.declare(pods, request.clone(), namespace_uid).await?;
     let Declared::Refused(Problem { code, message, .. }) = &answer.0 else { return Ok(answer) };
     let reason = match code {
         ProblemCode::Invalid if message.contains(": unknown field") => Reason::BrokerTooOld,
@@ -190,7 +195,7 @@ async fn declare_supported(
     *waiting = Some(Verdict { reachable: Some(true), ..Verdict::waiting(reason, message) });
     request.spec.schedules.clear();
     request.spec.trace &= reason == Reason::EngineWaits;
-    context.batcher.declare_named(pods, request, namespace_uid).await
+    context.batcher.declare(pods, request, namespace_uid).await
 }
 
 /// Whether the broker has taken the spec, at most without the fields that wait for its upgrade or for a grace period.

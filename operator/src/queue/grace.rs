@@ -12,7 +12,7 @@ use cmq_crds::queue::Queue;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::admin::QueueStock;
+use crate::admin::QueueDetails;
 use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::reason::Reason;
@@ -45,7 +45,7 @@ impl Deadlines {
 pub(super) async fn hold(
     context: &Context,
     queue: &mut InForce<Queue>,
-    stock: Option<&QueueStock>,
+    stock: Option<&QueueDetails>,
 ) -> Option<Verdict> {
     let key = Key::of(queue);
     let mut losses = stock.map(|stock| shortenings(queue, stock)).unwrap_or_default();
@@ -99,11 +99,15 @@ pub(super) fn may_shorten(queue: &Queue) -> bool {
 }
 
 /// The times that the spec shortens.
-fn shortenings(queue: &Queue, QueueStock { attributes, counts, .. }: &QueueStock) -> Vec<Shortening> {
+fn shortenings(queue: &Queue, QueueDetails { attributes, counts, .. }: &QueueDetails) -> Vec<Shortening> {
     let spec = &queue.spec;
-    let retention =
-        Shortening::of_retention(attributes.retention_seconds, spec.retention_seconds.unsigned_abs(), counts);
-    let rewind = Shortening::of_rewind(attributes.rewind_seconds, spec.rewind_seconds.unsigned_abs(), counts);
+    let retention = Shortening::of_retention(
+        attributes.settings.retention_seconds,
+        spec.retention_seconds.unsigned_abs(),
+        counts,
+    );
+    let rewind =
+        Shortening::of_rewind(attributes.settings.rewind_seconds, spec.rewind_seconds.unsigned_abs(), counts);
     retention.into_iter().chain(rewind).collect()
 }
 

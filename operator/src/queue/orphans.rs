@@ -40,8 +40,14 @@ pub(super) async fn end_schedules(context: &Context, broker: &Key, candidates: V
 }
 
 async fn end(context: &Context, broker: &Key, queue: Key) {
-    let mut request = GrantsRequest::new(HandoverKind::Queue, &queue.namespace, &queue.name, Vec::new());
-    (request.end_schedules, request.keep_grants) = (true, true);
+    let request = GrantsRequest {
+        kind: HandoverKind::Queue,
+        namespace: queue.namespace.to_string(),
+        name: queue.name.to_string(),
+        end_schedules: true,
+        keep_grants: true,
+        ..GrantsRequest::default()
+    };
     match grants::send(context, broker, &request).await {
         Ok(()) => tracing::info!(%broker, %queue, "ended the schedules of a Queue that is gone or shut out"),
         Err(error) => {

@@ -6,7 +6,7 @@ use cmq_crds::broker::Broker;
 use cmq_crds::queue::Queue;
 
 use super::{declare, status};
-use crate::admin::{CallError, QueueStock};
+use crate::admin::{CallError, QueueDetails};
 use crate::context::Context;
 use crate::queue_state::broker_of;
 use crate::wakes::Key;
@@ -18,9 +18,9 @@ pub(super) async fn find(
     queue: &Queue,
     broker: &Broker,
     namespace_uid: Option<&str>,
-) -> Result<Option<QueueStock>, CallError> {
+) -> Result<Option<QueueDetails>, CallError> {
     let (key, has_own_names) = (Key::of(queue), broker_state::is_per_namespace(broker));
-    let is_taken_back = |stock: &QueueStock| {
+    let is_taken_back = |stock: &QueueDetails| {
         // With names of its own, a team also gets what was retained before brokers recorded the declarer.
         stock.former_declarer.as_ref().map_or(
             has_own_names && stock.name.starts_with(&qualify(&key.namespace, "")),
@@ -29,7 +29,7 @@ pub(super) async fn find(
             },
         )
     };
-    let is_changed = |stock: &QueueStock| match &stock.declared_by {
+    let is_changed = |stock: &QueueDetails| match &stock.declared_by {
         Some(by) => by.realm == Realm::Cluster && Key::new(&*by.namespace, &*by.name) == key,
         None => {
             is_taken_back(stock) || labels::is_on(queue, labels::ADOPT) && declare::may_adopt(queue, broker)
@@ -50,7 +50,7 @@ pub(super) async fn read(
     context: &Context,
     broker: &Key,
     name: &str,
-) -> Result<Option<QueueStock>, CallError> {
+) -> Result<Option<QueueDetails>, CallError> {
     let mut failure =
         CallError::Unreachable { pod: format!("Broker {broker}"), problem: "no pod is ready".into() };
     for pod in context.pods(broker).await? {

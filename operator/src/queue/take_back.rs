@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use serde_json::json;
 
-use crate::admin::QueueStock;
+use crate::admin::QueueDetails;
 use crate::broker::former::{self, Former};
 use crate::consent::{self, InForce};
 use crate::context::Context;
@@ -48,15 +48,15 @@ pub(super) async fn former_broker(context: &Context, queue: &Queue) -> kube::Res
 }
 
 /// Why a Queue does not take back or adopt the queue that its declaration would change.
-pub(super) fn hold(context: &Context, queue: &InForce<Queue>, stock: &QueueStock) -> Option<Verdict> {
+pub(super) fn hold(context: &Context, queue: &InForce<Queue>, stock: &QueueDetails) -> Option<Verdict> {
     // A former Queue that went without a withdrawal is still the owner. A handover has checked its successor.
     if was_declared(queue) || queue.is_renaming() {
         return None;
     }
     // A time that somebody wrote has its grace period.
     let former = json!({
-        "retentionSeconds": queue.leaves_out("retentionSeconds").then_some(stock.attributes.retention_seconds),
-        "rewindSeconds": queue.leaves_out("rewindSeconds").then_some(stock.attributes.rewind_seconds),
+        "retentionSeconds": queue.leaves_out("retentionSeconds").then_some(stock.attributes.settings.retention_seconds),
+        "rewindSeconds": queue.leaves_out("rewindSeconds").then_some(stock.attributes.settings.rewind_seconds),
         "deadLetter": stock.dead_letter,
     });
     if let Err(held) =

@@ -1,7 +1,8 @@
 //! Declare calls to a Broker, with failover between its pods.
 
 use cmq_admin::topics::{
-    Declarations, Outcome, Outcomes, SubscriptionDeletion, SubscriptionStatus, Withdrawal,
+    DeclareTopicsRequest, DeclareTopicsResponse, ObjectName, Outcome, SubscriptionDeletion,
+    SubscriptionStatus, TopicWithdrawal,
 };
 
 use super::{PubSubKind, deliveries, object_name};
@@ -17,17 +18,12 @@ use crate::wakes::Key;
 pub(super) async fn declare<T>(
     context: &Context,
     broker: &Key,
-    request: &Declarations,
-    select: fn(Outcomes) -> Vec<Outcome<T>>,
+    request: &DeclareTopicsRequest,
+    select: fn(DeclareTopicsResponse) -> Vec<Outcome<T>>,
 ) -> Result<T, Verdict> {
     let mut verdict = Verdict::failing(Reason::BrokerRefused, format!("Broker {broker} returned no outcome"));
     for pod in context.pods(broker).await? {
-        match context
-            .connector
-            .declare_topic_objects(&pod, request)
-            .await
-            .map(|response| select(response).pop())
-        {
+        match context.connector.declare_topics(&pod, request).await.map(|response| select(response).pop()) {
             Ok(Some(Outcome::Done(row))) => return Ok(row),
             Ok(Some(Outcome::Problem(problem))) => return Err(problem.into()),
             Ok(None) => {}
@@ -47,7 +43,10 @@ pub(super) async fn withdraw<K: PubSubKind>(
     object: &InForce<K>,
     policy: SubscriptionDeletion,
 ) -> Result<u64, Verdict> {
-    let request = |policy| K::withdrawal(Withdrawal::new(object_name(&Key::of(object)), policy));
+    let request = |deletion_policy| {
+        let ObjectName { namespace, name } = object_name(&Key::of(object));
+        K::withdrawal(TopicWithdrawal { namespace, name, deletion_policy })
+    };
     match declare(context, broker, &request(Some(policy)), withdrawn).await {
         // A broker that predates topics has nothing to withdraw.
         Err(verdict) if verdict.reason == Reason::EngineWaits => Ok(0),
@@ -59,20 +58,20 @@ pub(super) async fn withdraw<K: PubSubKind>(
                 .collect();
             let rows = deliveries::poll(context, broker, &known).await?;
             if policy != SubscriptionDeletion::Delete
-                && let Some(status) = rows.values().find(|status| status.row.backlog > 0)
+                && let Some(status) = rows.values().find(|status| status.backlog > 0)
             {
                 return Err(draining(status));
             }
             declare(context, broker, &request(None), withdrawn).await??;
-            Ok(rows.values().map(|status| status.row.backlog).fold(0, u64::saturating_add))
+            Ok(rows.values().map(|status| status.backlog).fold(0, u64::saturating_add))
         }
         result => result?,
     }
 }
 
 /// The outcome of a withdrawal: how many messages it dropped, or those that it waits for.
-fn withdrawn(response: Outcomes) -> Vec<Outcome<Result<u64, Verdict>>> {
-    let waits_for = response.not_empty.iter().find(|status| status.row.backlog > 0 || status.parked > 0);
+fn withdrawn(response: DeclareTopicsResponse) -> Vec<Outcome<Result<u64, Verdict>>> {
+    let waits_for = response.not_empty.iter().find(|status| status.backlog > 0 || status.parked > 0);
     let outcome = |outcome| match (outcome, waits_for) {
         (Outcome::Done(()), _) => Outcome::Done(Ok(response.dropped)),
         (Outcome::Problem(_), Some(status)) => Outcome::Done(Err(draining(status))),
@@ -83,8 +82,8 @@ fn withdrawn(response: Outcomes) -> Vec<Outcome<Result<u64, Verdict>>> {
 
 /// A withdrawal waits for the messages of this subscription.
 fn draining(status: &SubscriptionStatus) -> Verdict {
-    let [backlog, parked] = [status.row.backlog, status.parked].map(two_digits);
-    let (topic, name) = (&status.row.topic, &status.row.name);
+    let [backlog, parked] = [status.backlog, status.parked].map(two_digits);
+    let (topic, name) = (&status.topic, &status.name);
     let detail = format!("undelivered messages: {backlog} waiting, {parked} parked in {topic}/{name}");
     Verdict::waiting(Reason::Draining, detail)
 }

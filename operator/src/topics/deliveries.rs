@@ -96,12 +96,12 @@ pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions)
 async fn list(context: &Context, pod: &PodAddress, known: &Subscriptions) -> Result<Rows, CallError> {
     let (mut rows, mut cursor) = (Rows::new(), None);
     loop {
-        let page = context.connector.subscription_statuses(pod, cursor.as_deref()).await?;
+        let page = context.connector.subscriptions(pod, cursor.as_deref()).await?;
         rows.extend(page.subscriptions.into_iter().filter_map(|mut status| {
-            let owner = status.row.declared_by.as_ref().filter(|owner| owner.realm == Realm::Cluster)?;
+            let owner = status.declared_by.as_ref().filter(|owner| owner.realm == Realm::Cluster)?;
             let key = Key::new(&*owner.namespace, &*owner.name);
             // Filters can be large, and the status does not show them.
-            status.row.filter = Default::default();
+            status.filter = Default::default();
             known.contains_key(&key).then(|| (key, Arc::new(status)))
         }));
         cursor = page.cursor;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_admin::topics::{self as admin, FailureCause, SubscriptionRow, TopicRow};
+use cmq_admin::topics::{self as admin, FailureCause, TopicRow};
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::status::Binding;
 use cmq_crds::subscription::{Subscription, SubscriptionStatus};
@@ -88,7 +88,7 @@ pub(super) fn of_subscription(
     };
     if let Some(delivering) = delivering {
         if let (None, Report::Row(status)) = (verdict, report) {
-            findings.push(with_doubt(ready(&status.row, &delivering), subscription));
+            findings.push(with_doubt(ready(status, &delivering), subscription));
         }
         findings.push(delivering);
     } else if let Some(verdict) = verdict {
@@ -103,7 +103,7 @@ pub(super) fn of_subscription(
     if let Report::Row(reported) = report
         && (verdict.is_none() || !status.renaming)
     {
-        status.arn = Some(reported.row.arn.clone());
+        status.arn = Some(reported.arn.clone());
     }
     status.renaming &= is_deleting(subscription) || status.arn.is_none();
     status.conditions = condition::merge(&status.conditions, findings, generation, now);
@@ -128,8 +128,8 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
         Report::Missing => None,
         Report::Row(reported) => Some(reported),
     };
-    let failure = reported.and_then(|it| it.row.failure.as_ref());
-    status.backlog = reported.map(|it| two_digits(it.row.backlog));
+    let failure = reported.and_then(|it| it.failure.as_ref());
+    status.backlog = reported.map(|it| two_digits(it.backlog));
     status.failing_since = failure.and_then(|failure| whole_seconds(failure.failing_since_ms));
     status.last_error = failure.map(|failure| printable(&failure.last_error));
     // The CRD of 0.2.0 refuses a status with the newer fields, so they are left out while all is well.
@@ -137,8 +137,8 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
     status.suspended_since = reported.and_then(|it| whole_seconds(it.suspended_since_ms?));
     status.abandoned = reported.and_then(|it| it.abandoned.then_some(true));
     if let Some(reported) = reported {
-        status.dead_lettered = i64::try_from(reported.row.dead_lettered).ok();
-        status.dropped = i64::try_from(reported.row.dropped).ok();
+        status.dead_lettered = i64::try_from(reported.dead_lettered).ok();
+        status.dropped = i64::try_from(reported.dropped).ok();
         status.missed = i64::try_from(reported.missed).ok().filter(|missed| *missed > 0);
     }
     status
@@ -162,14 +162,14 @@ fn blocked<K: PubSubKind>(object: &K, verdict: &Verdict, failing_for: Duration) 
 
 /// `Delivering`, with the reason that is closest to a loss.
 fn delivering(status: &admin::SubscriptionStatus) -> Finding {
-    let target = of_target(&status.row);
+    let target = of_target(status);
     let (state, reason) = if status.suspended_since_ms.is_some() {
         (State::False, Reason::Suspended)
     } else if status.blocks_topic {
         return target;
     } else if status.abandoned {
         (State::False, Reason::Abandoned)
-    } else if status.parked > 0 && (target.state == State::True || status.row.backlog == 0) {
+    } else if status.parked > 0 && (target.state == State::True || status.backlog == 0) {
         // Without a backlog nothing is retried, so a repair of the target is not enough.
         (target.state, Reason::MessagesParked)
     } else {
@@ -179,7 +179,7 @@ fn delivering(status: &admin::SubscriptionStatus) -> Finding {
 }
 
 /// Whether the target takes messages.
-fn of_target(row: &SubscriptionRow) -> Finding {
+fn of_target(row: &admin::SubscriptionStatus) -> Finding {
     let plain = |state, reason: Reason| finding(ConditionType::Delivering, state, reason, reason.meaning());
     // A full backlog fails publishes, so a pause must not hide it.
     let failure =
@@ -205,7 +205,7 @@ fn reason(cause: FailureCause) -> Reason {
 }
 
 /// `Ready` of a declared subscription. An outage of its target leaves it ready, so that the rollout which ends the outage does not wait for it.
-fn ready(row: &SubscriptionRow, delivering: &Finding) -> Finding {
+fn ready(row: &admin::SubscriptionStatus, delivering: &Finding) -> Finding {
     let (condition, target) = (ConditionType::Ready, of_target(row));
     match target.reason {
         Reason::QueueMissing | Reason::EndpointNotAllowed | Reason::SubscriberNotAllowed => {

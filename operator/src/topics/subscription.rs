@@ -3,8 +3,8 @@
 use cmq_admin::HandoverKind;
 use cmq_admin::names::qualify;
 use cmq_admin::topics::{
-    self as admin, Declarations, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
-    SubscriptionDeclaration, SubscriptionDeletion, Target, Withdrawal,
+    self as admin, DeclareTopicsRequest, DeclaredSubscription, HttpTarget, MessageFilter, Secret,
+    SubscriptionDeletion, Target, TopicWithdrawal,
 };
 use cmq_crds::broker::Broker;
 use cmq_crds::subscription::{
@@ -125,9 +125,7 @@ impl PubSubKind for Subscription {
             Verdict::waiting(Reason::TopicMissing, format!("Topic {} has no Broker", Key::of(&topic)))
         })?;
         let broker = references::broker(context, &key, &**object).await?;
-        // The deletion policy is sent with the withdrawal, so that a broker of 0.2.0 accepts the declaration.
-        let mut wanted = SubscriptionDeclaration::from(declaration(context, object, &broker).await?);
-        wanted.draining = is_deleting(object);
+        let wanted = declaration(context, object, &broker).await?;
         if broker_state::supports_handover(&broker)
             && let Lineage::Inherits(twin) = lineage
         {
@@ -135,15 +133,12 @@ impl PubSubKind for Subscription {
             return Err(Verdict::waiting(Reason::OtherSubscriptionDeclares, detail));
         }
         bind(context, object, lineage, &key).await?;
-        let mut request = Declarations::default();
-        request.subscriptions.push(wanted);
+        let request = DeclareTopicsRequest { subscriptions: vec![wanted], ..Default::default() };
         calls::declare(context, &key, &request, |response| response.subscriptions).await
     }
 
-    fn withdrawal(item: Withdrawal) -> Declarations {
-        let mut request = Declarations::default();
-        request.withdraw_subscriptions.push(item);
-        request
+    fn withdrawal(item: TopicWithdrawal) -> DeclareTopicsRequest {
+        DeclareTopicsRequest { withdraw_subscriptions: vec![item], ..Default::default() }
     }
 
     fn next_status(
@@ -161,7 +156,7 @@ impl PubSubKind for Subscription {
         let topic = topic.as_deref().map_or(&*self.spec.topic_ref.name, stored_name);
         let path = match &report {
             // A subscription that was renamed or adopted keeps its name on the broker.
-            status::Report::Row(status) => format!("{}/{}", status.row.topic, status.row.name),
+            status::Report::Row(status) => format!("{}/{}", status.topic, status.name),
             _ => format!("{topic}/{}.{}", key.namespace, key.name),
         };
         let failing_for = Self::tracked(context).failing_for(self, outcome);
@@ -310,6 +305,9 @@ async fn declaration(
         dead_letter_queue: spec.dead_letter.as_ref().map(|rule| queue_name(&rule.queue_ref)).transpose()?,
         paused: spec.paused,
         base_url: references::address(broker),
+        // The withdrawal names it.
+        deletion_policy: SubscriptionDeletion::default(),
+        draining: is_deleting(subscription),
     })
 }
 

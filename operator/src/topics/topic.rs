@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::topics::{
-    self as admin, Declarations, DeclaredTopic, SubscriptionDeletion, TopicDeclaration, TopicRow, Withdrawal,
+    self as admin, DeclareTopicsRequest, DeclaredTopic, SubscriptionDeletion, TopicRow, TopicWithdrawal,
 };
 use cmq_admin::{GrantsRequest, HandoverKind};
 use cmq_crds::subscription::Subscription;
@@ -108,10 +108,8 @@ impl PubSubKind for Topic {
         outcome
     }
 
-    fn withdrawal(item: Withdrawal) -> Declarations {
-        let mut request = Declarations::default();
-        request.withdraw_topics.push(item);
-        request
+    fn withdrawal(item: TopicWithdrawal) -> DeclareTopicsRequest {
+        DeclareTopicsRequest { withdraw_topics: vec![item], ..Default::default() }
     }
 
     async fn keep_binding(
@@ -184,8 +182,7 @@ async fn declare_whole(
         return Err(verdict);
     }
     finalizer::put(&context.api::<Topic>(&Key::of(topic).namespace), topic).await?;
-    let mut request = Declarations::default();
-    request.topics.push(declaration(topic, key));
+    let request = DeclareTopicsRequest { topics: vec![declaration(topic, key)], ..Default::default() };
     calls::declare(context, key, &request, |response| response.topics).await
 }
 
@@ -229,14 +226,20 @@ fn wait_for_name(
 
 fn grants_request(topic: &Topic) -> GrantsRequest {
     let (key, spec) = (Key::of(topic), &topic.spec);
-    let mut request = GrantsRequest::new(HandoverKind::Topic, &key.namespace, &key.name, spec.grants.clone());
-    (request.publishers, request.subscribers) = (spec.publishers.clone(), spec.subscribers.clone());
-    request
+    GrantsRequest {
+        kind: HandoverKind::Topic,
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        grants: spec.grants.clone(),
+        publishers: spec.publishers.clone(),
+        subscribers: spec.subscribers.clone(),
+        ..GrantsRequest::default()
+    }
 }
 
-fn declaration(topic: &Topic, broker: &Key) -> TopicDeclaration {
+fn declaration(topic: &Topic, broker: &Key) -> DeclaredTopic {
     let (key, spec) = (Key::of(topic), &topic.spec);
-    let mut declaration = TopicDeclaration::from(DeclaredTopic {
+    DeclaredTopic {
         object: object_name(&key),
         topic_name: topic.wire_name().to_owned(),
         // A topic that a client created belongs to the Broker's owner, not to the teams that share the Broker.
@@ -251,10 +254,11 @@ fn declaration(topic: &Topic, broker: &Key) -> TopicDeclaration {
         publishers: spec.publishers.clone(),
         subscribers: spec.subscribers.clone(),
         grants: spec.grants.clone(),
-    });
-    declaration.when_backlog_full = spec.when_backlog_full;
-    declaration.trace = spec.trace;
-    declaration
+        when_backlog_full: spec.when_backlog_full,
+        // The withdrawal names it.
+        deletion_policy: SubscriptionDeletion::default(),
+        trace: spec.trace,
+    }
 }
 
 /// The Topics that are declared on a Broker, and so block its deletion. Read from the API server.

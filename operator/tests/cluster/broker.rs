@@ -3,11 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_admin::EngineInfo;
-use cmq_admin::names::{DeclareReport, Naming};
+use cmq_admin::names::Naming;
 use cmq_admin::schedules::SchedulePage;
-use cmq_admin::{GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
-use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueuePage, QueueStock};
+use cmq_admin::{DeclareAnswer, EngineInfo, GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
+use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueueDetails, QueueList};
 use cmq_service::schedules::statuses_without_ticks;
 use serde_json::{Map, Value};
 
@@ -299,12 +298,12 @@ impl Brokers {
         &mut self,
         address: &PodAddress,
         request: &impl serde::Serialize,
-    ) -> Result<DeclareReport, CallError> {
+    ) -> Result<DeclareAnswer, CallError> {
         let (process, id) = self.serving(address)?;
         let queues = &mut self.clusters.get_mut(&id).expect("it serves").queues;
         let before = queues.0.catalogue.revision();
         queues.0.queues_max = self.queues_max;
-        let mut request: cmq_admin::take_back::DeclareCall<Value> =
+        let mut request: cmq_admin::DeclareRequest<Value> =
             serde_json::from_value(serde_json::json!(request)).unwrap();
         let mut refused = Vec::new();
         if let Some((code, message)) = self.schedule_refusal {
@@ -314,7 +313,7 @@ impl Brokers {
             }
         }
         let mut answer = queues.declare(&request, process.naming(), &mut self.lost);
-        answer.base.problems.append(&mut refused);
+        answer.problems.append(&mut refused);
         self.revision += u64::from(queues.0.catalogue.revision() != before);
         Ok(answer)
     }
@@ -343,7 +342,7 @@ impl Brokers {
             _ => self.topics.entry(address.broker.clone()).or_default().set_grants(request),
         };
         self.revision += u64::from(changed);
-        Ok(HandoverResponse::new(changed))
+        Ok(HandoverResponse { changed })
     }
 
     pub(crate) fn hand_over(
@@ -357,10 +356,10 @@ impl Brokers {
             _ => self.topics.entry(address.broker.clone()).or_default().hand_over(request),
         };
         self.revision += u64::from(changed);
-        Ok(HandoverResponse::new(changed))
+        Ok(HandoverResponse { changed })
     }
 
-    pub(crate) fn queue(&mut self, address: &PodAddress, name: &str) -> Result<QueueStock, CallError> {
+    pub(crate) fn queue(&mut self, address: &PodAddress, name: &str) -> Result<QueueDetails, CallError> {
         let (process, id) = self.serving(address)?;
         self.clusters[&id].queues.stock(name).ok_or_else(|| process.refuses(404, "no_such_queue"))
     }
@@ -377,7 +376,7 @@ impl Brokers {
         &mut self,
         address: &PodAddress,
         cursor: Option<&str>,
-    ) -> Result<QueuePage, CallError> {
+    ) -> Result<QueueList, CallError> {
         let (process, id) = self.serving(address)?;
         let mut page = self.clusters[&id].queues.page(cursor);
         if self.behind.contains(&process.pod) {

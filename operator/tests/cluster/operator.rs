@@ -5,19 +5,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cmq_admin::names::DeclareReport;
 use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest, topics};
 use cmq_operator::admin::{
     BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, PodAddress,
-    QueueDeclarations, QueuePage, QueueStock,
+    QueueDetails, QueueList, Reply,
 };
 use cmq_operator::context::{Clock, Context, Settings};
 use cmq_operator::metrics::Metrics;
 use cmq_operator::wakes::Key;
 use cmq_operator::watch::Scope;
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use http::{Request, Response};
 use jiff::Timestamp;
 use tokio::task::JoinHandle;
@@ -321,88 +319,51 @@ impl Clock for Life {
 }
 
 impl BrokerConnector for Life {
-    fn info<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<BrokerInfo, CallError>> {
+    fn info<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, BrokerInfo> {
         self.clone().broker_call(pod.clone(), None, |brokers| brokers.info(pod)).boxed()
     }
 
-    fn declare<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a DeclareRequest,
-    ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
-        let request = serde_json::from_value(serde_json::json!(request)).unwrap();
-        async move { Ok(self.declare_queue_objects(pod, &request).await?.base) }.boxed()
-    }
-
-    fn declare_queue_objects<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a QueueDeclarations,
-    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
+    fn declare<'a>(&'a self, pod: &'a PodAddress, request: &'a DeclareRequest) -> Reply<'a, DeclareAnswer> {
         let write = format!("declare {}/{}", pod.namespace, pod.broker);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, request)).boxed()
     }
 
-    fn declare_in_namespaces<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        call: &'a cmq_admin::take_back::DeclareCall<cmq_crds::queue::QueueSpec>,
-    ) -> BoxFuture<'a, Result<DeclareReport, CallError>> {
-        let write = format!("declare {}/{}", pod.namespace, pod.broker);
-        self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.declare(pod, call)).boxed()
-    }
-
-    fn problems<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-    ) -> BoxFuture<'a, Result<cmq_admin::problems::ProblemList, CallError>> {
+    fn problems<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, cmq_admin::problems::ProblemList> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.problems(pod)).boxed()
     }
 
-    fn queues<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
+    fn queues<'a>(&'a self, pod: &'a PodAddress, cursor: Option<&'a str>) -> Reply<'a, QueueList> {
         if self.world.brokers().endless.as_ref() == Some(&pod.broker) {
-            let page = QueuePage { queues: Vec::new(), cursor: Some("more".into()) };
+            let page = QueueList { queues: Vec::new(), cursor: Some("more".into()), at_ms: 0 };
             return tokio::time::sleep(Duration::from_secs(4)).map(|()| Ok(page)).boxed();
         }
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queues(pod, cursor)).boxed()
     }
 
-    fn queue<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        name: &'a str,
-    ) -> BoxFuture<'a, Result<QueueStock, CallError>> {
+    fn queue<'a>(&'a self, pod: &'a PodAddress, name: &'a str) -> Reply<'a, QueueDetails> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.queue(pod, name)).boxed()
     }
 
-    fn schedules<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        _cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<SchedulePage, CallError>> {
+    fn schedules<'a>(&'a self, pod: &'a PodAddress, _cursor: Option<&'a str>) -> Reply<'a, SchedulePage> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.schedules(pod)).boxed()
     }
 
-    fn declare_topic_objects<'a>(
+    fn declare_topics<'a>(
         &'a self,
         pod: &'a PodAddress,
-        request: &'a topics::Declarations,
-    ) -> BoxFuture<'a, Result<topics::Outcomes, CallError>> {
+        request: &'a topics::DeclareTopicsRequest,
+    ) -> Reply<'a, topics::DeclareTopicsResponse> {
         let write = format!("declare topics {}/{}", pod.namespace, pod.broker);
         self.clone()
             .broker_call(pod.clone(), Some(write), |brokers| brokers.declare_topics(pod, request))
             .boxed()
     }
 
-    fn subscription_statuses<'a>(
+    fn subscriptions<'a>(
         &'a self,
         pod: &'a PodAddress,
         cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<topics::SubscriptionList, CallError>> {
+    ) -> Reply<'a, topics::SubscriptionList> {
         self.clone().broker_call(pod.clone(), None, move |brokers| brokers.subscriptions(pod, cursor)).boxed()
     }
 
@@ -410,12 +371,12 @@ impl BrokerConnector for Life {
         &'a self,
         pod: &'a PodAddress,
         request: &'a GrantsRequest,
-    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+    ) -> Reply<'a, HandoverResponse> {
         let write = format!("set grants of {}", request.name);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.set_grants(pod, request)).boxed()
     }
 
-    fn has_self_service<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<bool, CallError>> {
+    fn has_self_service<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, bool> {
         self.clone().broker_call(pod.clone(), None, |brokers| brokers.has_self_service(pod)).boxed()
     }
 
@@ -423,16 +384,16 @@ impl BrokerConnector for Life {
         &'a self,
         pod: &'a PodAddress,
         request: &'a HandoverRequest,
-    ) -> BoxFuture<'a, Result<HandoverResponse, CallError>> {
+    ) -> Reply<'a, HandoverResponse> {
         let write = format!("hand over {}", request.from);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.hand_over(pod, request)).boxed()
     }
 
-    fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
+    fn members<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, MembersAnswer> {
         self.clone().broker_call(pod.clone(), None, |brokers| brokers.members(pod)).boxed()
     }
 
-    fn finish_upgrade<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<EngineInfo, CallError>> {
+    fn finish_upgrade<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, EngineInfo> {
         let write = format!("finish {}/{}", pod.namespace, pod.broker);
         self.clone().broker_call(pod.clone(), Some(write), |brokers| brokers.finish_upgrade(pod)).boxed()
     }
@@ -441,7 +402,7 @@ impl BrokerConnector for Life {
         &'a self,
         pod: &'a PodAddress,
         request: &'a MembersRequest,
-    ) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
+    ) -> Reply<'a, MembersAnswer> {
         let write = format!("members {}/{}", pod.namespace, pod.broker);
         let call = |brokers: &mut Brokers| brokers.set_members(pod, request);
         self.clone().broker_call(pod.clone(), Some(write), call).boxed()

@@ -14,14 +14,17 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use cmq_admin::{MembersAnswer, MembersRequest};
+use cmq_admin::problems::ProblemList;
+use cmq_admin::schedules::SchedulePage;
+use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse, SubscriptionList};
+use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse, MembersAnswer, MembersRequest};
 use cmq_operator::admin::{
-    BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, Identity, PodAddress, QueuePage,
+    BrokerConnector, BrokerInfo, CallError, DeclareAnswer, DeclareRequest, EngineInfo, Identity, PodAddress,
+    QueueDetails, QueueList, Reply,
 };
 use cmq_operator::context::{Context, SystemClock};
 use cmq_operator::metrics::Metrics;
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use hyper_util::rt::TokioIo;
@@ -247,27 +250,19 @@ impl Remote {
 }
 
 impl BrokerConnector for Remote {
-    fn info<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<BrokerInfo, CallError>> {
+    fn info<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, BrokerInfo> {
         self.call("info", pod, json!({})).boxed()
     }
 
-    fn declare<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a DeclareRequest,
-    ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
+    fn declare<'a>(&'a self, pod: &'a PodAddress, request: &'a DeclareRequest) -> Reply<'a, DeclareAnswer> {
         self.call("declare", pod, json!({ "request": request })).boxed()
     }
 
-    fn queues<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        cursor: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
+    fn queues<'a>(&'a self, pod: &'a PodAddress, cursor: Option<&'a str>) -> Reply<'a, QueueList> {
         self.call("queues", pod, json!({ "cursor": cursor })).boxed()
     }
 
-    fn members<'a>(&'a self, pod: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
+    fn members<'a>(&'a self, pod: &'a PodAddress) -> Reply<'a, MembersAnswer> {
         self.call("members", pod, json!({})).boxed()
     }
 
@@ -275,7 +270,52 @@ impl BrokerConnector for Remote {
         &'a self,
         pod: &'a PodAddress,
         request: &'a MembersRequest,
-    ) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
+    ) -> Reply<'a, MembersAnswer> {
         self.call("set_members", pod, json!({ "request": request })).boxed()
     }
+
+    fn problems<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, ProblemList> {
+        async { Ok(Default::default()) }.boxed()
+    }
+
+    fn has_self_service<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, bool> {
+        async { Ok(Default::default()) }.boxed()
+    }
+
+    fn queue<'a>(&'a self, _: &'a PodAddress, _: &'a str) -> Reply<'a, QueueDetails> {
+        not_measured()
+    }
+
+    fn schedules<'a>(&'a self, _: &'a PodAddress, _: Option<&'a str>) -> Reply<'a, SchedulePage> {
+        not_measured()
+    }
+
+    fn subscriptions<'a>(&'a self, _: &'a PodAddress, _: Option<&'a str>) -> Reply<'a, SubscriptionList> {
+        not_measured()
+    }
+
+    fn declare_topics<'a>(
+        &'a self,
+        _: &'a PodAddress,
+        _: &'a DeclareTopicsRequest,
+    ) -> Reply<'a, DeclareTopicsResponse> {
+        not_measured()
+    }
+
+    fn set_grants<'a>(&'a self, _: &'a PodAddress, _: &'a GrantsRequest) -> Reply<'a, HandoverResponse> {
+        not_measured()
+    }
+
+    fn hand_over<'a>(&'a self, _: &'a PodAddress, _: &'a HandoverRequest) -> Reply<'a, HandoverResponse> {
+        not_measured()
+    }
+
+    fn finish_upgrade<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, EngineInfo> {
+        not_measured()
+    }
+}
+
+fn not_measured<'a, T: 'a>() -> Reply<'a, T> {
+    let (code, message) = ("unknown_call".into(), "no such call".into());
+    async { Err(CallError::Refused { pod: String::new(), status: 404, code, message }) }.boxed()
 }

@@ -19,7 +19,11 @@ fn run(input: &[u8]) {
     let keys = discovery::parse_keys(KEYS.as_bytes()).expect("the key set is valid");
     assert!(jwt::verify(&String::from_utf8_lossy(input), &keys).is_err());
     _ = discovery::parse_keys(input);
-    let people = People::new("i".into(), "c".into(), vec![RoleBinding::new("g".into(), Role::Read, None)]);
+    let people = People::new(
+        "i".into(),
+        "c".into(),
+        vec![RoleBinding { group: "g".into(), role: Role::Read, namespace: None }],
+    );
     if let Ok(person) = id_token::check(input, &people, 100) {
         assert!(!person.name.contains(char::is_control));
         assert!(person.scopes.iter().flatten().all(|scope| scope.role == Role::Read));

@@ -121,6 +121,6 @@ fn scopes(claims: &Map<String, Value>, people: &People) -> Result<Vec<RoleScope>
     let everywhere = roles.get(&None).copied().unwrap_or(Role::View);
     Ok(roles
         .into_iter()
-        .map(|(namespace, role)| RoleScope::new(namespace.cloned(), role.max(everywhere)))
+        .map(|(namespace, role)| RoleScope { namespace: namespace.cloned(), role: role.max(everywhere) })
         .collect())
 }

@@ -63,8 +63,11 @@ impl Issuer {
 fn people(issuer: &str) -> People {
     let roles =
         [("all", Role::Read, None), ("shop", Role::View, Some("shop")), ("bank", Role::Admin, Some("bank"))];
-    let roles =
-        roles.map(|(group, role, namespace)| RoleBinding::new(group.into(), role, namespace.map(Into::into)));
+    let roles = roles.map(|(group, role, namespace)| RoleBinding {
+        group: group.into(),
+        role,
+        namespace: namespace.map(Into::into),
+    });
     People::new(issuer.into(), "cmq".into(), roles.into())
 }
 

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::keys::is_namespace;
+use super::is_namespace;
 
 const NAME_CHARS_MAX: usize = 253;
 

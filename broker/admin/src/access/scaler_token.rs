@@ -5,7 +5,7 @@
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use crate::AccessKey;
+use super::AccessKey;
 
 /// Begins the text of the MAC. CMQ's signatures are MACs under the same key, but their text begins with the HTTP method.
 const PURPOSE: &str = "scaler:";

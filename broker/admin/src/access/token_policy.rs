@@ -17,7 +17,6 @@ const FORMER_ISSUER_SECONDS: u64 = 25 * 3_600;
 /// What a broker accepts tokens for, beyond exchanging those of the current issuer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
-#[non_exhaustive]
 pub struct TokenPolicy {
     /// Earlier names of the issuer. Their tokens still need one of its current keys.
     pub former_issuers: Vec<FormerIssuer>,
@@ -30,7 +29,6 @@ pub struct TokenPolicy {
 /// A name that the issuer had.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct FormerIssuer {
     /// The claim `iss` of its tokens.
     pub issuer: String,

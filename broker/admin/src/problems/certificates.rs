@@ -1,14 +1,11 @@
 //! When the certificates of a broker expire.
 
-use std::ops::RangeInclusive;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The time in which a certificate is valid, together with its intermediate certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct CertificateLife {
     /// What the broker uses it for.
     pub name: CertificateName,
@@ -18,17 +15,9 @@ pub struct CertificateLife {
     pub not_after_ms: u64,
 }
 
-impl CertificateLife {
-    /// A certificate that is valid in these Unix milliseconds.
-    pub fn new(name: CertificateName, valid_ms: RangeInclusive<u64>) -> Self {
-        Self { name, not_before_ms: *valid_ms.start(), not_after_ms: *valid_ms.end() }
-    }
-}
-
 /// What a broker uses a certificate for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum CertificateName {
     /// The certificate of the client port.
     Client,

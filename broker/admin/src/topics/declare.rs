@@ -1,25 +1,28 @@
-//! `POST /api/v1/declare/topics` as of 0.2.0. [`Declarations`](super::Declarations) has all fields.
+//! `POST /api/v1/declare/topics`.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FilterType, Format, MessageFilter, Retry, SubscriptionRow, Target, TopicRow};
+use super::{
+    FilterType, Format, MessageFilter, Retry, SubscriptionDeletion, SubscriptionStatus, Target, TopicRow,
+    WhenBacklogFull,
+};
 use crate::DeduplicationScope;
 use crate::access::Grant;
 
 /// Topics and subscriptions to declare and to withdraw. What it does not name is left alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
-#[schemars(rename = "DeclareTopicsRequest")]
-pub struct DeclareRequest {
+pub struct DeclareTopicsRequest {
     /// Topics that should be as their objects say.
     pub topics: Vec<DeclaredTopic>,
     /// Subscriptions that should be as their objects say.
     pub subscriptions: Vec<DeclaredSubscription>,
-    /// Objects whose topics are deleted, with all their subscriptions.
-    pub withdraw_topics: Vec<ObjectName>,
-    /// Objects whose subscriptions are deleted, by their deletion policy.
-    pub withdraw_subscriptions: Vec<ObjectName>,
+    /// Objects whose topics are deleted, with all their subscriptions. With `DeleteIfEmpty`, a topic stays as it is while a
+    /// declared subscription has copies, or another one has copies that no queue takes now.
+    pub withdraw_topics: Vec<TopicWithdrawal>,
+    /// Objects whose subscriptions are deleted.
+    pub withdraw_subscriptions: Vec<TopicWithdrawal>,
 }
 
 /// A Topic or Subscription object.
@@ -57,6 +60,15 @@ pub struct DeclaredTopic {
     /// The rights of ServiceAccounts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<Grant>,
+    /// What a publish does when the backlog of a subscription is full.
+    #[serde(skip_serializing_if = "is_default")]
+    pub when_backlog_full: Option<WhenBacklogFull>,
+    /// The policy of a withdrawal that names none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deletion_policy: SubscriptionDeletion,
+    /// Whether brokers keep a trace of its publishes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub trace: bool,
 }
 
 /// One Subscription object. All but its topic can change, and the backlog stays.
@@ -84,21 +96,64 @@ pub struct DeclaredSubscription {
     pub paused: bool,
     /// Where clients reach the broker, for the links in SNS envelopes.
     pub base_url: Option<String>,
+    /// The policy of a withdrawal that names none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deletion_policy: SubscriptionDeletion,
+    /// Only changes the settings of a draining subscription, such as its target. Without this, a declaration ends the draining.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub draining: bool,
 }
 
-/// One outcome for each item of a [`DeclareRequest`], in the same order.
+/// A Topic or Subscription object that is deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct TopicWithdrawal {
+    /// Its namespace.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// What becomes of undelivered copies. None: as the object was declared.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deletion_policy: Option<SubscriptionDeletion>,
+}
+
+impl TopicWithdrawal {
+    /// The owner.
+    pub fn object(&self) -> ObjectName {
+        ObjectName { namespace: self.namespace.clone(), name: self.name.clone() }
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// One outcome for each item of the request, in the same order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-#[schemars(rename = "DeclareTopicsResponse")]
-pub struct DeclareResponse {
+pub struct DeclareTopicsResponse {
     /// Of the declared topics.
     pub topics: Vec<Outcome<TopicRow>>,
     /// Of the declared subscriptions.
-    pub subscriptions: Vec<Outcome<SubscriptionRow>>,
+    pub subscriptions: Vec<Outcome<SubscriptionStatus>>,
     /// Of the withdrawn topics. One that did not exist is done too.
     pub withdraw_topics: Vec<Outcome<()>>,
     /// Of the withdrawn subscriptions, likewise.
     pub withdraw_subscriptions: Vec<Outcome<()>>,
+    /// For each withdrawal that waits for copies, a subscription that has them. The outcome of such a withdrawal is `busy`.
+    pub not_empty: Vec<SubscriptionStatus>,
+    /// Copies that the withdrawals dropped.
+    pub dropped: u64,
+}
+
+impl DeclareTopicsResponse {
+    /// The problems of the items that are not done.
+    pub fn problems(&self) -> impl Iterator<Item = &Problem> {
+        let withdrawals = self.withdraw_topics.iter().chain(&self.withdraw_subscriptions);
+        (self.topics.iter().filter_map(Outcome::problem))
+            .chain(self.subscriptions.iter().filter_map(Outcome::problem))
+            .chain(withdrawals.filter_map(Outcome::problem))
+    }
 }
 
 /// What became of one item.
@@ -110,6 +165,12 @@ pub enum Outcome<T> {
     Done(T),
     /// It is not; an earlier declaration stays in force.
     Problem(Problem),
+}
+
+impl<T> Outcome<T> {
+    fn problem(&self) -> Option<&Problem> {
+        if let Self::Problem(problem) = self { Some(problem) } else { None }
+    }
 }
 
 /// Why an item is not as requested.

@@ -3,12 +3,11 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Attribute, Body, Redrive};
+use crate::{Attribute, Body};
 
 /// The messages of a dead-letter queue, by source and cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct DeadLetterGroups {
     /// The largest first.
     pub groups: Vec<DeadLetterGroup>,
@@ -23,7 +22,6 @@ pub struct DeadLetterGroups {
 /// Dead letters with the same source and cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct DeadLetterGroup {
     /// A queue, or `TOPIC/SUBSCRIPTION`; null if there is none that the caller sees.
     pub source: Option<String>,
@@ -46,34 +44,9 @@ pub struct DeadLetterGroup {
     pub obstacle: Option<String>,
 }
 
-/// The latest redrive of a queue, with its rate.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(rename = "Redrive")]
-#[non_exhaustive]
-pub struct RedriveStatus {
-    /// How far it is.
-    #[serde(flatten)]
-    pub progress: Redrive,
-    /// Messages a second at most.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub rate: Option<u16>,
-    /// Why the broker stopped it: whoever started it has lost the right to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stop_reason: Option<String>,
-}
-
-impl RedriveStatus {
-    /// A redrive at `rate`, or at full speed.
-    pub fn new(progress: Redrive, rate: Option<u16>) -> Self {
-        Self { progress, rate, stop_reason: None }
-    }
-}
-
 /// The edited form of a message. It keeps the group and the trace header.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Replacement {
     /// Not empty.
     pub body: Body,
@@ -86,7 +59,6 @@ pub struct Replacement {
 /// An edited message that is stored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Replaced {
     /// The queue that has it, or `TOPIC/SUBSCRIPTION`.
     pub to: String,

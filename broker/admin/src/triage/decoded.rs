@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// A body as people can read it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Decoded {
     /// What was found: `base64`, `gzip`, `zlib`, `json` for escaped JSON, and the envelopes `sns` and `celery`.
     pub encodings: Vec<String>,

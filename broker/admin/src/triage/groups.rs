@@ -8,7 +8,6 @@ use crate::Message;
 /// The blocked groups of a queue. A busy queue has some at any time: look at those that are stuck.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct BlockedGroups {
     /// Those that are stuck come first, then those with the most waiting messages.
     pub groups: Vec<BlockedGroup>,
@@ -25,7 +24,6 @@ pub struct BlockedGroups {
 /// A message group whose messages wait for an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct BlockedGroup {
     /// Its name.
     pub group: String,
@@ -41,13 +39,4 @@ pub struct BlockedGroup {
     pub explanation: String,
     /// The way out, for people.
     pub remedy: String,
-}
-
-impl BlockedGroup {
-    /// The group of `blocker`, without a diagnosis.
-    pub fn new(blocker: Message, waiting: u64) -> Self {
-        let (cause, explanation, remedy) = Default::default();
-        let group = blocker.group.clone().unwrap_or_default();
-        Self { group, waiting, cause, stuck: false, blocker, explanation, remedy }
-    }
 }

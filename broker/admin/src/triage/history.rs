@@ -8,7 +8,6 @@ use crate::History;
 /// An hour or a day of samples, the oldest first, and what happened meanwhile.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct MarkedHistory {
     /// The samples.
     #[serde(flatten)]
@@ -24,7 +23,6 @@ pub struct MarkedHistory {
 /// Events of one kind between two samples.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Mark {
     /// `expired`, `dead_lettered`, `purged` or `leader_changed`.
     pub kind: String,
@@ -36,11 +34,4 @@ pub struct Mark {
     pub count: u64,
     /// The queue with most of them, among those that still exist.
     pub queue: Option<String>,
-}
-
-impl Mark {
-    /// A mark that names no queue.
-    pub fn new(kind: String, from_ms: u64, at_ms: u64, count: u64) -> Self {
-        Self { kind, from_ms, at_ms, count, queue: None }
-    }
 }

@@ -9,7 +9,6 @@ use crate::topics::{FilterType, Format, MessageFilter, Target};
 /// A topic to create. A name that ends in `.fifo` makes a FIFO topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NewTopic {
     /// FIFO: the hash of the body stands in for a missing deduplication id.
     #[serde(default)]
@@ -22,7 +21,6 @@ pub struct NewTopic {
 /// A subscription to create.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct NewSubscription {
     /// Where it delivers. A queue must exist.
     pub target: Target,
@@ -36,17 +34,9 @@ pub struct NewSubscription {
     pub dead_letter_queue: Option<String>,
 }
 
-impl NewSubscription {
-    /// A subscription to all messages, delivered raw.
-    pub fn new(target: Target) -> Self {
-        Self { target, format: Format::Raw, filter: MessageFilter::All, dead_letter_queue: None }
-    }
-}
-
 /// A queue, topic or subscription that is gone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Deleted {
     /// Its name.
     pub deleted: String,
@@ -55,7 +45,6 @@ pub struct Deleted {
 /// A message to match against filters. It is not published.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct FilterTest {
     /// Its body may be empty.
     pub message: PublishRequest,
@@ -66,7 +55,6 @@ pub struct FilterTest {
 /// A real message to test filters with.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Sample {
     /// What filters read of it; null if none was found.
     pub message: Option<PublishRequest>,
@@ -77,7 +65,6 @@ pub struct Sample {
 /// The outcome of a test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct FilterResults {
     /// One for each filter.
     pub results: Vec<FilterResult>,
@@ -86,7 +73,6 @@ pub struct FilterResults {
 /// What one filter does with a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct FilterResult {
     /// Null for the filter of the request.
     pub subscription: Option<String>,
@@ -104,7 +90,6 @@ pub struct FilterResult {
 /// A condition that a message does not meet. Long values are shortened.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct FailedCondition {
     /// An attribute, a path in the body, `tags` or `routingKey`.
     pub key: String,
@@ -114,11 +99,4 @@ pub struct FailedCondition {
     pub found: Option<String>,
     /// The same, for people.
     pub explanation: String,
-}
-
-impl FailedCondition {
-    /// A condition, with what the message has in its place.
-    pub fn new(key: String, expected: String, found: Option<String>, explanation: String) -> Self {
-        Self { key, expected, found, explanation }
-    }
 }

@@ -1,11 +1,9 @@
 //! The calls that explain who may do what.
 
-use cmq_admin::access::{AccessInfo, Decision, FormerIssuer, Identity, Right};
+use cmq_admin::access::{AccessInfo, Decision, Identity, Right};
 use cmq_service::trail::Object;
 use cmq_service::types::NAME_BYTES_MAX;
 use hyper::StatusCode;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
@@ -50,43 +48,23 @@ pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
     Ok(decision)
 }
 
-/// What one broker has loaded.
-#[derive(Default, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(rename = "AccessInfo")]
-pub(super) struct Info {
-    #[serde(flatten)]
-    base: AccessInfo,
-    /// The ids of the issuer's public keys whose tokens cannot be verified.
-    unusable_issuer_keys: Vec<String>,
-    /// Earlier names of the issuer.
-    former_issuers: Vec<FormerIssuer>,
-    /// Whether teams may use the console with a token.
-    self_service: bool,
-    /// The ServiceAccounts that may create queues and topics with a token.
-    may_create: Vec<String>,
-}
-
-pub(super) async fn info(call: Call) -> Result<Info, ApiError> {
+pub(super) async fn info(call: Call) -> Result<AccessInfo, ApiError> {
     let Some((keys, _)) = call.console.options().access.keys() else {
-        return Ok(Info { base: AccessInfo { open: true, ..AccessInfo::default() }, ..Info::default() });
+        return Ok(AccessInfo { open: true, ..AccessInfo::default() });
     };
     let exchange = keys.exchange();
     let issuer_keys = exchange.iter().flat_map(|exchange| exchange.key_ids()).map(str::to_owned).collect();
     let mut deny = call.service()?.denied();
     deny.retain(|subject| call.acts_for(subject.split('/').next()));
-    let base = AccessInfo {
+    let policy = exchange.map(|exchange| exchange.policy().clone()).unwrap_or_default();
+    let creators = exchange.iter().flat_map(|exchange| exchange.creators()).map(|it| it.as_str().to_owned());
+    Ok(AccessInfo {
         open: false,
         static_keys: keys.count(),
         issuer: exchange.map(|exchange| exchange.issuer().to_owned()),
         audience: exchange.map(|exchange| exchange.audience().to_owned()),
         issuer_keys,
         deny,
-    };
-    let policy = exchange.map(|exchange| exchange.policy().clone()).unwrap_or_default();
-    let creators = exchange.iter().flat_map(|exchange| exchange.creators()).map(|it| it.as_str().to_owned());
-    Ok(Info {
-        base,
         may_create: creators.filter(|subject| call.acts_for(subject.split('/').next())).collect(),
         unusable_issuer_keys: exchange
             .map(|exchange| exchange.unusable_key_ids().to_vec())

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cmq_admin::{ApplyCall, ApplyReport, ApplyRequest, ManifestFile};
+use cmq_admin::{ApplyRequest, ApplyResponse, ManifestFile};
 use cmq_manifests::{FILES_MAX, ManifestError, Manifests, Texts};
 use cmq_service::Service;
 use cmq_service::apply::{ApplyMode, Prune};
@@ -13,9 +13,9 @@ use super::error::ApiError;
 
 const FORM: &str = r#"{"files": [{"name", "text"}], "dryRun", "prune", "acceptLoss", "acceptOnly"}"#;
 
-pub(super) async fn apply(call: Call) -> Result<ApplyReport, ApiError> {
+pub(super) async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     let service = call.service()?.clone();
-    let ApplyCall { base: request, accept_only, .. } = call.json(FORM)?;
+    let mut request: ApplyRequest = call.json(FORM)?;
     if !(1..=FILES_MAX).contains(&request.files.len()) {
         return Err(ApiError::body(
             format!("there are {} files", request.files.len()),
@@ -32,7 +32,7 @@ pub(super) async fn apply(call: Call) -> Result<ApplyReport, ApiError> {
         ApplyRequest { accept_loss: true, .. } => ApplyMode::AcceptLoss,
         _ => ApplyMode::Lossless,
     };
-    let is_dry_run = request.dry_run;
+    let (is_dry_run, accept_only) = (request.dry_run, request.accept_only.take());
     let lock = call.console.begin_declaring()?;
     service.catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
@@ -46,9 +46,7 @@ pub(super) async fn apply(call: Call) -> Result<ApplyReport, ApiError> {
         })
         .await??;
         let mut report = service.apply_wanted(&wanted, mode, accept_only.as_deref()).await?;
-        if !(report.applied || is_dry_run)
-            || report.objects.iter().any(|object| object.base.problem.is_some())
-        {
+        if !(report.applied || is_dry_run) || report.objects.iter().any(|object| object.problem.is_some()) {
             service.note_refusal();
         }
         report.warnings.extend(warnings);

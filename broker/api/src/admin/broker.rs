@@ -1,36 +1,16 @@
 //! What the admin API says of the broker as a whole.
 
-use cmq_admin::people::{Person, Role};
+use cmq_admin::people::Role;
 use cmq_admin::{BrokerInfo, BrokerStatus, BrokerTls, Cluster, EngineInfo, EngineWait, LoadedCertificate};
 use cmq_net::tls::Tls;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
 
-/// A broker, and what the caller may do with it.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "BrokerStatus")]
-pub(super) struct Status {
-    #[serde(flatten)]
-    base: BrokerStatus,
-    /// The namespace to which the caller is confined.
-    namespace: Option<String>,
-    /// The caller, if it has signed in.
-    person: Option<Person>,
-    /// For how long a purge or deletion can be undone. 0: not at all.
-    #[serde(rename = "undoSeconds")]
-    undo_seconds: u64,
-    /// While a member is short of disk space: the bytes of messages beyond which a purge or deletion cannot be undone.
-    #[serde(rename = "undoBytesMax")]
-    undo_bytes_max: Option<u64>,
-}
-
-pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
+pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
     let (service, options) = (call.service()?, call.console.options());
-    let base = BrokerStatus {
-        info: info(&call).await?,
+    let info = info(&call).await?;
+    Ok(BrokerStatus {
         name: options.name.clone(),
         client_url: options.client_url.clone(),
         account_id: service.account().to_string(),
@@ -41,14 +21,12 @@ pub(super) async fn status(call: Call) -> Result<Status, ApiError> {
             && call.namespace().is_none()
             && call.has_role(Role::Admin),
         now_ms: service.clock().0,
-    };
-    let undo_seconds = service.undo_seconds(base.info.engine.version);
-    Ok(Status {
-        base,
+
         namespace: call.namespace().map(Into::into),
         person: call.principal.person().cloned(),
-        undo_seconds,
+        undo_seconds: service.undo_seconds(info.engine.version),
         undo_bytes_max: service.trash_bytes_max(),
+        info,
     })
 }
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use cmq_admin::topics::{CopiesDone, MessageList};
+use cmq_admin::MessageList;
+use cmq_admin::topics::CopiesDone;
 use cmq_service::triage::{PAGE_MESSAGES_MAX, Selection, TriageError};
 use cmq_service::types::ServiceError;
 use tokio::time::Instant;

@@ -6,9 +6,10 @@ pub(crate) mod answer;
 
 use std::collections::{HashMap, HashSet};
 
-use cmq_admin::names::{DeclareReport, Naming, StoredName, qualify};
-use cmq_admin::take_back::DeclareCall;
-use cmq_admin::{DeclareAnswer, DeclaredQueue, GrantsRequest, HandoverResponse, ProblemCode};
+use cmq_admin::names::{Naming, qualify};
+use cmq_admin::{
+    DeclareAnswer, DeclareRequest, DeclaredQueue, GrantsRequest, HandoverResponse, ProblemCode, StoredName,
+};
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
@@ -43,7 +44,7 @@ const REALM: Realm = Realm::Cluster;
 /// What is allowed as a body.
 const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\", \"revision\"}]}";
 
-pub(super) async fn declare(call: Call) -> Result<DeclareReport, ApiError> {
+pub(super) async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
     let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
     // On a stale replica, a queue that exists may seem to be gone.
     service.catch_up().await?;
@@ -71,7 +72,7 @@ pub(super) async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiEr
         let _lock = lock;
         service.replace_grants(&request).await
     });
-    Ok(HandoverResponse::new(work.await??))
+    Ok(HandoverResponse { changed: work.await?? })
 }
 
 /// What is declared, and what is not any more.
@@ -82,7 +83,6 @@ pub(super) struct Declaration {
     /// What is known already.
     answer: DeclareAnswer,
     naming: Naming,
-    names: Vec<StoredName>,
 }
 
 impl Declaration {
@@ -99,7 +99,7 @@ impl Declaration {
         if body.trim_ascii_start().first() != Some(&b'{') {
             return Err(ApiError::body("the body is not a JSON object", FORM));
         }
-        let body: DeclareCall<&RawValue> = serde_json::from_slice(body)
+        let body: DeclareRequest<&RawValue> = serde_json::from_slice(body)
             .map_err(|error| ApiError::body(shortened_to(&error.to_string(), TOLD_CHARS_MAX), FORM))?;
         for (list, count) in [("queues", body.queues.len()), ("withdraw", body.withdraw.len())] {
             if count > OBJECTS_MAX {
@@ -193,7 +193,8 @@ impl Declaration {
             by_name.get(name).copied()
         });
         if stored != queue.wire_name() {
-            self.names.push(StoredName::new(&item.namespace, &item.name, &stored));
+            let (namespace, name) = (item.namespace.clone(), item.name.clone());
+            self.answer.names.push(StoredName { namespace, name, queue_name: stored.clone() });
         }
         let own = by_name.get(&*stored).filter(|old| old.tenant() == Some(&*item.namespace));
         let created = own.filter(|old| old.labels.creator().is_some());
@@ -234,7 +235,7 @@ impl Declaration {
     }
 
     /// Makes the queues what is declared. It must not be cut off in the middle, nor may two run at once.
-    pub(super) async fn carry_out(mut self, service: &Service) -> DeclareReport {
+    pub(super) async fn carry_out(mut self, service: &Service) -> DeclareAnswer {
         let declared = service.declare_queues(REALM, &self.wanted, Leaving::Named(&self.withdrawals)).await;
         self.add_outcome(declared);
         if !self.answer.problems.is_empty() {
@@ -242,7 +243,7 @@ impl Declaration {
         }
         // Every later change gets a higher one.
         self.answer.revision = Some(service.queues().iter().map(|entry| entry.revision).max().unwrap_or(0));
-        DeclareReport::new(self.answer, self.names)
+        self.answer
     }
 }
 
@@ -252,12 +253,12 @@ pub fn declare_in_memory(
     broker: &mut cmq_service::declare::in_memory::InMemory,
     naming: Naming,
     body: &[u8],
-) -> DeclareReport {
+) -> DeclareAnswer {
     let present = broker.catalogue.queues().map(AsRef::as_ref);
     let mut declaration = Declaration::read(body, present, naming).expect("the body is a valid request");
     declaration.add_outcome(broker.declare_queues(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
-    DeclareReport::new(DeclareAnswer { revision: Some(revision), ..declaration.answer }, declaration.names)
+    DeclareAnswer { revision: Some(revision), ..declaration.answer }
 }
 
 /// Whether an object gets a queue unasked that a namespace of its name has left.

@@ -1,6 +1,6 @@
 //! `POST /api/v1/declare/topics`.
 
-use cmq_admin::topics::{Declarations, Outcomes};
+use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse};
 use cmq_engine::catalogue::Realm;
 
 use super::call::{Call, object_of};
@@ -11,18 +11,18 @@ use super::error::ApiError;
 const FORM: &str =
     r#"{"topics": […], "subscriptions": […], "withdrawTopics": […], "withdrawSubscriptions": […]}"#;
 
-pub(super) async fn declare(call: Call) -> Result<Outcomes, ApiError> {
+pub(super) async fn declare(call: Call) -> Result<DeclareTopicsResponse, ApiError> {
     let (service, request) = (call.service()?, read_declaration(&call.body)?);
     let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await?;
-    if outcomes.problems(&request).next().is_some() {
+    if outcomes.problems().next().is_some() {
         service.note_refusal();
     }
     Ok(outcomes)
 }
 
-pub(super) fn read_declaration(body: &[u8]) -> Result<Declarations, ApiError> {
-    let request: Declarations = object_of(body, FORM)?;
-    let Declarations { topics, subscriptions, withdraw_topics, withdraw_subscriptions, .. } = &request;
+pub(super) fn read_declaration(body: &[u8]) -> Result<DeclareTopicsRequest, ApiError> {
+    let request: DeclareTopicsRequest = object_of(body, FORM)?;
+    let DeclareTopicsRequest { topics, subscriptions, withdraw_topics, withdraw_subscriptions } = &request;
     let lengths = [topics.len(), subscriptions.len(), withdraw_topics.len(), withdraw_subscriptions.len()];
     if lengths.into_iter().any(|length| length > OBJECTS_MAX) {
         return Err(ApiError::body(

@@ -52,7 +52,6 @@ fn declaration(input: &[u8]) {
     }
     let Ok(request) = declare_topics::read_declaration(input) else { return };
     for (topic, subscription) in request.topics.iter().zip(&request.subscriptions) {
-        let (topic, subscription) = (&topic.base, &subscription.base);
         let checked = check_declared_topic(topic).and(check_declared_subscription(subscription, topic));
         // A colon separates the parts in the name of an entry.
         assert!(checked.is_err() || !topic.topic_name.contains(':'));

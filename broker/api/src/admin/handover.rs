@@ -9,7 +9,7 @@ use super::error::ApiError;
 pub(super) async fn hand_over(call: Call) -> Result<HandoverResponse, ApiError> {
     let request: HandoverRequest = call.json(r#"{"kind", "namespace", "from", "to"}"#)?;
     check_name("the body", "to", &request.to, NAME_LENGTH_MAX)?;
-    Ok(HandoverResponse::new(cmq_service::handover::hand_over(call.service()?, &request).await?))
+    Ok(HandoverResponse { changed: cmq_service::handover::hand_over(call.service()?, &request).await? })
 }
 
 #[cfg(test)]

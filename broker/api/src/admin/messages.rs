@@ -1,7 +1,6 @@
 //! Looking at messages, and changing single ones.
 
-use cmq_admin::MessageDone;
-use cmq_admin::topics::{ListedMessage, MessageList};
+use cmq_admin::{ListedMessage, MessageDone, MessageList};
 use cmq_engine::browse::Visited;
 use cmq_service::reference::{Cursor, MessageRef};
 use cmq_service::triage::{BodyPart, MessageName, MessageOrder, MessageQuery, Selection, SortKey};

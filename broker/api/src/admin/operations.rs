@@ -1,6 +1,5 @@
 //! Purge, rewind and redrive.
 
-use cmq_admin::triage::RedriveStatus;
 use cmq_admin::{QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 use cmq_engine::shard::RedriveProgress;
 use cmq_service::triage::Redriven;
@@ -26,20 +25,20 @@ pub(super) async fn rewind(call: Call) -> Result<QueueDone, ApiError> {
     Ok(QueueDone { queue: queue.into(), done: "rewound".into() })
 }
 
-pub(super) async fn start_redrive(call: Call) -> Result<RedriveStatus, ApiError> {
+pub(super) async fn start_redrive(call: Call) -> Result<Redrive, ApiError> {
     let (queue, to) = (call.path("queue"), redrive_target(&call)?);
     let rate = call.query.number(RATE.name).map(|rate| rate as u16);
     progress(&call, call.service()?.redrive(queue, to.as_deref(), rate).await?)
 }
 
-pub(super) async fn redrive_progress(call: Call) -> Result<RedriveStatus, ApiError> {
+pub(super) async fn redrive_progress(call: Call) -> Result<Redrive, ApiError> {
     let (service, queue) = (call.service()?, call.path("queue"));
     // On a stale replica, a redrive that another broker has just begun would seem to be over.
     service.catch_up().await?;
     progress(&call, service.redrive_progress(queue).await?)
 }
 
-pub(super) async fn stop_redrive(call: Call) -> Result<RedriveStatus, ApiError> {
+pub(super) async fn stop_redrive(call: Call) -> Result<Redrive, ApiError> {
     let queue = call.path("queue");
     progress(&call, call.service()?.stop_redrive(queue, None).await?)
 }
@@ -48,7 +47,7 @@ pub(super) fn redrive_target(call: &Call) -> Result<Option<String>, ApiError> {
     Ok(call.json_or_default::<RedriveRequest>(r#"nothing, or {"to": name of a queue}"#)?.to)
 }
 
-fn progress(call: &Call, redriven: Redriven) -> Result<RedriveStatus, ApiError> {
+fn progress(call: &Call, redriven: Redriven) -> Result<Redrive, ApiError> {
     let queue = call.path("queue");
     let RedriveProgress { number, total, moved, kept, is_running, .. } = redriven.progress;
     let state = match (number, is_running, redriven.is_stopped) {
@@ -57,12 +56,18 @@ fn progress(call: &Call, redriven: Redriven) -> Result<RedriveStatus, ApiError> 
         (_, false, true) => RedriveState::Stopped,
         (_, false, false) => RedriveState::Done,
     };
-    let mut status = RedriveStatus::new(
-        Redrive { queue: queue.into(), to: redriven.to, state, total, moved, kept },
-        redriven.rate,
-    );
-    if state == RedriveState::Stopped {
-        status.stop_reason = call.service()?.redrive_stop_reason(queue, number).map(Into::into);
-    }
-    Ok(status)
+    let stop_reason = match state {
+        RedriveState::Stopped => call.service()?.redrive_stop_reason(queue, number).map(Into::into),
+        _ => None,
+    };
+    Ok(Redrive {
+        queue: queue.into(),
+        to: redriven.to,
+        state,
+        total,
+        moved,
+        kept,
+        rate: redriven.rate,
+        stop_reason,
+    })
 }

@@ -58,7 +58,7 @@ impl Acting {
             let asked = shortened(&namespace.unwrap_or_default());
             return Err(format!("none is for namespace {asked}; choose one of {}", own.join(", ")));
         };
-        Ok(Self { person: Person::new(name.into(), role, scopes), namespace })
+        Ok(Self { person: Person { name: name.into(), role, scopes }, namespace })
     }
 
     pub(super) fn person(&self) -> &Person {
@@ -82,7 +82,7 @@ impl Acting {
 
     /// With `is_for_teams`, a refusal also names a namespace in which the person has the role.
     pub(super) fn require(&self, needed: Role, is_for_teams: bool) -> Result<(), ApiError> {
-        let Person { name, role, scopes, .. } = &self.person;
+        let Person { name, role, scopes } = &self.person;
         if *role >= needed {
             return Ok(());
         }

@@ -2,17 +2,12 @@
 
 pub(super) mod manage;
 
-use cmq_admin::created::{CreatedBy, WithCreator};
-use cmq_admin::removals::RemovalCount;
-use cmq_admin::take_back::FormerDeclarer;
 use cmq_admin::triage::MarkedHistory;
-use cmq_admin::{QueueDetails, QueueSummary, ShardCounts, Totals};
+use cmq_admin::{QueueDetails, QueueList, ShardCounts, Totals};
 use cmq_base::wall_clock;
 use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
 use hyper::StatusCode;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
@@ -42,30 +37,7 @@ pub(super) const HISTORY: &[Parameter] = &[
     ),
 ];
 
-/// A page of queues.
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(rename = "QueueList")]
-pub(super) struct Page {
-    /// The queues.
-    queues: Vec<Listed>,
-    /// Where the next page begins; nothing on the last.
-    cursor: Option<String>,
-    /// When the counters were read, by the wall clock.
-    at_ms: u64,
-}
-
-/// A queue in a list.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "QueueSummaryWithCreator")]
-struct Listed {
-    #[serde(flatten)]
-    base: WithCreator<QueueSummary>,
-    /// The callers at all brokers that have received from it within five minutes, or hold one of its messages.
-    consumers: u64,
-}
-
-pub(super) async fn list(call: Call) -> Result<Page, ApiError> {
+pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
     let query = QueueQuery {
         search: call.query.search().into(),
         only_dead_letters: call.query.flag("dead_letters"),
@@ -79,16 +51,7 @@ pub(super) async fn list(call: Call) -> Result<Page, ApiError> {
         with_history: call.query.flag("history"),
     };
     let list = call.monitor()?.list(&query).await?;
-    let service = call.service()?;
-    let with_creator = |queue: QueueSummary| {
-        let created_by = service.creator_of(&queue.row.name);
-        let is_closed = service.is_closed(&queue.row.name);
-        WithCreator::new(queue, created_by).with_closed(is_closed)
-    };
-    let listed =
-        |base: WithCreator<QueueSummary>| Listed { consumers: service.consumer_count(&base.row.name), base };
-    let queues = list.queues.into_iter().map(with_creator).map(listed).collect();
-    Ok(Page { queues, cursor: list.cursor.map(cursor_after), at_ms: list.at_ms })
+    Ok(QueueList { cursor: list.cursor.map(cursor_after), ..list })
 }
 
 pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
@@ -109,39 +72,11 @@ pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
     })
 }
 
-/// Everything about one queue.
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(rename = "QueueDetails")]
-pub(super) struct Details {
-    #[serde(flatten)]
-    base: QueueDetails,
-    /// Left out unless a caller with `mayCreate` has created it, and no object has adopted it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    created_by: Option<CreatedBy>,
-    /// Whether it refuses sends, and will be deleted once it is empty. Left out if false.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    closed: bool,
-    /// Left out unless the queue has outlived its object. That object takes it back when it is applied again.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    former_declarer: Option<FormerDeclarer>,
-    /// What SQS clients call it, at the broker's `clientUrl`. They may use any address of the broker instead.
-    url: String,
-    /// What redrive policies and SNS subscriptions call it.
-    arn: String,
-    /// Whether a client has asked for server-side encryption, which the broker does not do.
-    asks_for_encryption: bool,
-    /// For how long it keeps its messages now. Dead letters and an undo can make that longer than its `retentionSeconds`.
-    retention_in_force_seconds: u32,
-    /// The messages that went although no consumer had deleted them, for each cause that has occurred.
-    removals: Vec<RemovalCount>,
-}
-
-pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
+pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
     describe(&call).await
 }
 
-async fn describe(call: &Call) -> Result<Details, ApiError> {
+async fn describe(call: &Call) -> Result<QueueDetails, ApiError> {
     let (service, name) = (call.service()?, call.path("queue"));
     let (queue, details) = (service.describe_queue(name).await?, service.details(name).await?);
     let entry = service.find(name).await?;
@@ -155,7 +90,7 @@ async fn describe(call: &Call) -> Result<Details, ApiError> {
     let (account, client_url) = (service.account(), &call.console.options().client_url);
     let url = format!("{}/{account}/{}", client_url.trim_end_matches('/'), queue.name);
     let arn = account.arn("sqs", service.region().unwrap_or(&service.default_origin().region), &queue.name);
-    let base = QueueDetails {
+    Ok(QueueDetails {
         name: queue.name,
         id: queue.id.0,
         kind: view::kind(&queue.attributes),
@@ -174,20 +109,13 @@ async fn describe(call: &Call) -> Result<Details, ApiError> {
         counters: view::counters(&stats.totals),
         waiting_here: stats.waiting,
         at_ms: wall_clock::now_ms(),
-    };
-    let retention_in_force_seconds = service.retentions_of(std::slice::from_ref(&entry)).await?[0];
-    let removals = service.removal_counts(entry.id).await?;
-    let created_by = view::created_by(&entry.labels);
-    let former_declarer = view::former_declarer(&entry);
-    Ok(Details {
-        base,
-        created_by,
+        created_by: view::created_by(&entry.labels),
         closed: entry.attributes.closed,
-        former_declarer,
+        former_declarer: view::former_declarer(&entry),
         url,
         arn,
         asks_for_encryption,
-        retention_in_force_seconds,
-        removals,
+        retention_in_force_seconds: service.retentions_of(std::slice::from_ref(&entry)).await?[0],
+        removals: service.removal_counts(entry.id).await?,
     })
 }

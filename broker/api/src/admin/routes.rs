@@ -7,8 +7,8 @@ use cmq_admin::trace::TraceSwitch;
 use cmq_admin::trash::UndoRequest;
 use cmq_admin::triage::{FilterTest, NewSubscription, NewTopic, Replacement};
 use cmq_admin::{
-    AcknowledgeRequest, ApplyCall, MembersRequest, PublishRequest, ReceiveRequest, RedriveRequest,
-    RewindRequest, SendBatch, VisibilityRequest,
+    AcknowledgeRequest, ApplyRequest, MembersRequest, PublishRequest, ReceiveRequest, RedriveRequest,
+    RewindRequest, SendRequest, VisibilityRequest,
 };
 
 use super::query::{CURSOR, LIMIT};
@@ -147,7 +147,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
         Route::new("POST /queues/{queue}/messages", "sendMessages", Change, traffic::send)
             .role(Role::Operate)
             .for_teams()
-            .large_body::<SendBatch>()
+            .large_body::<SendRequest>()
             .about("Send messages."),
         Route::new("POST /queues/{queue}/receive", "receiveMessages", Change, traffic::receive)
             .role(Role::Operate)
@@ -373,14 +373,14 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
             .query(access::CAN_I)
             .about("Explain whether a ServiceAccount has a right on a queue or topic."),
         // Declarations
-        Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyCall>().about(
+        Route::new("POST /apply", "applyManifests", Change, apply::apply).large_body::<ApplyRequest>().about(
             "Apply manifests to the whole cluster. It never changes what the operator declares. A \
                  broker with `--manifests` takes only dry runs. It adopts what clients created. Nothing changes if the plan has a \
                   problem, or drops messages without `acceptLoss`. Pass the `losses` of a dry run as `acceptOnly` to refuse a \
                   plan that has grown since. A dry run does not check limits and quotas.",
         ),
         Route::new("POST /declare", "declareQueues", Operate, declare::declare)
-            .large_body::<cmq_admin::take_back::DeclareCall<Spec>>()
+            .large_body::<cmq_admin::DeclareRequest<Spec>>()
             .about(
                 "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one stops no other. Objects that \
                  the call does not name stay as they are. A call without a response, or with the problem `busy`, may still run \
@@ -388,7 +388,7 @@ pub(super) static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {
                  `{}` returns, or a late withdrawal can delete a new queue. Repeat a withdrawal whose state is `waiting`.",
             ),
         Route::new("POST /declare/topics", "declareTopics", Operate, declare_topics::declare)
-            .large_body::<cmq_admin::topics::Declarations>()
+            .large_body::<cmq_admin::topics::DeclareTopicsRequest>()
             .about(
                 "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \
                  Withdrawals come first.",

@@ -5,15 +5,15 @@ pub(super) mod sample;
 
 use std::sync::Arc;
 
-use cmq_admin::created::{Topics, WithCreator};
-use cmq_admin::topics::{MessageList, SubscriptionList, SubscriptionStatus, TopicRow, TopicTraffic};
+use cmq_admin::MessageList;
+use cmq_admin::topics::{
+    ListedTopic, SubscriptionList, SubscriptionStatus, TopicDetails, TopicPage, TopicRow,
+};
 use cmq_admin::triage::{FilterResults, FilterTest};
 use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
 use cmq_service::types::Class;
 use cmq_service::view;
 use hyper::StatusCode;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use super::call::Call;
 use super::error::ApiError;
@@ -31,38 +31,26 @@ pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
     Parameter::new("suspended", Values::Flag, "Only those that are suspended."),
 ];
 
-pub(super) async fn list(call: Call) -> Result<Topics, ApiError> {
+pub(super) async fn list(call: Call) -> Result<TopicPage, ApiError> {
     let service = call.service()?;
     let (topics, cursor) = page(service.topics().await?, &call.query, |topic| topic.name.clone())?;
-    let mut page = Topics::default();
-    (page.topics, page.cursor) = (rows(&call, &topics).await?, cursor);
-    Ok(page)
+    Ok(TopicPage { topics: rows(&call, &topics).await?, cursor })
 }
 
-/// Everything about one topic.
-#[derive(Serialize, JsonSchema)]
-#[schemars(rename = "TopicDetails")]
-pub(super) struct Details {
-    #[serde(flatten)]
-    base: WithCreator<TopicRow>,
-    /// Its backlog and counters, with those of the subscriptions that the caller sees.
-    traffic: TopicTraffic,
-}
-
-pub(super) async fn get(call: Call) -> Result<Details, ApiError> {
+pub(super) async fn get(call: Call) -> Result<TopicDetails, ApiError> {
     let service = call.service()?;
     let topic = service.topic(call.path("topic")).await?;
-    let base = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
-    Ok(Details { base, traffic: service.topic_traffic(&topic).await? })
+    let listed = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
+    Ok(TopicDetails { listed, traffic: service.topic_traffic(&topic).await? })
 }
 
 /// Of another team's topic, a team sees only the grants that it has itself.
-async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<WithCreator<TopicRow>>, ApiError> {
+async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<ListedTopic>, ApiError> {
     let rows = call.service()?.topic_rows(topics).await?;
     let shown = |(mut row, topic): (TopicRow, &Arc<Topic>)| {
         let is_own = call.acts_for(topic.namespace());
         row.grants.retain(|grant| is_own || call.acts_for(grant.namespace.as_deref()));
-        WithCreator::new(row, view::created_by(&topic.labels)).with_closed(topic.is_leaving())
+        ListedTopic { row, created_by: view::created_by(&topic.labels), closed: topic.is_leaving() }
     };
     Ok(rows.into_iter().zip(topics).map(shown).collect())
 }
@@ -95,7 +83,7 @@ async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<Subscript
     }
     // A space sorts before every character of a name, so the keys are in the order of the list.
     let (found, cursor) = page(all, &call.query, |one| format!("{} {}", one.topic_name, one.name))?;
-    Ok(SubscriptionList::new(service.subscription_statuses(&found).await?, cursor))
+    Ok(SubscriptionList { subscriptions: service.subscription_statuses(&found).await?, cursor })
 }
 
 pub(super) async fn subscription(call: Call) -> Result<SubscriptionStatus, ApiError> {
@@ -109,15 +97,13 @@ pub(super) async fn outbox(call: Call) -> Result<MessageList, ApiError> {
 }
 
 pub(super) async fn test_filters(call: Call) -> Result<FilterResults, ApiError> {
-    let FilterTest { message, filter, .. } =
+    let FilterTest { message, filter } =
         call.json(r#"{"message": {"body": {"text": …}, "attributes", "tags", "routingKey"}, "filter"}"#)?;
     let message = content::sample(message).map_err(invalid)?;
     let topic = call.service()?.topic(call.path("topic")).await?;
     // The call moves along, so that its body counts against the port's memory until the work is done.
     tokio::task::spawn_blocking(move || {
-        let mut response = FilterResults::default();
-        response.results = call.service()?.test_filters(&topic, &message, filter.as_ref())?;
-        Ok(response)
+        Ok(FilterResults { results: call.service()?.test_filters(&topic, &message, filter.as_ref())? })
     })
     .await?
 }

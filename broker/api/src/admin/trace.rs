@@ -50,7 +50,7 @@ pub(super) async fn consumers(call: Call) -> Result<Consumers, ApiError> {
 }
 
 pub(super) async fn get_switch(call: Call) -> Result<TraceSwitch, ApiError> {
-    Ok(TraceSwitch::new(tracer(&call)?.is_on(object(&call)).await?))
+    Ok(TraceSwitch { trace: tracer(&call)?.is_on(object(&call)).await? })
 }
 
 pub(super) async fn set_switch(call: Call) -> Result<TraceSwitch, ApiError> {

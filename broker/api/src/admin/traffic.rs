@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cmq_admin::{
     AcknowledgeRequest, AcknowledgeResponse, PublishResponse, ReceiveRequest, ReceiveResponse,
-    ReceivedMessage, SendBatch, SendResponse, SendResult, Sent, VisibilityRequest,
+    ReceivedMessage, SendRequest, SendResponse, SendResult, Sent, VisibilityRequest,
 };
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
@@ -32,7 +32,7 @@ const PUBLISH_FORM: &str =
     r#"{"body": {"text": …}, "subject", "attributes", "group", "deduplicationId", "tags", "routingKey"}"#;
 
 pub(super) async fn send(call: Call) -> Result<SendResponse, ApiError> {
-    let (service, SendBatch { messages, .. }) = (call.service()?, call.json(SEND_FORM)?);
+    let (service, SendRequest { messages }) = (call.service()?, call.json(SEND_FORM)?);
     let count = within("the number of messages", messages.len(), BATCH)?;
     let (queue, uuids) = (service.find(call.path("queue")).await?, service.uuids()?);
     let mut valid = Vec::with_capacity(count);

@@ -13,8 +13,7 @@ pub(super) async fn list(call: Call) -> Result<Trash, ApiError> {
 }
 
 pub(super) async fn undo(call: Call) -> Result<Undone, ApiError> {
-    let UndoRequest { new_name, .. } =
-        call.json_or_default(r#"nothing, or {"newName": name of the queue}"#)?;
+    let UndoRequest { new_name } = call.json_or_default(r#"nothing, or {"newName": name of the queue}"#)?;
     if let Some(name) = new_name.clone() {
         tokio::task::spawn_blocking(move || read_spec(name, Spec::new())).await??;
     }

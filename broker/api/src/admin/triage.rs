@@ -24,8 +24,7 @@ pub(super) async fn replace(call: Call) -> Result<Replaced, ApiError> {
     if !call.shows_bodies() {
         return Err(ApiError::bodies_off());
     }
-    let Replacement { body, attributes, to, .. } =
-        call.json(r#"{"body": {"text": …}, "attributes", "to"}"#)?;
+    let Replacement { body, attributes, to } = call.json(r#"{"body": {"text": …}, "attributes", "to"}"#)?;
     let body = content::body(body).map_err(invalid)?;
     let attributes = attributes.map(content::attributes).transpose().map_err(invalid)?;
     Ok(call

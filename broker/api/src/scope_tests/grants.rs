@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use cmq_admin::access::Right::{Manage, Receive, Send, View};
 use cmq_admin::access::{Grant, Right};
-use cmq_admin::topics::{DeclareRequest, DeclaredTopic, ObjectName, Outcome};
+use cmq_admin::topics::{DeclareTopicsRequest, DeclaredTopic, ObjectName, Outcome};
 use cmq_base::testing::SOON;
 use cmq_service::Scope;
 use cmq_service::trail::Object;
@@ -51,7 +51,7 @@ impl Teams {
     async fn grant_topic(&self, grants: Vec<Grant>) {
         let object = ObjectName { namespace: "shop".into(), name: "news".into() };
         let topic = DeclaredTopic { object, topic_name: "news".into(), grants, ..DeclaredTopic::default() };
-        let request = DeclareRequest { topics: vec![topic], ..DeclareRequest::default() }.into();
+        let request = DeclareTopicsRequest { topics: vec![topic], ..DeclareTopicsRequest::default() };
         let response = self.broker.service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
         assert!(matches!(response.topics[0], Outcome::Done(_)), "{response:?}");
     }

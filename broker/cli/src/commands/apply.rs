@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use cmq_admin::{ApplyAction, ApplyCall, ApplyReport, ApplyRequest, ManifestFile, PlannedObject};
+use cmq_admin::{AppliedObject, ApplyAction, ApplyRequest, ApplyResponse, ManifestFile};
 
 use super::Outcome;
 use crate::client::Path;
@@ -38,14 +38,13 @@ impl Apply {
         ensure!(!target.is_kubernetes(), "in Kubernetes the operator declares queues: use `kubectl apply`");
         let files = read_files(self.files)?;
         let client = target.connect().await?;
-        let submit = async |call: &ApplyCall| {
+        let submit = async |call: &ApplyRequest| {
             let _progress = progress("applying");
-            client.post::<ApplyReport>(&Path::new(["apply"]), call).await
+            client.post::<ApplyResponse>(&Path::new(["apply"]), call).await
         };
         // A script needs no dry run first: without `accept_loss`, the broker applies nothing of a plan that drops messages.
         let dry_run = self.dry_run || self.strict || terminal.asks();
-        let mut call =
-            ApplyCall::from(ApplyRequest { files, dry_run, prune: self.prune, accept_loss: false });
+        let mut call = ApplyRequest { files, dry_run, prune: self.prune, ..ApplyRequest::default() };
         let mut response = submit(&call).await?;
         response.warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
         ensure!(!response.objects.is_empty(), "the files declare no Queue, Topic or Subscription");
@@ -60,7 +59,7 @@ impl Apply {
             }
             let removes = drops(&response) > 0 || response.losses.as_ref().is_some_and(|it| !it.is_empty());
             if removes {
-                plan(&response, |it| it.base.action != ApplyAction::Unchanged || it.waits.is_some())
+                plan(&response, |it| it.action != ApplyAction::Unchanged || it.waits.is_some())
                     .iter()
                     .for_each(note);
                 terminal.confirm(format!(
@@ -69,7 +68,7 @@ impl Apply {
                     client.broker().await?.name
                 ))?;
             }
-            (call.base.dry_run, call.base.accept_loss) = (false, removes);
+            (call.dry_run, call.accept_loss) = (false, removes);
             // A person agrees to the plan that was shown, and `--yes` to any.
             call.accept_only = response.losses.filter(|_| terminal.asks() || !removes);
             response = submit(&call).await?;
@@ -85,19 +84,18 @@ impl Apply {
     }
 }
 
-fn problems(response: &ApplyReport) -> u64 {
-    response.objects.iter().filter(|object| object.base.problem.is_some()).count() as u64
+fn problems(response: &ApplyResponse) -> u64 {
+    response.objects.iter().filter(|object| object.problem.is_some()).count() as u64
 }
 
-fn drops(response: &ApplyReport) -> u64 {
-    response.objects.iter().map(|object| object.base.drops).sum()
+fn drops(response: &ApplyResponse) -> u64 {
+    response.objects.iter().map(|object| object.drops).sum()
 }
 
 /// All that a plan does, such as `closes 1 queue, deletes 2 topics, drops up to 3 messages`. Its table may have scrolled away.
-fn summary(response: &ApplyReport) -> String {
+fn summary(response: &ApplyResponse) -> String {
     let mut totals = BTreeMap::new();
-    for object in response.objects.iter().map(|it| &it.base).filter(|it| it.action != ApplyAction::Unchanged)
-    {
+    for object in response.objects.iter().filter(|it| it.action != ApplyAction::Unchanged) {
         *totals.entry((word(&object.action), object.kind.to_lowercase())).or_default() += 1;
     }
     let actions = totals.iter().map(|((verb, kind), number)| format!("{verb}s {}", count(*number, kind)));
@@ -108,18 +106,18 @@ fn messages(verb: &str, number: u64) -> Option<String> {
     (number > 0).then(|| format!("{verb} {}", count(number, "message")))
 }
 
-fn plan(response: &ApplyReport, shows: fn(&&PlannedObject) -> bool) -> Vec<String> {
+fn plan(response: &ApplyResponse, shows: fn(&&AppliedObject) -> bool) -> Vec<String> {
     let mut effects: HashMap<_, Vec<_>> = HashMap::new();
     for loss in response.losses.iter().flatten() {
         effects.entry(loss.object.clone()).or_default().push(loss.effect.clone());
     }
-    let row = |step: &PlannedObject| {
-        let (object, mut details) = (&step.base, effects.remove(&step.title()).unwrap_or_default());
+    let row = |object: &AppliedObject| {
+        let mut details = effects.remove(&object.title()).unwrap_or_default();
         details.extend(
-            [messages("drops up to", object.drops), messages("keeps", step.keeps)].into_iter().flatten(),
+            [messages("drops up to", object.drops), messages("keeps", object.keeps)].into_iter().flatten(),
         );
         details.extend(object.changes.iter().map(|it| format!("{}: {} -> {}", it.field, it.from, it.to)));
-        details.extend(step.waits.iter().chain(&object.problem).cloned());
+        details.extend(object.waits.iter().chain(&object.problem).cloned());
         let action = if object.problem.is_some() { "error".into() } else { word(&object.action) };
         [object.kind.clone(), format!("{}/{}", object.namespace, object.name), action, details.join("; ")]
     };

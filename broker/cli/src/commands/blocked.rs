@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::{Args, value_parser};
-use cmq_admin::created::WithCreator;
 use cmq_admin::triage::{BlockedGroup, BlockedGroups};
 use cmq_admin::{QueueKind, QueueSummary};
 
@@ -76,20 +75,20 @@ impl Blocked {
 /// The queues that have blocked groups, by name, each with the worst of them. A broker of 0.2 reports none.
 pub(super) async fn survey(
     client: &Client,
-    queues: &[WithCreator<QueueSummary>],
+    queues: &[QueueSummary],
 ) -> Result<BTreeMap<String, BlockedGroups>> {
-    let rows = queues.iter().map(|queue| &queue.row);
-    let mut candidates = Vec::from_iter(
-        rows.filter(|row| row.kind == QueueKind::Fifo && row.counts.ready + row.counts.in_flight > 0),
-    );
-    candidates.sort_by_key(|row| Reverse((row.counts.in_flight > 0, row.counts.oldest_age_ms)));
+    let mut candidates =
+        Vec::from_iter(queues.iter().filter(|queue| {
+            queue.kind == QueueKind::Fifo && queue.counts.ready + queue.counts.in_flight > 0
+        }));
+    candidates.sort_by_key(|queue| Reverse((queue.counts.in_flight > 0, queue.counts.oldest_age_ms)));
     let mut found = BTreeMap::new();
-    for row in candidates.iter().take(SURVEYED_QUEUES_MAX) {
-        match fetch(client, &row.name, 1).await {
+    for queue in candidates.iter().take(SURVEYED_QUEUES_MAX) {
+        match fetch(client, &queue.name, 1).await {
             Err(error) if error.is::<UnknownCall>() => return Ok(found),
             Err(error) if ApiError::code_of(&error) == Some("queue_not_found") => {}
             Ok(blocked) if blocked.blocked_groups == 0 => {}
-            result => _ = found.insert(row.name.clone(), result?),
+            result => _ = found.insert(queue.name.clone(), result?),
         }
     }
     if candidates.len() > SURVEYED_QUEUES_MAX {

@@ -7,9 +7,8 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use cmq_admin::people::Role;
-use cmq_admin::topics::ListedMessage;
 use cmq_admin::triage::{Replaced, Replacement};
-use cmq_admin::{Attribute, Body, QueueDetails, QueueKind};
+use cmq_admin::{Attribute, Body, ListedMessage, QueueDetails, QueueKind};
 use tempfile::NamedTempFile;
 
 use super::Outcome;
@@ -55,10 +54,11 @@ impl Edit {
         let reference = find_reference(&client, &self.queue, &self.id).await?;
         let original: ListedMessage =
             client.get(&Path::new(["queues", &self.queue, "messages", &reference])).await?;
-        let mut edit = Replacement::default();
-        edit.body = original.message.body.clone().context("this broker hides bodies (--admin-bodies off)")?;
-        edit.attributes = self.changed_attributes(&original.message.metadata.attributes)?;
-        edit.to = self.to.clone();
+        let mut edit = Replacement {
+            body: original.message.body.clone().context("this broker hides bodies (--admin-bodies off)")?,
+            attributes: self.changed_attributes(&original.message.metadata.attributes)?,
+            to: self.to.clone(),
+        };
         match self.body_file.as_deref().map(input::text).transpose()?.or(self.body.take()) {
             Some(text) => edit.body = Body::Text(text),
             None if edit.attributes.is_some() => {}

@@ -7,11 +7,9 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::{Args, ValueEnum};
-use cmq_admin::created::{self, WithCreator};
-use cmq_admin::removals::RemovalCount;
 use cmq_admin::triage::BlockedGroups;
-use cmq_admin::{QueueDetails, QueueSummary};
-use serde::{Deserialize, Serialize};
+use cmq_admin::{QueueDetails, QueueList, QueueSummary};
+use serde::Serialize;
 
 use super::{Outcome, blocked};
 use crate::client::Path;
@@ -43,39 +41,16 @@ enum Sort {
 #[derive(Serialize)]
 struct QueueEntry {
     #[serde(flatten)]
-    queue: WithCreator<QueueSummary>,
+    queue: QueueSummary,
     #[serde(skip_serializing_if = "Option::is_none")]
     blocked: Option<BlockedGroups>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Details {
-    #[serde(flatten)]
-    pub(super) queue: WithCreator<QueueDetails>,
-    /// None: the broker is older than 0.4.
-    #[serde(flatten)]
-    pub(super) address: Option<Address>,
-    /// None: the broker is older than 0.5.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) retention_in_force_seconds: Option<u32>,
-    /// None: the broker is older than 0.4, and counts none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    removals: Option<Vec<RemovalCount>>,
-}
-
-/// What SDKs call a queue.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Address {
-    pub(super) url: String,
-    pub(super) arn: String,
 }
 
 impl Queues {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         if let Some(queue) = &mut self.queue {
             let client = target.connect_to_queue(queue).await?;
-            let details: Details = client.get(&Path::new(["queues", queue])).await?;
+            let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
             if terminal.is_read_by_person() {
                 terminal.show(&details, summary::lines(&client, &details).await)?;
             } else {
@@ -86,10 +61,10 @@ impl Queues {
         let client = target.connect().await?;
         // Pages are fetched by name and sorted here: in any other order, a queue could move between pages and be missed.
         let path = Path::new(["queues"]).with_optional("search", self.search);
-        let mut queues = client.list(path, |page: created::Queues| (page.queues, page.cursor)).await?;
-        queues.retain(|queue| client.lists(queue.row.declared_by.as_ref(), queue.created_by.as_ref()));
+        let mut queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
+        queues.retain(|queue| client.lists(queue.declared_by.as_ref(), queue.created_by.as_ref()));
         queues.sort_by_key(|queue| {
-            let counts = &queue.row.counts;
+            let counts = &queue.counts;
             Reverse(match self.sort {
                 Sort::Name => None,
                 Sort::Backlog => Some(counts.ready + counts.in_flight + counts.delayed),
@@ -103,8 +78,7 @@ impl Queues {
             note(format_args!("warning: FIFO groups are not checked: {error:#}"));
             BTreeMap::new()
         });
-        let entry =
-            |queue: WithCreator<QueueSummary>| QueueEntry { blocked: blocked.remove(&queue.row.name), queue };
+        let entry = |queue: QueueSummary| QueueEntry { blocked: blocked.remove(&queue.name), queue };
         let entries = Vec::from_iter(queues.into_iter().map(entry));
         let rows = entries.iter().map(|entry| queue_row(entry, freshness));
         terminal.show_all(&freshness.mark(&entries), table(header, rows))?;
@@ -113,7 +87,7 @@ impl Queues {
 }
 
 fn queue_row(QueueEntry { queue, blocked }: &QueueEntry, freshness: Freshness) -> [String; 7] {
-    let counts = &queue.row.counts;
+    let counts = &queue.counts;
     let notes = labels([
         freshness.label(),
         (queue.closed, "closed"),
@@ -123,7 +97,7 @@ fn queue_row(QueueEntry { queue, blocked }: &QueueEntry, freshness: Freshness) -
         (counts.late_work_seconds.is_some(), "consumers exceed the visibility timeout"),
     ]);
     [
-        queue.row.name.clone(),
+        queue.name.clone(),
         counts.ready.to_string(),
         counts.in_flight.to_string(),
         counts.delayed.to_string(),

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use clap::{Args, value_parser};
-use cmq_admin::triage::RedriveStatus;
 use cmq_admin::{Redrive as Task, RedriveRequest, RedriveState};
 use http::Method;
 use serde_json::json;
@@ -72,14 +71,14 @@ impl Redrive {
             self.to.is_none() && self.ids.is_none() && !self.stop,
             "--to, --ids and --stop need a queue; leave them out for a subscription"
         );
-        let row = &subscription.status().row;
+        let status = subscription.status();
         // Dead letters go first. Otherwise a parked copy that fails again could be found among them.
         let dead = self.in_steps(client, subscription.path("dead-letters/redrive")).await?;
         let parked = self.in_steps(client, subscription.path("parked/redrive")).await?;
         let (moved, kept) = (dead.done + parked.done, dead.kept + parked.kept);
         let mut what = count(parked.done, "parked message");
         what.extend(
-            row.dead_letter_queue.as_ref().map(|_| format!(" and {}", count(dead.done, "dead letter"))),
+            status.dead_letter_queue.as_ref().map(|_| format!(" and {}", count(dead.done, "dead letter"))),
         );
         let mut lines = vec![format!("Sent {what} back to {subscription}.")];
         if kept > 0 {
@@ -89,7 +88,7 @@ impl Redrive {
             ));
         }
         terminal.show(
-            &json!({"topic": row.topic, "subscription": row.name, "moved": moved, "kept": kept}),
+            &json!({"topic": status.topic, "subscription": status.name, "moved": moved, "kept": kept}),
             lines,
         )?;
         Ok(Outcome::success_if(kept == 0 && (moved > 0 || self.selection.is_all())))
@@ -161,7 +160,16 @@ impl Redrive {
             result => result?,
         };
         let (queue, to) = (self.queue.clone(), self.to.clone());
-        let task = Task { queue, to, state: RedriveState::Done, total: moved + kept, moved, kept };
+        let task = Task {
+            queue,
+            to,
+            state: RedriveState::Done,
+            total: moved + kept,
+            moved,
+            kept,
+            rate: None,
+            stop_reason: None,
+        };
         if task.total == 0 {
             note("No ready message matches; `cmq dead-letters` lists the sources and causes.");
         }
@@ -180,7 +188,7 @@ impl Redrive {
         terminal: &Terminal,
     ) -> Result<Outcome> {
         let path = Path::new(["queues", &self.queue, "redrive"]);
-        let RedriveStatus { progress: mut task, stop_reason, .. } = if self.stop {
+        let mut task: Task = if self.stop {
             client.call(Method::DELETE, &path).await?
         } else {
             start_and_wait(client, &path, request, self.rate).await?
@@ -198,9 +206,7 @@ impl Redrive {
             };
             (task.moved, task.kept) = (task.moved + moved, task.kept.saturating_sub(moved));
         }
-        let mut shown = RedriveStatus::new(task.clone(), None);
-        shown.stop_reason.clone_from(&stop_reason);
-        terminal.show(&shown, Vec::from_iter(summary(&task).into_iter().chain(stop_reason)))?;
+        terminal.show(&task, summary(&task).into_iter().chain(task.stop_reason.clone()))?;
         Ok(Outcome::success_if(self.stop || (task.state == RedriveState::Done && task.kept == 0)))
     }
 }
@@ -211,18 +217,15 @@ async fn start_and_wait(
     path: &Path,
     request: &RedriveRequest,
     rate: Option<u16>,
-) -> Result<RedriveStatus> {
-    let mut task: RedriveStatus = client.get(path).await?;
-    if task.progress.state != RedriveState::Running
-        || task.progress.to != request.to
-        || (rate.is_some() && rate != task.rate)
-    {
+) -> Result<Task> {
+    let mut task: Task = client.get(path).await?;
+    if task.state != RedriveState::Running || task.to != request.to || (rate.is_some() && rate != task.rate) {
         task = client.post(&path.clone().with_optional("rate", rate), request).await?;
     }
     let progress = progress("{bar:30} {human_pos} of {human_len} messages (to cancel, run with --stop)");
-    while task.progress.state == RedriveState::Running {
-        progress.set_length(task.progress.total);
-        progress.set_position(task.progress.moved + task.progress.kept);
+    while task.state == RedriveState::Running {
+        progress.set_length(task.total);
+        progress.set_position(task.moved + task.kept);
         tokio::time::sleep(POLL_INTERVAL).await;
         task = client.get(path).await?;
     }

@@ -2,7 +2,6 @@
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use cmq_admin::created::WithCreator;
 use cmq_admin::people::Role;
 use cmq_admin::{MessageCounts, MessageDone, QueueDetails, QueueDone};
 use http::Method;
@@ -30,7 +29,7 @@ impl Delete {
     pub(super) async fn run(mut self, target: &Target, terminal: &Terminal) -> Result<Outcome> {
         let client = target.connect_to_queue(&mut self.queue).await?;
         let Self { queue, id } = &self;
-        let details: WithCreator<QueueDetails> = client.get(&Path::new(["queues", queue])).await?;
+        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
         let broker = place_in(&client.broker().await?.name, namespace_of(&details));
         terminal.confirm(format!("This deletes 1 message from {queue} on {broker}."))?;
         // A `ref` changes when the message is received, so it is looked up after the question.
@@ -71,8 +70,7 @@ impl Purge {
         terminal: &Terminal,
     ) -> Result<Outcome> {
         let (broker, status) = (client.broker().await?, subscription.status());
-        let owner =
-            status.row.declared_by.as_ref().map(|object| &*object.namespace).or(status.tenant.as_deref());
+        let owner = status.declared_by.as_ref().map(|object| &*object.namespace).or(status.tenant.as_deref());
         let extent = self.selection.extent();
         let parked = count(status.parked, "parked message");
         terminal.confirm(format!(
@@ -86,7 +84,7 @@ impl Purge {
             trash::erase_subscription(client, status).await?;
         }
         terminal.show(
-            &json!({"topic": status.row.topic, "subscription": status.row.name, "purged": purged}),
+            &json!({"topic": status.topic, "subscription": status.name, "purged": purged}),
             [format!("Purged {} of {subscription}.", count(purged, "parked message"))],
         )?;
         Ok(Outcome::success_if(purged > 0 || self.selection.is_all()))
@@ -98,7 +96,7 @@ impl Purge {
             "options that select messages need TOPIC/SUBSCRIPTION; use `cmq delete` for a queue"
         );
         let queue = &self.queue;
-        let details: WithCreator<QueueDetails> = client.get(&Path::new(["queues", queue])).await?;
+        let details: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
         let MessageCounts { ready, in_flight, delayed, rewindable, .. } = details.counts;
         let messages = count(ready + in_flight + delayed, "message");
         let history =

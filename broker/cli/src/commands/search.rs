@@ -5,9 +5,7 @@ use std::num::NonZeroUsize;
 use anyhow::{Result, ensure};
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use cmq_admin::MessageCounts;
-use cmq_admin::created::Queues;
-use cmq_admin::topics::ListedMessage;
+use cmq_admin::{ListedMessage, MessageCounts, QueueList};
 use serde::Serialize;
 
 use super::Outcome;
@@ -44,16 +42,15 @@ impl Search {
         );
         let size = |counts: &MessageCounts| counts.ready + counts.in_flight + counts.delayed;
         let mut queues =
-            client.list(Path::new(["queues"]), |page: Queues| (page.queues, page.cursor)).await?;
+            client.list(Path::new(["queues"]), |page: QueueList| (page.queues, page.cursor)).await?;
         queues.retain(|queue| {
-            size(&queue.row.counts) > 0
-                && client.lists(queue.row.declared_by.as_ref(), queue.created_by.as_ref())
+            size(&queue.counts) > 0 && client.lists(queue.declared_by.as_ref(), queue.created_by.as_ref())
         });
         // Short queues come first, so that one long backlog does not hold up their matches.
-        queues.sort_by_key(|queue| size(&queue.row.counts));
+        queues.sort_by_key(|queue| size(&queue.counts));
         let mut found = 0;
         for queue in &queues {
-            match self.search(&client, &queue.row.name, target, terminal).await {
+            match self.search(&client, &queue.name, target, terminal).await {
                 Err(error) if ApiError::code_of(&error) == Some("queue_not_found") => {}
                 matches => found += matches?,
             }

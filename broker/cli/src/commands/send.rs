@@ -86,7 +86,7 @@ impl SendMessages {
             group: self.content.group.clone(),
             deduplication_id: self.content.deduplication_id.clone(),
             delay_seconds: self.delay,
-            trace_header: None,
+            ..NewMessage::default()
         };
         let request = SendRequest { messages: bodies.into_iter().map(message).collect() };
         let path = Path::new(["queues", &self.queue, "messages"]);

@@ -45,9 +45,7 @@ impl TestFilter {
             (target.connect_to_topic(&mut topic).await?, None)
         };
         let topic = only.as_ref().map_or(topic.as_str(), |only| only.topic());
-        let mut test = FilterTest::default();
-        test.message = if body.is_none() && attributes.is_empty() && tags.is_empty() && routing_key.is_none()
-        {
+        let message = if body.is_none() && attributes.is_empty() && tags.is_empty() && routing_key.is_none() {
             real_message(&client, topic).await?
         } else {
             let body = match body.as_deref() {
@@ -56,14 +54,13 @@ impl TestFilter {
             };
             PublishRequest { body: Body::Text(body), attributes, tags, routing_key, ..Default::default() }
         };
-        test.filter =
+        let filter =
             policy.map(MessageFilter::AttributePolicy).or(body_policy.map(MessageFilter::BodyPolicy));
         let FilterResults { mut results, .. } =
-            client.post(&Path::new(["topics", topic, "test"]), &test).await?;
+            client.post(&Path::new(["topics", topic, "test"]), &FilterTest { message, filter }).await?;
         if let Some(only) = &only {
-            results.retain(|result| {
-                result.subscription.as_ref().is_none_or(|name| *name == only.status().row.name)
-            });
+            results
+                .retain(|result| result.subscription.as_ref().is_none_or(|name| *name == only.status().name));
         }
         if results.is_empty() {
             note(format_args!("No subscription of {topic} found. Try a filter with --policy."));

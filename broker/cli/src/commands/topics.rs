@@ -4,8 +4,7 @@ use std::collections::HashMap;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::created::{self, WithCreator};
-use cmq_admin::topics::{SubscriptionStatus, TopicRow};
+use cmq_admin::topics::{ListedTopic, SubscriptionStatus, TopicPage};
 use serde::Serialize;
 
 use super::Outcome;
@@ -28,7 +27,7 @@ pub(crate) struct Topics {
 
 #[derive(Serialize)]
 struct TopicEntry {
-    topic: WithCreator<TopicRow>,
+    topic: ListedTopic,
     subscriptions: Vec<SubscriptionStatus>,
 }
 
@@ -63,19 +62,19 @@ async fn show_one(target: &Target, terminal: &Terminal, mut name: String) -> Res
 async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) -> Result<()> {
     let client = target.connect().await?;
     let path = Path::new(["topics"]).with_optional("search", search);
-    let topics = client.list(path, |page: created::Topics| (page.topics, page.cursor)).await?;
+    let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
     let mut by_topic = HashMap::<_, Vec<_>>::new();
     for status in subscription::list(&client, Path::new(["subscriptions"])).await? {
-        by_topic.entry(status.row.topic.clone()).or_default().push(status);
+        by_topic.entry(status.topic.clone()).or_default().push(status);
     }
-    let entry = |topic: WithCreator<TopicRow>| TopicEntry {
-        subscriptions: by_topic.remove(&topic.name).unwrap_or_default(),
+    let entry = |topic: ListedTopic| TopicEntry {
+        subscriptions: by_topic.remove(&topic.row.name).unwrap_or_default(),
         topic,
     };
     let mut entries = Vec::from_iter(topics.into_iter().map(entry));
     entries.retain(|entry| {
         let is_own = |status| client.namespace().is_some_and(|namespace| namespace.has_subscription(status));
-        client.lists(entry.topic.declared_by.as_ref(), entry.topic.created_by.as_ref())
+        client.lists(entry.topic.row.declared_by.as_ref(), entry.topic.created_by.as_ref())
             || entry.subscriptions.iter().any(is_own)
     });
     let header = ["TOPIC", "SUBSCRIPTION", "TARGET", "BACKLOG", "STATE"];
@@ -87,41 +86,44 @@ async fn show_all(target: &Target, terminal: &Terminal, search: Option<String>) 
 fn topic_rows(entry: &TopicEntry, freshness: Freshness) -> Vec<[String; 5]> {
     let state =
         labels([(entry.topic.closed, "closed"), (entry.subscriptions.is_empty(), "no subscriptions")]);
-    let own = state.map(|state| [entry.topic.name.as_str(), "-", "-", "-", &state].map(String::from));
+    let own = state.map(|state| [entry.topic.row.name.as_str(), "-", "-", "-", &state].map(String::from));
     own.into_iter().chain(entry.subscriptions.iter().map(|status| brief_row(status, freshness))).collect()
 }
 
 fn brief_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 5] {
-    let row = &status.row;
     let mut state = state(status, freshness);
-    state.extend(row.failure.as_ref().map(|failure| format!(": {}", failure.last_error)));
+    state.extend(status.failure.as_ref().map(|failure| format!(": {}", failure.last_error)));
     state.extend((status.parked > 0).then(|| format!("; {}", count(status.parked, "parked message"))));
-    [row.topic.clone(), status.shown_name().into(), row.endpoint.clone(), row.backlog.to_string(), state]
+    [
+        status.topic.clone(),
+        status.shown_name().into(),
+        status.endpoint.clone(),
+        status.backlog.to_string(),
+        state,
+    ]
 }
 
 fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8] {
-    let row = &status.row;
     // A broker of 0.2 counts nothing, which must not read as zero.
     let is_counted = status.matched > 0 || status.filtered > 0;
     [
         status.shown_name().into(),
-        row.endpoint.clone(),
+        status.endpoint.clone(),
         cell(is_counted.then_some(status.matched)),
         cell(is_counted.then_some(status.filtered)),
-        row.backlog.to_string(),
+        status.backlog.to_string(),
         status.parked.to_string(),
         state(status, freshness),
-        cell(row.failure.as_ref().map(|failure| &failure.last_error)),
+        cell(status.failure.as_ref().map(|failure| &failure.last_error)),
     ]
 }
 
 fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
-    let row = &status.row;
     let parts = [
         labels([
             freshness.label(),
-            (row.pending, "unconfirmed"),
-            (row.paused, if status.paused_by_broker { "paused by the broker" } else { "paused" }),
+            (status.pending, "unconfirmed"),
+            (status.paused, if status.paused_by_broker { "paused by the broker" } else { "paused" }),
             (status.draining, "draining"),
             (status.blocks_topic, "blocks the topic"),
         ]),
@@ -129,7 +131,7 @@ fn state(status: &SubscriptionStatus, freshness: Freshness) -> String {
             .then(|| format!("filter matched 0 of {}", count(status.filtered, "message"))),
         status.suspended_since_ms.map(|since| format!("suspended since {}", time(since))),
         (status.missed > 0).then(|| format!("missed {}", count(status.missed, "message"))),
-        row.failure.as_ref().map(|failure| format!("failing since {}", time(failure.failing_since_ms))),
+        status.failure.as_ref().map(|failure| format!("failing since {}", time(failure.failing_since_ms))),
     ];
     let parts = Vec::from_iter(parts.into_iter().flatten());
     match parts[..] {
@@ -149,7 +151,7 @@ mod tests {
         assert_eq!(state(&status, Freshness::default()), "ok");
         status.parked = 1;
         assert_eq!(state(&status, Freshness::default()), "needs a redrive");
-        (status.row.paused, status.suspended_since_ms, status.missed) = (true, Some(0), 3);
+        (status.paused, status.suspended_since_ms, status.missed) = (true, Some(0), 3);
         assert_eq!(
             state(&status, Freshness::default()),
             "paused, suspended since 1970-01-01T00:00:00Z, missed 3 messages"

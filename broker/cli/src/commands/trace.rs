@@ -41,7 +41,7 @@ impl Trace {
             _ => (target.connect().await?, None),
         };
         if let Some((kind, name)) = place.filter(|_| self.on || self.off) {
-            return switch(&client, kind, name, TraceSwitch::new(self.on), terminal).await;
+            return switch(&client, kind, name, TraceSwitch { trace: self.on }, terminal).await;
         }
         let path = Path::new(["trace"])
             .with_optional("id", self.id.as_deref().map(str::trim))

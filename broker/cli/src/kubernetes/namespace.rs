@@ -1,9 +1,8 @@
 //! What a name means in a namespace. The broker says who owns what, because an object may claim a name that another team has.
 
 use anyhow::{Result, bail};
-use cmq_admin::created::{CreatedBy, Queues, Topics};
-use cmq_admin::topics::SubscriptionStatus;
-use cmq_admin::{DeclaredBy, Realm, names};
+use cmq_admin::topics::{SubscriptionStatus, TopicPage};
+use cmq_admin::{CreatedBy, DeclaredBy, QueueList, Realm, names};
 
 use super::BrokerId;
 use super::objects::{Declared, Kind, Objects};
@@ -92,10 +91,12 @@ impl Namespace {
         let mut rows = Vec::new();
         for search in self.searches(name) {
             let path = Path::new(["queues"]).with("search", search);
-            let queues = client.list(path, |page: Queues| (page.queues, page.cursor)).await?;
-            rows.extend(queues.iter().map(|it| {
-                (it.row.name.clone(), Owner::of(it.row.declared_by.as_ref(), it.created_by.as_ref()))
-            }));
+            let queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
+            rows.extend(
+                queues
+                    .iter()
+                    .map(|it| (it.name.clone(), Owner::of(it.declared_by.as_ref(), it.created_by.as_ref()))),
+            );
         }
         self.choose(Kind::Queue, name, &rows)
     }
@@ -105,12 +106,10 @@ impl Namespace {
         let mut rows = Vec::new();
         for search in self.searches(name) {
             let path = Path::new(["topics"]).with("search", search);
-            let topics = client.list(path, |page: Topics| (page.topics, page.cursor)).await?;
-            rows.extend(
-                topics
-                    .iter()
-                    .map(|it| (it.name.clone(), Owner::of(it.declared_by.as_ref(), it.created_by.as_ref()))),
-            );
+            let topics = client.list(path, |page: TopicPage| (page.topics, page.cursor)).await?;
+            rows.extend(topics.iter().map(|it| {
+                (it.row.name.clone(), Owner::of(it.row.declared_by.as_ref(), it.created_by.as_ref()))
+            }));
         }
         self.choose(Kind::Topic, name, &rows)
     }
@@ -198,7 +197,7 @@ fn team(owner: Option<&Owner>) -> Option<&str> {
 }
 
 fn subscriber(status: &SubscriptionStatus) -> Option<&str> {
-    match &status.row.declared_by {
+    match &status.declared_by {
         Some(object) => (object.realm == Realm::Cluster).then_some(object.namespace.as_str()),
         None => status.tenant.as_deref(),
     }

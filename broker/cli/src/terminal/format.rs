@@ -1,6 +1,5 @@
 //! Numbers, times and enumerations as people read them.
 
-use cmq_admin::created::WithCreator;
 use cmq_admin::{DeclaredBy, QueueDetails};
 use indicatif::HumanCount;
 use jiff::Timestamp;
@@ -62,7 +61,7 @@ pub(crate) fn place(broker: &str, owner: Option<&DeclaredBy>) -> String {
 }
 
 /// The namespace that declares a queue, or whose program has created it.
-pub(crate) fn namespace_of(queue: &WithCreator<QueueDetails>) -> Option<&str> {
+pub(crate) fn namespace_of(queue: &QueueDetails) -> Option<&str> {
     let declarer = queue.declared_by.as_ref().map(|object| object.namespace.as_str());
     declarer.or(queue.created_by.as_ref().map(|creator| creator.namespace.as_str()))
 }

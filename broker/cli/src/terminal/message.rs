@@ -1,8 +1,8 @@
 //! A message as text: a heading, its metadata, and its body.
 
-use cmq_admin::topics::{CopyOrigin, ListedMessage};
+use cmq_admin::topics::CopyOrigin;
 use cmq_admin::triage::Decoded;
-use cmq_admin::{Body, Metadata, ReceivedMessage};
+use cmq_admin::{Body, ListedMessage, Metadata, ReceivedMessage};
 
 use super::format::{count, time, word};
 

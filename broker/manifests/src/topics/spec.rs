@@ -35,10 +35,10 @@ pub(crate) struct Topic {
     subscribers: Vec<String>,
     #[serde(default)]
     grants: Vec<Grant>,
-    pub(super) when_backlog_full: Option<WhenBacklogFull>,
+    when_backlog_full: Option<WhenBacklogFull>,
     #[serde(default)]
-    pub(super) trace: bool,
-    pub(super) deletion_policy: SubscriptionDeletion,
+    trace: bool,
+    deletion_policy: SubscriptionDeletion,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
@@ -146,6 +146,9 @@ impl Object<Topic> {
             publishers: spec.publishers.clone(),
             subscribers: spec.subscribers.clone(),
             grants: spec.grants.clone(),
+            when_backlog_full: spec.when_backlog_full,
+            deletion_policy: spec.deletion_policy,
+            trace: spec.trace,
         }
     }
 }

@@ -1,6 +1,6 @@
 use std::path::Path;
 
-use cmq_admin::topics::{MessageFilter, Retry};
+use cmq_admin::topics::{DeclareTopicsRequest, MessageFilter, Retry};
 
 use super::*;
 use crate::{self as manifests, Texts};
@@ -27,10 +27,9 @@ fn parse(more: &str) -> Result<Manifests, String> {
 #[test]
 fn the_example_declares_a_topic_with_two_subscriptions() {
     let manifests = parse("").unwrap();
-    let Declarations { topics, subscriptions, .. } = manifests.topic_objects();
-    assert!(topics.iter().map(|topic| &topic.base.topic_name).eq(["order-events"]));
-    let endpoints =
-        Vec::from_iter(subscriptions.iter().map(|subscription| subscription.base.target.endpoint()));
+    let DeclareTopicsRequest { topics, subscriptions, .. } = manifests.topic_objects();
+    assert!(topics.iter().map(|topic| &topic.topic_name).eq(["order-events"]));
+    let endpoints = Vec::from_iter(subscriptions.iter().map(|subscription| subscription.target.endpoint()));
     assert_eq!(endpoints, ["billing", "http://shipping.default.svc:8080/orders"]);
     assert!(manifests.warnings().is_empty());
 }
@@ -81,7 +80,7 @@ fn an_endpoint_is_paused_until_its_secret_is_in_the_files() {
         ("metadata: {name: hook, namespace: bank}, stringData: {header: Bearer x}", None),
     ] {
         let manifests = parse(&format!("{hook}---\n{{apiVersion: v1, kind: Secret, {secret}}}")).unwrap();
-        let declared = &manifests.topic_objects().subscriptions[2].base;
+        let declared = &manifests.topic_objects().subscriptions[2];
         let Target::Http(http) = &declared.target else { panic!("{declared:?}") };
         assert_eq!(http.authorization.as_ref().map(|Secret(text)| text.as_str()), expected);
         assert_eq!(

@@ -4,8 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_admin::topics::{ObjectName, Problem, ProblemCode, SubscriptionDeclaration, Withdrawal};
-use cmq_admin::{ApplyAction, PlannedObject};
+use cmq_admin::topics::{DeclaredSubscription, Problem, ProblemCode, TopicWithdrawal};
+use cmq_admin::{AppliedObject, ApplyAction};
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, QueueEntry};
 use futures_util::future::join_all;
 use tokio::time::sleep;
@@ -67,7 +67,7 @@ impl Service {
 
 struct Run<'a> {
     service: &'a Service,
-    steps: &'a mut [PlannedObject],
+    steps: &'a mut [AppliedObject],
     outcome: Executed,
 }
 
@@ -78,19 +78,20 @@ impl Run<'_> {
         // Topics close first, so that no publish is acknowledged that reaches nobody.
         self.each(&work.removed_topics, |topic| call.drain_topic(topic)).await;
         let (later, unreplaced) = self.put_replacements(call, work).await;
-        let (held, due): (Vec<_>, Vec<_>) =
-            work.removed_subscriptions.iter().cloned().partition(|(_, it)| {
-                self.open_topic_of(&it.object).is_some_and(|it| unreplaced.contains(&it))
-            });
+        let (held, due): (Vec<_>, Vec<_>) = work
+            .removed_subscriptions
+            .iter()
+            .cloned()
+            .partition(|(_, it)| self.open_topic_of(it).is_some_and(|it| unreplaced.contains(&it)));
         self.remove_subscriptions(call, &due).await;
         for (step, is_gone) in
             self.each(&work.removed_topics, |it| service.core.delete_drained_topic(it.id)).await
         {
-            self.steps[step].base.action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
+            self.steps[step].action = if is_gone { ApplyAction::Delete } else { ApplyAction::Close };
         }
         self.each(&work.topics, |(item, old)| call.put_topic(item, old.clone())).await;
         self.each(&later, |(item, old)| call.put_subscription(item, old.clone())).await;
-        if later.iter().all(|(step, _)| self.steps[*step].base.problem.is_none()) {
+        if later.iter().all(|(step, _)| self.steps[*step].problem.is_none()) {
             self.remove_subscriptions(call, &held).await;
         } else {
             for (step, _) in held {
@@ -106,12 +107,12 @@ impl Run<'_> {
         &self,
         call: &Declaration<'_>,
         work: &'w Work,
-    ) -> (Vec<(StepId, &'w Put<SubscriptionDeclaration, Subscription>)>, HashSet<ObjectRef>) {
+    ) -> (Vec<(StepId, &'w Put<DeclaredSubscription, Subscription>)>, HashSet<ObjectRef>) {
         let losing: HashSet<_> =
-            work.removed_subscriptions.iter().filter_map(|(_, it)| self.open_topic_of(&it.object)).collect();
+            work.removed_subscriptions.iter().filter_map(|(_, it)| self.open_topic_of(it)).collect();
         let (mut later, mut unreplaced) = (Vec::new(), HashSet::new());
         for (step, put @ (item, old)) in &work.subscriptions {
-            let topic = REALM.object(&item.base.topic.namespace, &item.base.topic.name);
+            let topic = REALM.object(&item.topic.namespace, &item.topic.name);
             if losing.contains(&topic) {
                 let Err(problem) = call.put_subscription(item, old.clone()).await else { continue };
                 unreplaced.extend((problem.code != ProblemCode::Limit).then_some(topic));
@@ -122,18 +123,18 @@ impl Run<'_> {
     }
 
     /// The object that declares the topic of a subscription, unless the topic is draining.
-    fn open_topic_of(&self, subscription: &ObjectName) -> Option<ObjectRef> {
+    fn open_topic_of(&self, subscription: &TopicWithdrawal) -> Option<ObjectRef> {
         let index = self.service.directory.topics();
         let owner = REALM.object(&subscription.namespace, &subscription.name);
         let topic = index.topic_of(&*index.subscription_declared_by(&owner)?)?;
         topic.owner.clone().filter(|_| !topic.is_draining())
     }
 
-    async fn remove_subscriptions(&mut self, call: &Declaration<'_>, removed: &[(StepId, Withdrawal)]) {
+    async fn remove_subscriptions(&mut self, call: &Declaration<'_>, removed: &[(StepId, TopicWithdrawal)]) {
         for (step, withdrawn) in self.each(removed, |it| call.withdraw_subscription(it)).await {
             if let Withdrawn::NotEmpty(status) = withdrawn {
-                self.steps[step].base.action = ApplyAction::Close;
-                self.steps[step].keeps = status.row.backlog + status.parked;
+                self.steps[step].action = ApplyAction::Close;
+                self.steps[step].keeps = status.backlog + status.parked;
             }
         }
     }
@@ -148,13 +149,13 @@ impl Run<'_> {
         for (step, queue) in removed {
             let (step, is_open) = (&mut self.steps[step], !queue.attributes.closed);
             if is_open && fed.contains(&*queue.name) {
-                (step.base.action, step.base.drops) = (ApplyAction::Unchanged, 0);
+                (step.action, step.drops) = (ApplyAction::Unchanged, 0);
                 step.waits = Some("it is not pruned while a subscription delivers to it".into());
                 continue;
             }
-            deleted.extend((step.base.action == ApplyAction::Delete).then(|| queue.clone()));
+            deleted.extend((step.action == ApplyAction::Delete).then(|| queue.clone()));
             match queue.owner.as_ref().map(|owner| owner.deletion) {
-                Some(DeletionPolicy::Delete) if step.base.drops > 0 => dropped.push(queue),
+                Some(DeletionPolicy::Delete) if step.drops > 0 => dropped.push(queue),
                 _ if !is_open => {}
                 // An empty queue goes like any closed one, once every shard refuses sends: one may follow the count.
                 Some(DeletionPolicy::Delete) => closed.push(queue),
@@ -186,7 +187,7 @@ impl Run<'_> {
             service.delete_closed_except(REALM, &kept).await?;
             left.retain(|queue| {
                 service.directory.find_id(queue.id).is_some()
-                    && self.steps[steps[&queue.name]].base.problem.is_none()
+                    && self.steps[steps[&queue.name]].problem.is_none()
             });
             if left.is_empty() {
                 break;
@@ -194,7 +195,7 @@ impl Run<'_> {
             sleep(CLOSING_PAUSE).await;
         }
         for queue in left {
-            self.steps[steps[&queue.name]].base.action = ApplyAction::Close;
+            self.steps[steps[&queue.name]].action = ApplyAction::Close;
         }
         Ok(())
     }
@@ -225,7 +226,7 @@ impl Run<'_> {
     }
 
     fn fail(&mut self, step: StepId, problem: String, is_busy: bool) {
-        self.steps[step].base.problem.get_or_insert(problem);
+        self.steps[step].problem.get_or_insert(problem);
         self.outcome = self.outcome.max(if is_busy { Executed::Busy } else { Executed::Failed });
     }
 }

@@ -15,8 +15,8 @@ mod topics;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use cmq_admin::topics::{ObjectName, SubscriptionDeclaration, TopicDeclaration, Withdrawal};
-use cmq_admin::{AppliedObject, ApplyAction, FieldChange, Loss, PlannedObject};
+use cmq_admin::topics::{DeclaredSubscription, DeclaredTopic, ObjectName, TopicWithdrawal};
+use cmq_admin::{AppliedObject, ApplyAction, FieldChange, Loss};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{ObjectRef, QueueEntry};
 
@@ -31,7 +31,7 @@ pub(super) type StepId = usize;
 /// The steps from what exists to what is wanted, with their losses.
 #[derive(Debug, Default)]
 pub struct Plan {
-    pub(super) steps: Vec<PlannedObject>,
+    pub(super) steps: Vec<AppliedObject>,
     pub(super) warnings: Vec<String>,
     pub(super) work: Work,
     queue_names: HashMap<StepId, Box<str>>,
@@ -47,16 +47,16 @@ pub(super) type Put<D, T> = (D, Option<Arc<T>>);
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(super) queues: Vec<(StepId, QueueDeclaration)>,
-    pub(super) topics: Vec<(StepId, Put<TopicDeclaration, Topic>)>,
-    pub(super) subscriptions: Vec<(StepId, Put<SubscriptionDeclaration, Subscription>)>,
+    pub(super) topics: Vec<(StepId, Put<DeclaredTopic, Topic>)>,
+    pub(super) subscriptions: Vec<(StepId, Put<DeclaredSubscription, Subscription>)>,
     pub(super) removed_queues: Vec<(StepId, Arc<QueueEntry>)>,
     pub(super) removed_topics: Vec<(StepId, Arc<Topic>)>,
-    pub(super) removed_subscriptions: Vec<(StepId, Withdrawal)>,
+    pub(super) removed_subscriptions: Vec<(StepId, TopicWithdrawal)>,
 }
 
 impl Plan {
     /// One for each wanted object, and for each that is removed. That of a Queue comes with its name on the wire.
-    pub fn steps(&self) -> impl Iterator<Item = (&PlannedObject, Option<&str>)> {
+    pub fn steps(&self) -> impl Iterator<Item = (&AppliedObject, Option<&str>)> {
         self.steps.iter().enumerate().map(|(id, step)| (step, self.queue_names.get(&id).map(|name| &**name)))
     }
 
@@ -122,7 +122,7 @@ enum Fate {
 
 impl<'a> Planner<'a> {
     fn add_step(&mut self, kind: &str, object: &ObjectRef) -> StepId {
-        self.plan.steps.push(PlannedObject::from(AppliedObject {
+        self.plan.steps.push(AppliedObject {
             kind: kind.into(),
             namespace: object.namespace.to_string(),
             name: object.name.to_string(),
@@ -130,7 +130,9 @@ impl<'a> Planner<'a> {
             changes: Vec::new(),
             drops: 0,
             problem: None,
-        }));
+            keeps: 0,
+            waits: None,
+        });
         self.plan.steps.len() - 1
     }
 
@@ -141,18 +143,18 @@ impl<'a> Planner<'a> {
     }
 
     fn set_action(&mut self, step: StepId, action: ApplyAction) {
-        self.plan.steps[step].base.action = action;
+        self.plan.steps[step].action = action;
     }
 
     fn set_changes(&mut self, step: StepId, old_owner: Option<&ObjectRef>, changes: Vec<FieldChange>) {
         if !changes.is_empty() {
             self.set_action(step, old_owner.map_or(ApplyAction::Adopt, |_| ApplyAction::Update));
         }
-        self.plan.steps[step].base.changes = changes;
+        self.plan.steps[step].changes = changes;
     }
 
     fn refuse(&mut self, step: StepId, problem: impl Into<String>) {
-        self.plan.steps[step].base.problem = Some(problem.into());
+        self.plan.steps[step].problem = Some(problem.into());
     }
 
     /// Lists a grave loss, and says whether it may happen.
@@ -181,7 +183,7 @@ impl<'a> Planner<'a> {
     }
 
     fn omits(&self, step: StepId, field: Guarded) -> bool {
-        let AppliedObject { kind, namespace, name, .. } = &self.plan.steps[step].base;
+        let AppliedObject { kind, namespace, name, .. } = &self.plan.steps[step];
         let object = (kind.clone(), ObjectName { namespace: namespace.clone(), name: name.clone() });
         self.wanted.omitted.get(&object).is_some_and(|fields| fields.contains(&field))
     }
@@ -190,7 +192,7 @@ impl<'a> Planner<'a> {
     fn ask(&mut self, step: StepId, effect: String, messages: u64) -> (Loss, bool) {
         let loss = self.plan.steps[step].loss(effect, messages);
         let is_accepted = (self.accepts)(&loss);
-        self.plan.steps[step].base.drops += if is_accepted { messages } else { 0 };
+        self.plan.steps[step].drops += if is_accepted { messages } else { 0 };
         (loss, is_accepted)
     }
 

@@ -55,10 +55,9 @@ impl Service {
         let retentions =
             at_risk.iter().map(|queue| queue.id).zip(self.retentions_of(&at_risk).await?).collect();
         let statuses = self.subscription_statuses(&subscriptions).await?;
-        let copies =
-            subscriptions.iter().zip(statuses).map(|(it, has)| (it.id, has.row.backlog + has.parked));
+        let copies = subscriptions.iter().zip(statuses).map(|(it, has)| (it.id, has.backlog + has.parked));
         let refused_endpoints = wanted.topics.subscriptions.iter().filter_map(|item| {
-            let (object, target) = (&item.base.object, &item.base.target);
+            let (object, target) = (&item.object, &item.target);
             let owner = REALM.object(&object.namespace, &object.name);
             let old = index.subscription_declared_by(&owner);
             if old.is_some_and(|old| old.settings.target == *target) {

@@ -75,11 +75,6 @@ fn is_of(queue: &QueueEntry, object: &ObjectRef) -> bool {
 type Seen = (bool, u64);
 
 impl Service {
-    /// Whether the queue of a stored name refuses sends, and will be deleted once it is empty.
-    pub fn is_closed(&self, stored: &str) -> bool {
-        self.directory.find(stored).is_some_and(|queue| queue.attributes.closed)
-    }
-
     /// Deletes the queues of a realm that are closed and empty.
     ///
     /// # Errors

@@ -79,7 +79,7 @@ fn failed(subject: &str, key: &str, expected: &str, found: Option<Value>) -> Fai
     let found = found.as_ref().map(quoted);
     let shown = found.as_deref().unwrap_or("missing");
     let explanation = format!("{subject} is {shown}, but the filter needs one of {expected}.");
-    FailedCondition::new(key.into(), expected.into(), found, explanation)
+    FailedCondition { key: key.into(), expected: expected.into(), found, explanation }
 }
 
 fn quoted(value: &Value) -> String {

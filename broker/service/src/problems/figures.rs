@@ -26,7 +26,7 @@ impl Service {
 
         let queues: HashSet<&str> = shown.queues.shown.iter().map(|queue| &*queue.name).collect();
         let subscriptions: HashSet<_> =
-            shown.topics.shown.iter().map(|one| (&one.row.topic, &one.row.name)).collect();
+            shown.topics.shown.iter().map(|one| (&one.status.topic, &one.status.name)).collect();
         for holder in survey.holders() {
             let (subject, removals) = (&holder.subject, view::removals(&holder.removals));
             if let Some(queue) = subject.queue.as_deref().filter(|queue| queues.contains(queue)) {

@@ -135,7 +135,6 @@ impl Findings {
         status: &SubscriptionStatus,
         parts: &[QueueReading],
     ) {
-        let row = &status.row;
         let rescue =
             format!("Let its target take the backlog. If it has parked messages, run `cmq redrive {name}`.");
         self.check_retention(name, parts, &rescue);
@@ -146,43 +145,43 @@ impl Findings {
             self.add(ProblemKind::SubscriptionSuspended, name, status.missed, summary, remedy);
         }
         if status.draining {
-            let held = row.backlog + status.parked;
+            let held = status.backlog + status.parked;
             let messages = count(held, "message");
             let summary =
                 format!("{name} misses new messages, because its manifest is gone. It holds {messages}.");
             let remedy = "Apply its manifest again, or let it deliver them: it is deleted when it is empty.";
             self.add(ProblemKind::Closed, name, held, summary, remedy);
         }
-        if let Some(failure) = row.failure.as_ref().filter(|_| status.blocks_topic) {
+        if let Some(failure) = status.failure.as_ref().filter(|_| status.blocks_topic) {
             let summary = format!("{name} blocks its topic: {}.", failure.last_error);
             let remedy = format!(
                 "Fix or resume its target, and run `cmq redrive {name}` if it has parked messages. If it may miss \
                  messages, set `whenBacklogFull: Suspend` on the topic, or delete the subscription."
             );
-            self.add(ProblemKind::TopicBlocked, name, row.backlog + status.parked, summary, remedy);
-        } else if let Some(failure) = &row.failure {
+            self.add(ProblemKind::TopicBlocked, name, status.backlog + status.parked, summary, remedy);
+        } else if let Some(failure) = &status.failure {
             let summary = format!("{name} is failing: {}.", failure.last_error);
-            let remedy = format!("Fix its target; see `cmq topics {}`.", row.topic);
-            self.add(ProblemKind::SubscriptionFailing, name, row.backlog, summary, remedy);
-        } else if let Some(age_ms @ BACKLOG_AGE_MAX_MS..) = row.oldest_age_ms {
-            let (cause, remedy) = if row.paused {
+            let remedy = format!("Fix its target; see `cmq topics {}`.", status.topic);
+            self.add(ProblemKind::SubscriptionFailing, name, status.backlog, summary, remedy);
+        } else if let Some(age_ms @ BACKLOG_AGE_MAX_MS..) = status.oldest_age_ms {
+            let (cause, remedy) = if status.paused {
                 ("the subscription is paused", "Resume it.")
             } else {
                 ("its target is behind", "Let its target take messages faster.")
             };
-            self.add_old_backlog(name, row.backlog, age_ms, cause, remedy);
+            self.add_old_backlog(name, status.backlog, age_ms, cause, remedy);
         }
         if status.parked > 0 {
             let summary = format!("{name} has {}.", count(status.parked, "parked message"));
             let remedy = format!("See why with `cmq peek {name}`, then run `cmq redrive {name}`.");
             self.add(ProblemKind::Parked, name, status.parked, summary, remedy);
         }
-        if row.paused && !status.paused_by_broker {
-            let summary = format!("{name} is paused, with {} waiting.", count(row.backlog, "message"));
+        if status.paused && !status.paused_by_broker {
+            let summary = format!("{name} is paused, with {} waiting.", count(status.backlog, "message"));
             self.add(
                 ProblemKind::Paused,
                 name,
-                row.backlog,
+                status.backlog,
                 summary,
                 "Resume it before its messages expire.",
             );
@@ -371,8 +370,7 @@ pub(super) fn lost_voter() -> ListedProblem {
 /// That the volume of the responding broker is at its limit. The other voters of its shards write as often.
 pub(super) fn throttled_volume(cluster: &Cluster) -> Option<ListedProblem> {
     let name = &cluster.members.iter().find(|member| member.answering)?.name;
-    let mut subject = Subject::default();
-    subject.member = Some(name.clone());
+    let subject = Subject { member: Some(name.clone()), ..Subject::default() };
     let summary =
         format!("The volume of {name} is at its limit of IOPS or throughput, and calls wait for it.");
     let remedy =

@@ -71,7 +71,9 @@ impl Report {
 
     /// Adds a certificate that is valid in these Unix milliseconds. None: the broker has no such certificate.
     pub fn certificate(&mut self, name: CertificateName, validity_ms: Option<RangeInclusive<u64>>) {
-        self.certificates.extend(validity_ms.map(|validity_ms| CertificateLife::new(name, validity_ms)));
+        if let Some((not_before_ms, not_after_ms)) = validity_ms.map(RangeInclusive::into_inner) {
+            self.certificates.push(CertificateLife { name, not_before_ms, not_after_ms });
+        }
     }
 
     /// Adds that the keys of the issuer of `--people` cannot be fetched.
@@ -124,8 +126,7 @@ impl Report {
     }
 
     fn of_member(&self, kind: ProblemKind, summary: String, remedy: &str) -> ListedProblem {
-        let mut subject = Subject::default();
-        subject.member = Some(self.member.clone());
+        let subject = Subject { member: Some(self.member.clone()), ..Subject::default() };
         ListedProblem::new(kind, subject, summary, remedy)
     }
 }

@@ -184,7 +184,7 @@ async fn survey_topics(core: &Core, findings: &mut Findings) -> Result<Vec<Holde
     for one in &subscriptions {
         consume_budget().await;
         let (status, parts) = (&one.status, Vec::from_iter(one.queues().map(|queue| readings[&queue])));
-        let mut subject = Subject::topic(status.tenant.as_deref(), &status.row.topic, Some(&status.row.name));
+        let mut subject = Subject::topic(status.tenant.as_deref(), &status.topic, Some(&status.name));
         subject.alias.clone_from(&status.alias);
         findings.check_subscription(&subject, status, &parts);
         findings.check_missed(&subject, status, one.suspension_reported_ms);

@@ -114,7 +114,10 @@ async fn a_purge_is_counted_and_a_deletion_is_only_a_note() {
     service.purge_queue("purged").await.unwrap();
     assert_eq!(stage.after(0).await, [""; 0]);
     let counts = service.removal_counts(purged).await.unwrap();
-    assert_eq!(counts, [RemovalCount::new(ShownCause::Purged, 4, service.clock().0)]);
+    assert_eq!(
+        counts,
+        [RemovalCount { cause: ShownCause::Purged, messages: 4, latest_ms: service.clock().0 }]
+    );
 
     stage.fill("deleted", 5).await;
     for name in ["deleted", "purged"] {
@@ -315,7 +318,14 @@ fn no_state_of_a_subscription_hides_another() {
 #[test]
 fn a_missed_tick_is_a_problem_for_a_day_and_a_refused_one_while_it_lasts() {
     let mut list = QueueSchedules::default();
-    list.schedules.push(ScheduleStatus::from(Schedule::new("nightly", "@daily", "report")));
+    list.schedules.push(ScheduleStatus {
+        schedule: Schedule::new("nightly", "@daily", "report"),
+        last_tick_ms: None,
+        next_tick_ms: None,
+        missed: 0,
+        last_miss_ms: None,
+        problem: None,
+    });
     list.schedules[0].last_miss_ms = Some(1);
     let at = |now_ms, list: &QueueSchedules| found(now_ms, |findings| findings.check_schedules(list));
     assert_eq!(at(24 * HOUR_MS, &list), [ProblemKind::ScheduleMissed]);

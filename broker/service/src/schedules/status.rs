@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::QUEUES_PAGE_MAX;
-use cmq_admin::schedules::{QueueSchedules, SchedulePage, ScheduleStatus};
+use cmq_admin::schedules::{QueueSchedules, Schedule, SchedulePage, ScheduleStatus};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_metrics::schedules::ScheduleFigures;
 
@@ -39,10 +39,9 @@ impl Service {
         limit: usize,
     ) -> Result<SchedulePage, ServiceError> {
         let (queues, has_more) = self.directory.page_after(after, limit, has_schedules);
-        let mut page = SchedulePage::default();
-        page.queues = self.core.schedule_lists(&queues, |state| self.core.schedule_status(state)).await?;
-        page.cursor = queues.last().filter(|_| has_more).map(|last| last.name.to_string());
-        Ok(page)
+        let cursor = queues.last().filter(|_| has_more).map(|last| last.name.to_string());
+        let queues = self.core.schedule_lists(&queues, |state| self.core.schedule_status(state)).await?;
+        Ok(SchedulePage { queues, cursor })
     }
 }
 
@@ -110,11 +109,11 @@ fn has_schedules(queue: &QueueEntry) -> bool {
 }
 
 fn list(queue: &QueueEntry, schedules: impl Iterator<Item = ScheduleStatus>) -> QueueSchedules {
-    let mut list = QueueSchedules::default();
-    list.queue = queue.name.to_string();
-    list.declared_by = queue.owner.as_ref().map(|owner| view::declared_by(&owner.object));
-    list.schedules = schedules.collect();
-    list
+    QueueSchedules {
+        queue: queue.name.to_string(),
+        declared_by: queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
+        schedules: schedules.collect(),
+    }
 }
 
 fn with_next_tick(state: &State) -> ScheduleStatus {
@@ -128,9 +127,12 @@ fn with_next_tick(state: &State) -> ScheduleStatus {
 
 /// What the catalogue and the shard have stored, without the body.
 fn recorded(State { schedule, progress, .. }: &State) -> ScheduleStatus {
-    let mut status = ScheduleStatus::from(schedule.clone());
-    status.schedule.body = String::new();
-    (status.last_tick_ms, status.missed, status.last_miss_ms) =
-        (progress.last_tick_ms, progress.missed, progress.last_miss_ms);
-    status
+    ScheduleStatus {
+        schedule: Schedule { body: String::new(), ..schedule.clone() },
+        last_tick_ms: progress.last_tick_ms,
+        next_tick_ms: None,
+        missed: progress.missed,
+        last_miss_ms: progress.last_miss_ms,
+        problem: None,
+    }
 }

@@ -169,11 +169,12 @@ impl Recorder {
         span: Span,
         name_of: impl Fn(QueueId) -> Option<String>,
     ) -> MarkedHistory {
-        let (mut history, span) = (MarkedHistory::default(), self.span_for(span));
-        history.samples = self.history(queues, span);
-        history.since_ms = self.since_ms.map_or(now.wall_ms, |(_, wall_ms)| wall_ms);
-        history.marks = self.marks(now, span, name_of);
-        history
+        let span = self.span_for(span);
+        MarkedHistory {
+            samples: self.history(queues, span),
+            since_ms: self.since_ms.map_or(now.wall_ms, |(_, wall_ms)| wall_ms),
+            marks: self.marks(now, span, name_of),
+        }
     }
 
     /// The finest span that has all that is known of `wanted`.
@@ -238,9 +239,8 @@ impl Recorder {
         }
         marks.retain(|_, (count, _)| *count > 0);
         let marks = marks.into_iter().map(|((at_ms, from_ms, kind), (count, largest))| {
-            let mut mark = Mark::new(kind.into(), from_ms, at_ms, count);
-            mark.queue = largest.and_then(|(_, queue)| name_of(queue));
-            mark
+            let queue = largest.and_then(|(_, queue)| name_of(queue));
+            Mark { kind: kind.into(), from_ms, at_ms, count, queue }
         });
         marks.collect()
     }

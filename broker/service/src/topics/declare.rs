@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use cmq_admin::names::{self, Naming};
 use cmq_admin::topics::{
-    Declarations, DeclaredTopic, ObjectName, Outcome, Outcomes, Problem, ProblemCode,
-    SubscriptionDeclaration, TopicDeclaration,
+    DeclareTopicsRequest, DeclareTopicsResponse, DeclaredSubscription, DeclaredTopic, ObjectName, Outcome,
+    Problem, ProblemCode, TopicWithdrawal,
 };
 use cmq_engine::catalogue::{Labels, ObjectRef, Realm};
 use futures_util::future::join_all;
@@ -44,32 +44,31 @@ impl Service {
     pub async fn declare_topic_objects(
         &self,
         realm: Realm,
-        request: &Declarations,
-    ) -> Result<Outcomes, ServiceError> {
+        request: &DeclareTopicsRequest,
+    ) -> Result<DeclareTopicsResponse, ServiceError> {
         self.core.refresh().await?;
         let mut request = request.clone();
         self.resolve_declarations(realm, &mut request);
         let call = Declaration::begin(self, realm).await?;
-        let unsubscribed = each(
-            &request.withdraw_subscriptions,
-            |item| &item.object,
-            |item| call.withdraw_subscription(item),
-        )
+        let unsubscribed = each(&request.withdraw_subscriptions, TopicWithdrawal::object, |item| {
+            call.withdraw_subscription(item)
+        })
         .await;
         let deleted =
-            each(&request.withdraw_topics, |item| &item.object, |item| call.withdraw_topic(item)).await;
-        let topics = each(&request.topics, |item| &item.base.object, |item| call.declare_topic(item)).await;
+            each(&request.withdraw_topics, TopicWithdrawal::object, |item| call.withdraw_topic(item)).await;
+        let topics = each(&request.topics, |item| item.object.clone(), |item| call.declare_topic(item)).await;
         let subscriptions =
-            each(&request.subscriptions, |item| &item.base.object, |item| call.declare_subscription(item))
+            each(&request.subscriptions, |item| item.object.clone(), |item| call.declare_subscription(item))
                 .await;
 
         let mut queues = Vec::from_iter(topics.iter().flatten().flat_map(|topic| self.core.queues_of(topic)));
         queues.extend(subscriptions.iter().flatten().flat_map(|subscription| subscription.queues()));
         let backlogs = self.core.backlogs(&queues).await?;
-        let mut response = Outcomes::default();
-        response.topics = outcomes(topics, |topic| self.topic_row(&topic, &backlogs));
-        response.subscriptions =
-            outcomes(subscriptions, |one| self.core.subscription_status(&one, &backlogs));
+        let mut response = DeclareTopicsResponse {
+            topics: outcomes(topics, |topic| self.topic_row(&topic, &backlogs)),
+            subscriptions: outcomes(subscriptions, |one| self.core.subscription_status(&one, &backlogs)),
+            ..Default::default()
+        };
         response.withdraw_topics = withdraw::outcomes(deleted, &mut response);
         response.withdraw_subscriptions = withdraw::outcomes(unsubscribed, &mut response);
         Ok(response)
@@ -92,8 +91,8 @@ impl<'a> Declaration<'a> {
         Ok(Self { service, realm, has_topics: service.core.has_topics().await?, keeps_short_names })
     }
 
-    async fn declare_topic(&self, item: &TopicDeclaration) -> Result<Arc<Topic>, Problem> {
-        let (wanted, owner, index) = (&item.base, self.owner(&item.base.object), self.service.core.index());
+    async fn declare_topic(&self, wanted: &DeclaredTopic) -> Result<Arc<Topic>, Problem> {
+        let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
         check_topic(wanted, index.topic_declared_by(&owner).as_deref(), self.has_topics)?;
         let old = index.topic(&wanted.topic_name);
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
@@ -106,25 +105,24 @@ impl<'a> Declaration<'a> {
                  fifo.deduplicationScope: MessageGroup",
             )?;
         }
-        self.put_topic(item, old).await
+        self.put_topic(wanted, old).await
     }
 
     /// Creates the topic of an object, or makes it of `old`, whoever owns that.
     pub(crate) async fn put_topic(
         &self,
-        item: &TopicDeclaration,
+        wanted: &DeclaredTopic,
         old: Option<Arc<Topic>>,
     ) -> Result<Arc<Topic>, Problem> {
-        let wanted = &item.base;
         let (owner, name) = (self.owner(&wanted.object), &wanted.topic_name);
         old.as_deref().map_or(Ok(()), |old| self.check_keeps_subscribers(old, wanted))?;
         let mut labels =
-            old.as_ref().map(|old| old.labels.clone()).unwrap_or_default().with_trace(item.trace);
+            old.as_ref().map(|old| old.labels.clone()).unwrap_or_default().with_trace(wanted.trace);
         labels = labels.with_creator(None);
         labels = labels.with_grants(grants::encode(&wanted.grants, &owner.namespace).as_deref());
         DRAINING.write(&mut labels, false);
-        WHEN_BACKLOG_FULL.write(&mut labels, item.when_backlog_full);
-        DELETION.write(&mut labels, item.deletion_policy);
+        WHEN_BACKLOG_FULL.write(&mut labels, wanted.when_backlog_full);
+        DELETION.write(&mut labels, wanted.deletion_policy);
         let draft = Draft { settings: spec::topic_settings(wanted), labels, owner: Some(owner) };
         let outcome = self.service.core.put_topic(name, old.as_deref(), draft.clone()).await;
         if let Some(old) = &old {
@@ -147,27 +145,26 @@ impl<'a> Declaration<'a> {
 
     async fn declare_subscription(
         &self,
-        item: &SubscriptionDeclaration,
+        wanted: &DeclaredSubscription,
     ) -> Result<Arc<Subscription>, Problem> {
-        let owned = self.service.core.index().subscription_declared_by(&self.owner(&item.base.object));
-        let old = owned.or_else(|| self.subscription_to_adopt(&item.base));
+        let owned = self.service.core.index().subscription_declared_by(&self.owner(&wanted.object));
+        let old = owned.or_else(|| self.subscription_to_adopt(wanted));
         if let Some(old) = old.as_deref().filter(|old| old.owner.is_none()) {
-            let new = declared_settings(&item.base, Some(old), self.service.account());
+            let new = declared_settings(wanted, Some(old), self.service.account());
             validate::require(
-                old.has_filter_of(&item.base) && lost_protections(&old.settings, &new).is_empty(),
+                old.has_filter_of(wanted) && lost_protections(&old.settings, &new).is_empty(),
                 "a client has subscribed this target; to adopt that, declare its filter, format and deadLetter, and its password by authorizationSecretRef, or unsubscribe it",
             )?;
         }
-        self.put_subscription(item, old).await
+        self.put_subscription(wanted, old).await
     }
 
     /// Creates the subscription of an object, or makes it of `old`, whoever owns that.
     pub(crate) async fn put_subscription(
         &self,
-        item: &SubscriptionDeclaration,
+        wanted: &DeclaredSubscription,
         old: Option<Arc<Subscription>>,
     ) -> Result<Arc<Subscription>, Problem> {
-        let wanted = &item.base;
         spec::check_object(&wanted.object)?;
         spec::check_object(&wanted.topic)?;
         check_engine(self.has_topics)?;
@@ -192,7 +189,7 @@ impl<'a> Declaration<'a> {
         }
         let name = old.as_ref().map_or_else(|| self.free_name(&topic, &owner), |old| old.name.clone());
         let mut settings = declared_settings(wanted, old.as_deref(), self.service.account());
-        let mut labels = DELETION.with(&Labels::default(), item.deletion_policy);
+        let mut labels = DELETION.with(&Labels::default(), wanted.deletion_policy);
         if let Some(old) = old.as_ref().filter(|old| old.was_made_by_client()) {
             ADOPTED.write(&mut labels, true);
             BY_ADMIN_API.copy(&old.labels, &mut labels);
@@ -202,7 +199,7 @@ impl<'a> Declaration<'a> {
             Some(old) => SHORT_TOPIC_NAME.copy(&old.labels, &mut labels),
             None => SHORT_TOPIC_NAME.write(&mut labels, self.short_name(&topic, &owner.namespace)),
         }
-        if item.draining {
+        if wanted.draining {
             let is_draining = old.as_ref().is_some_and(|old| old.is_draining());
             validate::require(
                 is_draining,
@@ -295,7 +292,7 @@ pub(crate) fn topic_missing(ObjectName { namespace, name }: &ObjectName) -> Prob
 /// Works on each item of a list, and refuses those whose object came before. The results are in the order of the items.
 async fn each<'a, I, T, F: Future<Output = Result<T, Problem>>>(
     items: &'a [I],
-    object_of: fn(&I) -> &ObjectName,
+    object_of: fn(&I) -> ObjectName,
     work: impl Fn(&'a I) -> F,
 ) -> Vec<Result<T, Problem>> {
     let (mut seen, mut results) = (HashSet::new(), Vec::new());

@@ -28,7 +28,7 @@ impl Core {
         let mut ranked =
             Vec::from_iter(subscriptions.map(|one| (self.subscription_status(&one, &backlogs), one)));
         ranked.sort_by_cached_key(|(status, one)| {
-            (Reverse((status.row.failure.is_some(), status.row.backlog + status.parked)), one.id)
+            (Reverse((status.failure.is_some(), status.backlog + status.parked)), one.id)
         });
         topics.iter().take(shown_max).for_each(|topic| owners.add_topic(&topic.name, topic.namespace()));
         for (_, one) in ranked.iter().take(shown_max) {
@@ -40,7 +40,7 @@ impl Core {
             );
         }
         let shown = ranked.iter().take(shown_max).map(|(status, subscription)| SubscriptionFigures {
-            row: status.row.clone(),
+            status: status.clone(),
             totals: subscription.activity.totals(),
         });
         let published = topics
@@ -50,7 +50,7 @@ impl Core {
         let figures = TopicsFigures {
             topics: topics.len(),
             subscriptions: ranked.len(),
-            failing: ranked.iter().filter(|(status, _)| status.row.failure.is_some()).count(),
+            failing: ranked.iter().filter(|(status, _)| status.failure.is_some()).count(),
             backlog: topics
                 .iter()
                 .map(|topic| topic.id)

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cmq_admin::topics::{CopiesDone, CopyOrigin, MessageList};
+use cmq_admin::MessageList;
+use cmq_admin::topics::{CopiesDone, CopyOrigin};
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::QueueEntry;

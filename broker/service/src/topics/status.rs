@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use cmq_admin::MessagePage;
-use cmq_admin::topics::{Failure, ListedMessage, MessageList, SubscriptionRow, SubscriptionStatus, TopicRow};
+use cmq_admin::topics::{Failure, SubscriptionStatus, TopicRow};
+use cmq_admin::{ListedMessage, MessageList};
 use cmq_engine::attributes::QueueId;
 use tokio::task::coop::consume_budget;
 
@@ -12,7 +12,7 @@ use super::backlogs::Backlogs;
 use super::bounds::{Intake, percent};
 use super::deliver::queue_missing;
 use super::{BACKLOG_MESSAGES_MAX, FailureCause, Subscription, Target, Topic, TopicError};
-use crate::triage::{MessageOrder, MessageQuery, Selection, TriageError};
+use crate::triage::{MessageOrder, Selection, TriageError};
 use crate::types::ServiceError;
 use crate::types::stored;
 use crate::view::declared_by;
@@ -59,17 +59,6 @@ impl Service {
     ///
     /// # Errors
     /// The broker cannot take the call now.
-    pub async fn subscription_rows(
-        &self,
-        subscriptions: &[Arc<Subscription>],
-    ) -> Result<Vec<SubscriptionRow>, ServiceError> {
-        Ok(self.subscription_statuses(subscriptions).await?.into_iter().map(|status| status.row).collect())
-    }
-
-    /// The whole status of each subscription.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
     pub async fn subscription_statuses(
         &self,
         subscriptions: &[Arc<Subscription>],
@@ -92,19 +81,6 @@ impl Service {
         let backlogs = self.core.backlogs_of(&subscriptions).await?;
         subscriptions.retain(|subscription| self.core.failure_of(subscription, &backlogs).is_some());
         Ok(subscriptions)
-    }
-
-    /// As [`Service::browse`], for an outbox.
-    ///
-    /// # Errors
-    /// As there.
-    pub async fn outbox_messages(
-        &self,
-        subscription: &Subscription,
-        query: MessageQuery,
-        order: MessageOrder,
-    ) -> Result<MessagePage, TriageError> {
-        self.list_outbox(subscription, query.into(), order).await.map(Into::into)
     }
 
     /// As [`Service::list_messages`], for an outbox.
@@ -174,37 +150,16 @@ impl Core {
     ) -> SubscriptionStatus {
         let (usage, (_, allowance)) =
             (self.usage(subscription, backlogs), subscription.activity.measurement());
-        let mut status = SubscriptionStatus::from(self.subscription_row(subscription, backlogs));
-        status.alias = self.directory.alias_of(subscription);
-        status.tenant = subscription.tenant().map(Into::into);
-        status.paused_by_broker = self.is_paused_by_broker(subscription);
-        status.parked = stored(&usage.parked);
-        status.oldest_parked_age_ms =
-            usage.parked.oldest_ms.map(|parked_ms| self.clock().0.saturating_sub(parked_ms));
-        // A FIFO topic has a bound of its own, which refuses publishes too.
-        let of_topic = percent(stored(&backlogs.of(subscription.fifo_topic())), BACKLOG_MESSAGES_MAX);
-        status.backlog_percent = usage.backlog_percent(&allowance).max(of_topic);
-        status.parked_percent = usage.parked_percent(&allowance);
-        (status.abandoned, status.draining) = (usage.is_abandoned(), subscription.is_draining());
-        let is_revoked =
-            || self.index().topic_of(subscription).is_none_or(|it| self.is_revoked(&it, subscription));
-        status.blocks_topic = usage.intake(&allowance) == Intake::Refused
-            && !(subscription.settings.is_pending || status.draining || is_revoked());
-        (status.suspended_since_ms, status.missed) = subscription.activity.suspension();
-        let tally = self.tally_of(subscription);
-        (status.matched, status.filtered, status.last_matched_ms) =
-            (tally.matched, tally.filtered, tally.last_matched_ms);
-        status
-    }
-
-    pub(super) fn subscription_row(
-        &self,
-        subscription: &Subscription,
-        backlogs: &Backlogs,
-    ) -> SubscriptionRow {
         let (settings, waiting) = (&subscription.settings, backlogs.waiting_for(subscription));
         let (dead_lettered, dropped) = subscription.activity.given_up();
-        SubscriptionRow {
+        let (suspended_since_ms, missed) = subscription.activity.suspension();
+        let (tally, draining) = (self.tally_of(subscription), subscription.is_draining());
+        let age = |since_ms| self.clock().0.saturating_sub(since_ms);
+        // A FIFO topic has a bound of its own, which refuses publishes too.
+        let of_topic = percent(stored(&backlogs.of(subscription.fifo_topic())), BACKLOG_MESSAGES_MAX);
+        let is_revoked =
+            || self.index().topic_of(subscription).is_none_or(|it| self.is_revoked(&it, subscription));
+        SubscriptionStatus {
             topic: subscription.topic_name.clone(),
             name: subscription.name.clone(),
             arn: self.subscription_arn(subscription),
@@ -217,10 +172,26 @@ impl Core {
             pending: settings.is_pending,
             paused: self.is_paused(subscription),
             backlog: stored(&waiting),
-            oldest_age_ms: waiting.oldest_ms.map(|sent_ms| self.clock().0.saturating_sub(sent_ms)),
+            oldest_age_ms: waiting.oldest_ms.map(age),
             failure: self.failure_of(subscription, backlogs),
             dead_lettered,
             dropped: dropped + backlogs.lost_by(subscription),
+            parked: stored(&usage.parked),
+            oldest_parked_age_ms: usage.parked.oldest_ms.map(age),
+            backlog_percent: usage.backlog_percent(&allowance).max(of_topic),
+            parked_percent: usage.parked_percent(&allowance),
+            abandoned: usage.is_abandoned(),
+            blocks_topic: usage.intake(&allowance) == Intake::Refused
+                && !(settings.is_pending || draining || is_revoked()),
+            suspended_since_ms,
+            missed,
+            draining,
+            tenant: subscription.tenant().map(Into::into),
+            matched: tally.matched,
+            filtered: tally.filtered,
+            last_matched_ms: tally.last_matched_ms,
+            paused_by_broker: self.is_paused_by_broker(subscription),
+            alias: self.directory.alias_of(subscription),
         }
     }
 

@@ -24,22 +24,21 @@ impl Service {
         }
         let candidate =
             Candidate::new(&message.body, &message.attributes, &message.tags, &message.routing_key);
-        let test = |filter: &Filter| {
-            let mut result = FilterResult::default();
-            (result.matches, result.failed) =
-                (filter.matches(&candidate), filter.failed_conditions(&candidate));
-            result
+        let test = |filter: &Filter| FilterResult {
+            matches: filter.matches(&candidate),
+            failed: filter.failed_conditions(&candidate),
+            ..FilterResult::default()
         };
         if let Some(filter) = filter {
             return Ok(vec![test(&validate::compile(filter)?)]);
         }
-        let results = self.directory.visible_subscriptions(topic).into_iter().map(|subscription| {
-            let mut result = test(subscription.filter());
-            result.subscription = Some(subscription.name.clone());
-            result.alias = self.directory.alias_of(&subscription);
-            result.obstacle = self.core.delivery_obstacle(topic, &subscription).map(Into::into);
-            result
-        });
+        let results =
+            self.directory.visible_subscriptions(topic).into_iter().map(|subscription| FilterResult {
+                subscription: Some(subscription.name.clone()),
+                alias: self.directory.alias_of(&subscription),
+                obstacle: self.core.delivery_obstacle(topic, &subscription).map(Into::into),
+                ..test(subscription.filter())
+            });
         Ok(results.collect())
     }
 }

@@ -13,7 +13,7 @@ mod sharing;
 
 use std::time::Duration;
 
-use cmq_admin::topics::{SubscriptionRow, SubscriptionStatus};
+use cmq_admin::topics::SubscriptionStatus;
 use cmq_base::testing::{SOON, share, until};
 use cmq_engine::catalogue::{Labels, QueueEntry};
 use cmq_engine::ledger::RemovalCause;
@@ -73,13 +73,9 @@ async fn subscription(service: &Service, topic: &str, name: &str) -> Arc<Subscri
 }
 
 /// The status, with all that this broker has observed.
-async fn whole_status(service: &Service, topic: &str, name: &str) -> SubscriptionStatus {
+async fn status(service: &Service, topic: &str, name: &str) -> SubscriptionStatus {
     service.core.report_health().await;
     service.subscription_statuses(&[subscription(service, topic, name).await]).await.unwrap().remove(0)
-}
-
-async fn status(service: &Service, topic: &str, name: &str) -> SubscriptionRow {
-    whole_status(service, topic, name).await.row
 }
 
 async fn until_status(
@@ -89,7 +85,7 @@ async fn until_status(
     holds: impl Fn(&SubscriptionStatus) -> bool,
 ) {
     let deadline = tokio::time::Instant::now() + SOON;
-    while let Some(status) = Some(whole_status(service, topic, name).await).filter(|status| !holds(status)) {
+    while let Some(status) = Some(status(service, topic, name).await).filter(|status| !holds(status)) {
         assert!(tokio::time::Instant::now() < deadline, "{status:?}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -16,7 +16,12 @@ const UNTRACED_NAMED_MAX: usize = 5;
 /// `nobody` stands for a caller that the record lacks.
 pub(super) fn event(view: &View, record: &Record<'_>, nobody: &str) -> Event {
     use Kind::*;
-    let mut event = Event::new(record.at_ms, view.place(record.place), record.kind.name().into());
+    let mut event = Event {
+        at_ms: record.at_ms,
+        place: view.place(record.place),
+        kind: record.kind.name().into(),
+        ..Event::default()
+    };
     let message =
         (record.message != 0 && !record.kind.is_of_whole_queue()).then_some(MessageId(record.message));
     (event.id, event.sqs_id) = message.map(|id| (id.0.to_string(), view.uuids.of(id))).unzip();
@@ -105,7 +110,7 @@ pub(super) fn gap(place: Place, cause: Cause, from_ms: Option<u64>, to_ms: Optio
             ("peer", "callers, publishes and pushes at another broker may not have reached this one")
         }
     };
-    Gap::new(place, from_ms, to_ms, cause.into(), detail.into())
+    Gap { place, from_ms, to_ms, cause: cause.into(), detail: detail.into() }
 }
 
 /// The one gap for all queues and topics without a trace. None: there are none.

@@ -119,11 +119,12 @@ impl<'a> Search<'a> {
             let (queue, key) = (seen.view.id.queue.queue, delivery_key(seen.reference.shard, &seen.view.id));
             let (is_in_flight, sqs_id) =
                 (matches!(seen.view.state, MessageState::InFlight { .. }), self.view.uuids.of(seen.id));
-            let mut location = Location::new(
-                self.view.place(queue),
-                view::message(seen, BodyPart::None, |id| service.name_of(id)),
-            );
-            location.parked = self.view.entry(queue).is_some_and(|entry| entry.parks_for().is_some());
+            let mut location = Location {
+                place: self.view.place(queue),
+                parked: self.view.entry(queue).is_some_and(|entry| entry.parks_for().is_some()),
+                message: view::message(seen, BodyPart::None, |id| service.name_of(id)),
+                holder: None,
+            };
             if is_in_flight {
                 let rows = service.core.recorder.consumers().rows(queue);
                 let row = rows.iter().find(|(_, row)| row.held(now_ms).any(|held| held == key));

@@ -45,7 +45,11 @@ impl Service {
             }
             (None, None) => self.way_back(&held)?,
         };
-        let undone = Undone::new(name, held.messages, matches!(command, TrashCommand::Restore { .. }));
+        let undone = Undone {
+            name,
+            messages: held.messages,
+            restored: matches!(command, TrashCommand::Restore { .. }),
+        };
         let team = held.tenant().filter(|_| self.directory.scope().is_some()).map(str::to_owned);
         let (core, overseers) = (self.core.clone(), self.overseers.clone());
         run_to_end(async move {

@@ -50,10 +50,16 @@ impl Service {
                 sqs_id: uuids.of(seen.id),
                 ..view::message(seen, BodyPart::None, |queue| self.name_of(queue))
             };
-            let mut group = BlockedGroup::new(blocker, blockage.waiting);
-            group.stuck = is_stuck(&blockage, now_ms);
-            [group.cause, group.explanation, group.remedy] = diagnose(&blockage, &entry, now_ms);
-            group
+            let [cause, explanation, remedy] = diagnose(&blockage, &entry, now_ms);
+            BlockedGroup {
+                group: blocker.group.clone().unwrap_or_default(),
+                waiting: blockage.waiting,
+                cause,
+                stuck: is_stuck(&blockage, now_ms),
+                blocker,
+                explanation,
+                remedy,
+            }
         }));
         Ok(report)
     }

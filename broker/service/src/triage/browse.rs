@@ -1,7 +1,6 @@
 //! Messages as the admin API lists them, with their attributes.
 
-use cmq_admin::topics::{ListedMessage, MessageList};
-use cmq_admin::{Body, Message, MessagePage};
+use cmq_admin::{Body, ListedMessage, Message, MessageList};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::MessageHead;
 
@@ -28,19 +27,6 @@ impl Service {
     ///
     /// # Errors
     /// As [`Service::messages`].
-    pub async fn browse(
-        &self,
-        queue: &str,
-        query: MessageQuery,
-        order: MessageOrder,
-    ) -> Result<MessagePage, TriageError> {
-        self.list_messages(queue, query, order).await.map(Into::into)
-    }
-
-    /// As [`Service::browse`], with the origins of the dead letters of subscriptions.
-    ///
-    /// # Errors
-    /// As there.
     pub async fn list_messages(
         &self,
         queue: &str,
@@ -69,7 +55,7 @@ impl Service {
                 (cursor.map(SortKey::encode), partial)
             }
         };
-        let mut list = MessageList::default();
+        let mut total = None;
         if page.searches() {
             let (id, visited) = (entry.id, query.visited);
             let counts = self.core.replica.counts(&[id]).await.map_err(ServiceError::from)?[0];
@@ -78,33 +64,25 @@ impl Service {
                 (visited.in_flight, counts.in_flight),
                 (visited.delayed, counts.delayed),
             ];
-            list.total =
+            total =
                 Some(states.into_iter().filter_map(|(is_visited, count)| is_visited.then_some(count)).sum());
         }
-        (list.searched, list.partly_searched) = (page.spent.searched, page.spent.partly_searched);
         let messages = page.messages.into_iter().map(|message| self.show(message, query.body, &uuids));
-        (list.messages, list.cursor, list.looked_at, list.partial) =
-            (messages.collect(), cursor, page.looked_at, partial);
-        Ok(list)
+        Ok(MessageList {
+            messages: messages.collect(),
+            cursor,
+            looked_at: page.looked_at,
+            partial,
+            searched: page.spent.searched,
+            partly_searched: page.spent.partly_searched,
+            total,
+        })
     }
 
-    /// One message of a queue.
+    /// One message of a queue, with its origin and its decoded body.
     ///
     /// # Errors
     /// Queue or message missing, or the broker cannot take the call now.
-    pub async fn message(
-        &self,
-        queue: &str,
-        name: MessageName,
-        body: BodyPart,
-    ) -> Result<Message, TriageError> {
-        Ok(self.listed_message(queue, name, body).await?.message)
-    }
-
-    /// As [`Service::message`], with its origin and its decoded body.
-    ///
-    /// # Errors
-    /// As there.
     pub async fn listed_message(
         &self,
         queue: &str,
@@ -139,12 +117,17 @@ impl Service {
     fn show(&self, message: (StoredMessage, Findings), part: BodyPart, uuids: &Uuids) -> ListedMessage {
         let (StoredMessage { seen, head }, Findings { found_in, body, attributes }) = message;
         let priority = seen.view.priority();
-        let mut listed = ListedMessage::from(Message {
-            sqs_id: uuids.of(seen.id),
-            ..view::message(seen, part, |queue| self.name_of(queue))
-        });
-        listed.priority = (priority > 0).then_some(priority);
-        (listed.found_in, listed.decoded, listed.decoded_attributes) = (found_in, body, attributes);
+        let mut listed = ListedMessage {
+            message: Message {
+                sqs_id: uuids.of(seen.id),
+                ..view::message(seen, part, |queue| self.name_of(queue))
+            },
+            priority: (priority > 0).then_some(priority),
+            origin: None,
+            decoded: body,
+            decoded_attributes: attributes,
+            found_in,
+        };
         if head.is_empty() {
             return listed;
         }

@@ -94,16 +94,20 @@ impl Service {
         let arrived_ms = view.slot.dead_letter.map_or(view.slot.sent_ms, |moved| moved.moved_ms);
         let group =
             groups.entry(self.directory.source_and_cause(view, origin.as_ref())).or_insert_with_key(|key| {
-                let mut group = DeadLetterGroup::default();
-                (group.source, group.cause) = key.clone();
-                group.alias = group.source.as_deref().and_then(|source| self.directory.source_alias(source));
-                (group.explanation, group.oldest_ms) = (explain(&group.cause).into(), arrived_ms);
-                group.obstacle = self
+                let (source, cause) = key.clone();
+                let obstacle = self
                     .directory
                     .obstacle(queue, view, origin.as_ref())
-                    .or_else(|| self.copy_obstacle(message))
-                    .map(Into::into);
-                group
+                    .or_else(|| self.copy_obstacle(message));
+                DeadLetterGroup {
+                    alias: source.as_deref().and_then(|source| self.directory.source_alias(source)),
+                    explanation: explain(&cause).into(),
+                    source,
+                    cause,
+                    oldest_ms: arrived_ms,
+                    obstacle: obstacle.map(Into::into),
+                    ..DeadLetterGroup::default()
+                }
             });
         group.count += 1;
         group.oldest_ms = group.oldest_ms.min(arrived_ms);

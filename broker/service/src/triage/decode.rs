@@ -71,11 +71,12 @@ impl Decoder {
             return None;
         }
         let cut = |text: &str| text[..text.floor_char_boundary(bytes_max.min(SHOWN_BYTES_MAX))].to_owned();
-        let mut shown = Decoded::default();
-        shown.encodings = envelope.iter().chain(&self.encodings).map(|name| (*name).into()).collect();
-        (shown.text, shown.payload) = (cut(text), payload.as_deref().map(cut));
-        shown.truncated = self.is_truncated || text.len() > SHOWN_BYTES_MAX;
-        Some(shown)
+        Some(Decoded {
+            encodings: envelope.iter().chain(&self.encodings).map(|name| (*name).into()).collect(),
+            text: cut(text),
+            payload: payload.as_deref().map(cut),
+            truncated: self.is_truncated || text.len() > SHOWN_BYTES_MAX,
+        })
     }
 
     /// The text that `bytes` stand for. None: they are plain already, or hold no text.

@@ -173,8 +173,8 @@ impl Service {
         if self.directory.scope().is_none() {
             return Ok(());
         }
-        let message = self.message(queue, MessageName::Reference(found), BodyPart::None).await?;
-        if message.given_up.is_some_and(|given_up| given_up.by.is_none()) {
+        let listed = self.listed_message(queue, MessageName::Reference(found), BodyPart::None).await?;
+        if listed.message.given_up.is_some_and(|given_up| given_up.by.is_none()) {
             Err(TriageError::CannotGo)
         } else {
             Ok(())

@@ -123,10 +123,12 @@ impl Service {
         };
         let id = self.send(&target.name, vec![edited]).await?.pop().ok_or(ServiceError::Unknown)?;
         self.note_edit(&original.seen, |note| Record { to: Some(target.id), number: id.0, ..note });
-        let mut replaced = Replaced::default();
-        (replaced.to, replaced.id, replaced.sqs_id) =
-            (target.name.to_string(), Some(id.0.to_string()), Some(uuids.of(id)));
-        Ok(replaced)
+        Ok(Replaced {
+            to: target.name.to_string(),
+            id: Some(id.0.to_string()),
+            sqs_id: Some(uuids.of(id)),
+            ..Replaced::default()
+        })
     }
 
     /// Redrives the dead letter of a subscription as if it had the edited content.
@@ -140,12 +142,10 @@ impl Service {
         let encoded = head.encode();
         send::check(queue, &Outgoing { head: Some(head.into()), ..Outgoing::text(body.clone()) })?;
         let origin = self.send_edited_copy(queue, &original.seen, &encoded, body).await?;
-        let mut replaced = Replaced::default();
-        replaced.to = format!("{}/{}", origin.topic, origin.subscription);
-        replaced.alias = self.directory.source_alias(&replaced.to);
+        let to = format!("{}/{}", origin.topic, origin.subscription);
         // Whoever reads the trace of the queue may not see the subscription.
         self.note_edit(&original.seen, |note| Record { text: "the subscription that gave it up", ..note });
-        Ok(replaced)
+        Ok(Replaced { alias: self.directory.source_alias(&to), to, ..Replaced::default() })
     }
 
     /// Tells the trace of `original` where its edit went, which has another id.

@@ -1,6 +1,6 @@
 //! One table of changes, for `--manifests` and for `cmq apply --prune`.
 
-use cmq_admin::PlannedObject;
+use cmq_admin::AppliedObject;
 use cmq_service::topics::testing::{endpoint, message, publish, subscribe};
 
 use super::stage::{Stage, objects};
@@ -233,9 +233,9 @@ impl Case {
     }
 }
 
-fn show(PlannedObject { base, keeps, .. }: &PlannedObject) -> String {
-    let action = base.problem.as_ref().map_or(format!("{:?}", base.action), |_| "refused".into());
-    format!("{action} {} -{} +{keeps}", base.name, base.drops).replace(" -0", "").replace(" +0", "")
+fn show(AppliedObject { name, action, drops, keeps, problem, .. }: &AppliedObject) -> String {
+    let action = problem.as_ref().map_or(format!("{action:?}"), |_| "refused".into());
+    format!("{action} {name} -{drops} +{keeps}").replace(" -0", "").replace(" +0", "")
 }
 
 #[tokio::test]

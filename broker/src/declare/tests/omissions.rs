@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_admin::ApplyReport;
+use cmq_admin::ApplyResponse;
 use cmq_service::omission::Guarded;
 use serde_json::{Value, json};
 
@@ -85,13 +85,13 @@ fn optional(schema: &Value, path: &str) -> Vec<String> {
 }
 
 async fn verdict(stage: &Stage, full: &[Value], slipped: &[Value], field: &str) -> Verdict {
-    let is_possible = |report: &ApplyReport| report.objects.iter().all(|it| it.base.problem.is_none());
+    let is_possible = |report: &ApplyResponse| report.objects.iter().all(|it| it.problem.is_none());
     let Some(unasked) = stage.apply(slipped, Some(&[])).await.ok().filter(is_possible) else {
         return Verdict::Refused;
     };
     let is_as_before = async || {
         let undo = stage.apply(full, None).await.unwrap();
-        undo.objects.iter().all(|it| it.base.action == ApplyAction::Unchanged)
+        undo.objects.iter().all(|it| it.action == ApplyAction::Unchanged)
     };
     let metrics = stage.follow(slipped, GRACE_DEFAULT).await;
     let outcome = (unasked.applied, metrics.held.get(), is_as_before().await);

@@ -1,6 +1,6 @@
 //! A broker that is changed by files or by `apply`, one step at a time. No dispatcher runs, so backlogs stay.
 
-use cmq_admin::{ApplyReport, Loss};
+use cmq_admin::{ApplyResponse, Loss};
 use cmq_service::apply::ApplyMode;
 use cmq_service::omission::Guarded;
 use serde_json::{Value, json};
@@ -51,7 +51,7 @@ impl Stage {
         &self,
         objects: &[Value],
         consent: Option<&[Loss]>,
-    ) -> Result<ApplyReport, ManifestError> {
+    ) -> Result<ApplyResponse, ManifestError> {
         let manifests = load(objects, Duration::ZERO)?.manifests;
         manifests.check_against(&self.service.queues())?;
         let mode = consent.map_or(ApplyMode::DryRun, |_| ApplyMode::Lossless);
@@ -59,7 +59,7 @@ impl Stage {
     }
 
     /// As `cmq apply` without a terminal or `--yes`.
-    pub(super) async fn apply_as_script(&self, objects: &[Value]) -> ApplyReport {
+    pub(super) async fn apply_as_script(&self, objects: &[Value]) -> ApplyResponse {
         let wanted = load(objects, Duration::ZERO).unwrap().manifests.into_wanted(Prune::All);
         self.service.apply_wanted(&wanted, ApplyMode::Lossless, None).await.unwrap()
     }

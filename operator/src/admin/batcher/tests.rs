@@ -2,14 +2,18 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use cmq_admin::problems::ProblemList;
+use cmq_admin::schedules::SchedulePage;
+use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse, SubscriptionList};
+use cmq_admin::{GrantsRequest, HandoverRequest, HandoverResponse};
 use cmq_crds::queue::QueueSpec;
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join, join_all};
+use futures_util::future::{join, join_all};
 
 use super::*;
 use crate::admin::{
-    BrokerInfo, ChangedQueue, DeclareAnswer, Identity, MembersAnswer, MembersRequest, ProblemCode, QueuePage,
-    WithdrawnState,
+    BrokerInfo, ChangedQueue, EngineInfo, Identity, MembersAnswer, MembersRequest, ProblemCode, QueueDetails,
+    QueueList, Reply, WithdrawnState,
 };
 
 /// Answers after a second, and remembers what it was asked.
@@ -28,35 +32,7 @@ impl Broker {
 }
 
 impl BrokerConnector for Broker {
-    fn info<'a>(&'a self, _: &'a PodAddress) -> BoxFuture<'a, Result<BrokerInfo, CallError>> {
-        unreachable!("the batcher does not ask this")
-    }
-
-    fn queues<'a>(
-        &'a self,
-        _: &'a PodAddress,
-        _: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<QueuePage, CallError>> {
-        unreachable!("the batcher does not ask this")
-    }
-
-    fn members<'a>(&'a self, _: &'a PodAddress) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
-        unreachable!("the batcher does not ask this")
-    }
-
-    fn set_members<'a>(
-        &'a self,
-        _: &'a PodAddress,
-        _: &'a MembersRequest,
-    ) -> BoxFuture<'a, Result<MembersAnswer, CallError>> {
-        unreachable!("the batcher does not ask this")
-    }
-
-    fn declare<'a>(
-        &'a self,
-        pod: &'a PodAddress,
-        request: &'a DeclareRequest,
-    ) -> BoxFuture<'a, Result<DeclareAnswer, CallError>> {
+    fn declare<'a>(&'a self, pod: &'a PodAddress, request: &'a DeclareRequest) -> Reply<'a, DeclareAnswer> {
         async move {
             assert_eq!(self.at_once.fetch_add(1, Ordering::SeqCst), 0, "one call to a Broker at a time");
             sleep(Duration::from_secs(1)).await;
@@ -83,9 +59,66 @@ impl BrokerConnector for Broker {
                 problems: problems.map(|queue| problem(&queue.name)).chain(late).collect(),
                 withdrawn: withdrawn.map(|withdrawal| gone(&withdrawal.name)).collect(),
                 revision: Some(self.sizes().len() as u64),
+                names: Vec::new(),
             })
         }
         .boxed()
+    }
+
+    fn info<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, BrokerInfo> {
+        unreachable!()
+    }
+
+    fn problems<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, ProblemList> {
+        unreachable!()
+    }
+
+    fn has_self_service<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, bool> {
+        unreachable!()
+    }
+
+    fn queues<'a>(&'a self, _: &'a PodAddress, _: Option<&'a str>) -> Reply<'a, QueueList> {
+        unreachable!()
+    }
+
+    fn queue<'a>(&'a self, _: &'a PodAddress, _: &'a str) -> Reply<'a, QueueDetails> {
+        unreachable!()
+    }
+
+    fn schedules<'a>(&'a self, _: &'a PodAddress, _: Option<&'a str>) -> Reply<'a, SchedulePage> {
+        unreachable!()
+    }
+
+    fn subscriptions<'a>(&'a self, _: &'a PodAddress, _: Option<&'a str>) -> Reply<'a, SubscriptionList> {
+        unreachable!()
+    }
+
+    fn declare_topics<'a>(
+        &'a self,
+        _: &'a PodAddress,
+        _: &'a DeclareTopicsRequest,
+    ) -> Reply<'a, DeclareTopicsResponse> {
+        unreachable!()
+    }
+
+    fn set_grants<'a>(&'a self, _: &'a PodAddress, _: &'a GrantsRequest) -> Reply<'a, HandoverResponse> {
+        unreachable!()
+    }
+
+    fn hand_over<'a>(&'a self, _: &'a PodAddress, _: &'a HandoverRequest) -> Reply<'a, HandoverResponse> {
+        unreachable!()
+    }
+
+    fn members<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, MembersAnswer> {
+        unreachable!()
+    }
+
+    fn set_members<'a>(&'a self, _: &'a PodAddress, _: &'a MembersRequest) -> Reply<'a, MembersAnswer> {
+        unreachable!()
+    }
+
+    fn finish_upgrade<'a>(&'a self, _: &'a PodAddress) -> Reply<'a, EngineInfo> {
+        unreachable!()
     }
 }
 
@@ -132,6 +165,14 @@ fn queue(name: &str) -> DeclaredQueue {
     DeclaredQueue { namespace: "shop".into(), name: name.into(), adopt: false, spec: QueueSpec::default() }
 }
 
+async fn declared(
+    batcher: &Batcher,
+    pods: &[PodAddress],
+    queue: DeclaredQueue,
+) -> Result<Declared, CallError> {
+    Ok(batcher.declare(pods, queue, None).await?.0)
+}
+
 fn withdrawal(name: &str) -> Withdrawal {
     Withdrawal {
         namespace: "shop".into(),
@@ -149,7 +190,7 @@ async fn requests_that_are_there_together_are_one_call_and_each_gets_its_answer(
     let (batcher, pods) = (Batcher::new(broker.clone()), pods("orders", 1));
     let declare = |name: &str| {
         let (batcher, pods, queue) = (batcher.clone(), pods.clone(), queue(name));
-        async move { batcher.declare(&pods, queue).await.unwrap() }
+        async move { declared(&batcher, &pods, queue).await.unwrap() }
     };
     let first = join_all([declare("new"), declare("old"), declare("bad")]);
     // These come while the first call is under way, and gather for the second.
@@ -172,7 +213,7 @@ async fn one_request_that_cannot_be_read_does_not_stop_the_others() {
     let broker = Arc::new(Broker::default());
     let (batcher, pods) = (Batcher::new(broker), pods("orders", 1));
     let names = ["a", "b", "poison", "new", "c"];
-    let answers = join_all(names.map(|name| batcher.declare(&pods, queue(name)))).await;
+    let answers = join_all(names.map(|name| declared(&batcher, &pods, queue(name)))).await;
     for (name, answer) in names.into_iter().zip(answers) {
         match name {
             "poison" => assert!(matches!(answer, Err(CallError::Refused { status: 400, .. })), "{answer:?}"),
@@ -206,24 +247,24 @@ async fn a_withdrawal_that_fails_has_the_reason_of_the_broker() {
 async fn the_next_pod_is_asked_when_one_does_not_answer() {
     let broker = Arc::new(Broker { dead_pods: vec![0, 1], ..Broker::default() });
     let batcher = Batcher::new(broker.clone());
-    assert_eq!(batcher.declare(&pods("orders", 3), queue("old")).await, Ok(Declared::Unchanged));
+    assert_eq!(declared(&batcher, &pods("orders", 3), queue("old")).await, Ok(Declared::Unchanged));
     let asked = || Vec::from_iter(broker.calls.lock().drain(..).map(|(ordinal, _)| ordinal));
     assert_eq!(asked(), [0, 1, 2]);
 
     sleep(Duration::from_secs(60)).await;
-    batcher.declare(&pods("orders", 3), queue("old")).await.unwrap();
+    declared(&batcher, &pods("orders", 3), queue("old")).await.unwrap();
     assert_eq!(asked(), [2], "nobody waits for the others again");
-    batcher.declare(&pods("orders", 2), queue("old")).await.unwrap_err();
+    declared(&batcher, &pods("orders", 2), queue("old")).await.unwrap_err();
     assert_eq!(asked(), [0, 1], "that pod is gone");
 
     sleep(Duration::from_secs(60)).await;
     for name in ["poison", "old"] {
-        let _ = batcher.declare(&pods("orders", 3), queue(name)).await;
+        let _ = declared(&batcher, &pods("orders", 3), queue(name)).await;
     }
     assert_eq!(asked(), [2, 0, 1, 2], "after a refusal the others get their chance");
 
     sleep(SUBSTITUTE_FOR).await;
-    batcher.declare(&pods("orders", 3), queue("old")).await.unwrap();
+    declared(&batcher, &pods("orders", 3), queue("old")).await.unwrap();
     assert_eq!(asked(), [0, 1, 2], "the first pod may be back");
 }
 
@@ -246,7 +287,7 @@ async fn a_thousand_queues_of_a_dead_broker_cost_few_calls_and_hold_up_nobody() 
     let dead = pods("dead", 1);
     let begun = Instant::now();
     for round in 0..1_000 {
-        let answer = batcher.declare(&dead, queue(&format!("q{round}"))).await;
+        let answer = declared(&batcher, &dead, queue(&format!("q{round}"))).await;
         assert!(
             matches!(answer, Err(CallError::Unreachable { .. } | CallError::Resting { .. })),
             "{answer:?}"
@@ -256,9 +297,9 @@ async fn a_thousand_queues_of_a_dead_broker_cost_few_calls_and_hold_up_nobody() 
     assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
     // Another Broker is served all the while, and the dead one once it is back and its rest is over.
     broker.dead.store(false, Ordering::SeqCst);
-    assert_eq!(batcher.declare(&pods("alive", 1), queue("old")).await, Ok(Declared::Unchanged));
+    assert_eq!(declared(&batcher, &pods("alive", 1), queue("old")).await, Ok(Declared::Unchanged));
     sleep(Duration::from_secs(2)).await;
-    assert_eq!(batcher.declare(&dead, queue("old")).await, Ok(Declared::Unchanged));
+    assert_eq!(declared(&batcher, &dead, queue("old")).await, Ok(Declared::Unchanged));
 }
 
 #[tokio::test(start_paused = true)]
@@ -269,9 +310,9 @@ async fn whoever_comes_while_a_call_fails_does_not_wait_for_the_next() {
     let begun = Instant::now();
     let later = async {
         sleep(Duration::from_millis(600)).await;
-        batcher.declare(&pods, queue("later")).await
+        declared(&batcher, &pods, queue("later")).await
     };
-    let (first, later) = join(batcher.declare(&pods, queue("first")), later).await;
+    let (first, later) = join(declared(&batcher, &pods, queue("first")), later).await;
     assert!(first.is_err() && later.is_err());
     assert!(begun.elapsed() < Duration::from_millis(1_200), "{:?}", begun.elapsed());
     assert_eq!(broker.sizes(), [1]);
@@ -281,8 +322,9 @@ async fn whoever_comes_while_a_call_fails_does_not_wait_for_the_next() {
 async fn a_request_whose_caller_is_gone_is_not_made() {
     let broker = Arc::new(Broker::default());
     let (batcher, pods) = (Batcher::new(broker.clone()), pods("orders", 1));
-    let gone = tokio::time::timeout(Duration::from_millis(50), batcher.declare(&pods, queue("gone"))).await;
+    let gone =
+        tokio::time::timeout(Duration::from_millis(50), declared(&batcher, &pods, queue("gone"))).await;
     assert!(gone.is_err());
-    assert_eq!(batcher.declare(&pods, queue("old")).await, Ok(Declared::Unchanged));
+    assert_eq!(declared(&batcher, &pods, queue("old")).await, Ok(Declared::Unchanged));
     assert_eq!(broker.sizes(), [1]);
 }

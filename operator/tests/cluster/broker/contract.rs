@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use cmq_admin::names::Naming;
-use cmq_admin::{DeclareAnswer, QueuePage, WaitReason};
+use cmq_admin::{DeclareAnswer, QueueList, WaitReason};
 use cmq_base::testing::SOON;
 use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::attributes::QueueKind;
@@ -55,10 +55,10 @@ async fn both_withdraw_a_source_before_its_dead_letter_queue() {
         let source = queue("source", json!({ "deletionPolicy": policy, "deadLetter": dead_letter("dead") }));
         let queues = vec![queue("dead", json!({ "deletionPolicy": policy })), source];
         let withdraw = queues.iter().map(withdrawal).collect();
-        both.call(DeclareRequest { queues, withdraw: Vec::new() }, 0).await;
+        both.call(DeclareRequest { queues, ..Default::default() }, 0).await;
         both.real.broker.send("dead", &[b"body"], None).await;
         both.memory.set_messages("dead", 1);
-        both.call(DeclareRequest { queues: Vec::new(), withdraw }, 0).await;
+        both.call(DeclareRequest { withdraw, ..Default::default() }, 0).await;
     }
     both.real.broker.end().await;
 }
@@ -66,7 +66,7 @@ async fn both_withdraw_a_source_before_its_dead_letter_queue() {
 #[tokio::test]
 async fn both_take_a_chain_and_refuse_a_cycle() {
     let mut both = Both::start().await;
-    let declare = |queues| DeclareRequest { queues, withdraw: Vec::new() };
+    let declare = |queues| DeclareRequest { queues, ..Default::default() };
     let source = |name, target| queue(name, json!({ "deadLetter": dead_letter(target) }));
     let chain = both.call(declare(vec![source("a", "b"), source("b", "c"), queue("c", json!({}))]), 0).await;
     assert!(chain.iter().all(|(_, outcome)| outcome.contains("Created")), "{chain:?}");
@@ -78,7 +78,7 @@ async fn both_take_a_chain_and_refuse_a_cycle() {
 #[tokio::test]
 async fn both_limit_the_sources_of_a_dead_letter_queue() {
     let mut both = Both::start().await;
-    let declare = |queues| DeclareRequest { queues, withdraw: Vec::new() };
+    let declare = |queues| DeclareRequest { queues, ..Default::default() };
     let source =
         |number, target| queue(&format!("source-{number}"), json!({ "deadLetter": dead_letter(target) }));
     both.call(declare(vec![queue("dead", json!({})), queue("other", json!({}))]), 0).await;
@@ -186,10 +186,8 @@ impl Both {
             request
         });
         let revision = self.revisions.len() as u64;
-        let (memory, real) = (
-            self.memory.declare(&to_memory, Naming::Shared, &mut Vec::new()).base,
-            self.ask_real(to_real).await,
-        );
+        let (memory, real) =
+            (self.memory.declare(&to_memory, Naming::Shared, &mut Vec::new()), self.ask_real(to_real).await);
         println!("call {revision}: {:?}", essence(&real));
         assert_eq!(essence(&memory), essence(&real), "in memory, and in fact: {}", json!(to_memory));
         self.revisions.push([real.revision, memory.revision]);
@@ -206,7 +204,7 @@ impl Both {
             while (it.reason, it.messages) == (Some(WaitReason::NotEmpty), 0) && started.elapsed() < SOON {
                 let item = request.withdraw.iter().find(|item| item.name == it.name).unwrap();
                 let withdraw = vec![Withdrawal { revision: None, ..item.clone() }];
-                let again = DeclareRequest { queues: Vec::new(), withdraw };
+                let again = DeclareRequest { withdraw, ..Default::default() };
                 *it = client.declare(pod, &again).await.unwrap().withdrawn.remove(0);
             }
         }
@@ -215,7 +213,7 @@ impl Both {
 
     async fn compare_queues(&self) {
         let Real { broker, client, pod } = &self.real;
-        let rows = |page: QueuePage| {
+        let rows = |page: QueueList| {
             let rows = page.queues.into_iter().map(|it| (it.name, it.kind, it.declared_by, it.counts.ready));
             (Vec::from_iter(rows), page.cursor.is_some())
         };

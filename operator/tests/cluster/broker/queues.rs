@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use cmq_admin::names::{DeclareReport, Naming};
+use cmq_admin::names::Naming;
 use cmq_admin::problems::{ListedProblem, ProblemKind, ProblemList, Subject};
 use cmq_admin::{
-    DeclaredBy, GrantsRequest, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind, QueueRow, Realm,
-    Withdrawal,
+    DeclareAnswer, DeclaredBy, GrantsRequest, HandoverRequest, MessageCounts, QUEUES_PAGE_MAX, QueueKind,
+    QueueSummary, Realm, Withdrawal,
 };
 use cmq_api::admin::testing::declare_in_memory;
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, Declarer, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
-use cmq_operator::admin::{QueuePage, QueueStock};
+use cmq_operator::admin::{QueueDetails, QueueList};
 use cmq_service::declare::in_memory::InMemory;
 use cmq_service::handover::queue_command;
 use cmq_service::{grants, view};
@@ -48,7 +48,7 @@ impl Queues {
         request: &impl serde::Serialize,
         naming: Naming,
         lost: &mut Vec<String>,
-    ) -> DeclareReport {
+    ) -> DeclareAnswer {
         let withdrawals: Vec<Withdrawal> =
             serde_json::from_value(serde_json::json!(request)["withdraw"].take()).unwrap();
         let is_explicit = withdrawals.iter().all(|it| it.revision.is_some() && it.deletion_policy.is_some());
@@ -120,18 +120,18 @@ impl Queues {
         self.0.catalogue.queues().map(|entry| (entry.name.to_string(), view(entry))).collect()
     }
 
-    /// `GET /api/v1/queues/NAME`.
-    pub(super) fn stock(&self, name: &str) -> Option<QueueStock> {
+    /// `GET /api/v1/queues/NAME`, as far as the operator reads it.
+    pub(super) fn stock(&self, name: &str) -> Option<QueueDetails> {
         let queue = self.0.find(name)?;
-        let stock = serde_json::json!({
-            "name": name,
-            "declaredBy": queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
-            "formerDeclarer": view::former_declarer(queue),
-            "attributes": view::attributes(&queue.attributes),
-            "deadLetter": queue.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, None)),
-            "counts": MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
-        });
-        Some(serde_json::from_value(stock).unwrap())
+        Some(QueueDetails {
+            name: name.into(),
+            declared_by: queue.owner.as_ref().map(|owner| view::declared_by(&owner.object)),
+            former_declarer: view::former_declarer(queue),
+            attributes: view::attributes(&queue.attributes),
+            dead_letter: queue.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, None)),
+            counts: MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
+            ..QueueDetails::default()
+        })
     }
 
     /// `GET /api/v1/problems`, as far as the operator reads it.
@@ -145,13 +145,13 @@ impl Queues {
     }
 
     /// `GET /api/v1/queues`.
-    pub(super) fn page(&self, cursor: Option<&str>) -> QueuePage {
+    pub(super) fn page(&self, cursor: Option<&str>) -> QueueList {
         let by = |Owner { object, .. }| DeclaredBy {
             realm: Realm::Cluster,
             namespace: object.namespace.into(),
             name: object.name.into(),
         };
-        let row = |queue: &QueueEntry| QueueRow {
+        let row = |queue: &QueueEntry| QueueSummary {
             name: queue.name.to_string(),
             kind: if queue.attributes.kind == attributes::QueueKind::Standard {
                 QueueKind::Standard
@@ -160,10 +160,11 @@ impl Queues {
             },
             declared_by: queue.owner.clone().map(by),
             counts: MessageCounts { ready: self.0.count(queue), ..MessageCounts::default() },
+            ..QueueSummary::default()
         };
         let mut rest = self.0.catalogue.queues().filter(|queue| Some(&*queue.name) > cursor);
         let queues = Vec::from_iter(rest.by_ref().take(QUEUES_PAGE_MAX).map(|queue| row(queue)));
         let cursor = rest.next().and(queues.last()).map(|row| row.name.clone());
-        QueuePage { queues, cursor }
+        QueueList { queues, cursor, at_ms: 0 }
     }
 }

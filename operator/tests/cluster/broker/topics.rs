@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::topics::{
-    Declarations, DeclareRequest, Failure, ObjectName, Outcome, Outcomes, Problem, ProblemCode,
-    SubscriptionDeclaration, SubscriptionDeletion, SubscriptionList, SubscriptionRow, SubscriptionStatus,
-    TopicDeclaration, TopicRow, Withdrawal,
+    DeclareTopicsRequest, DeclareTopicsResponse, DeclaredSubscription, DeclaredTopic, Failure, ObjectName,
+    Outcome, Problem, ProblemCode, SubscriptionDeletion, SubscriptionList, SubscriptionStatus, TopicRow,
+    TopicWithdrawal,
 };
 use cmq_admin::{DeclaredBy, GrantsRequest, HandoverKind, HandoverRequest, Realm};
 use cmq_operator::admin::{CallError, PodAddress};
-use serde_json::{from_value, json};
 
 use super::Brokers;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Topics {
-    pub(crate) topics: BTreeMap<ObjectName, TopicDeclaration>,
-    pub(crate) subscriptions: BTreeMap<ObjectName, SubscriptionDeclaration>,
+    pub(crate) topics: BTreeMap<ObjectName, DeclaredTopic>,
+    pub(crate) subscriptions: BTreeMap<ObjectName, DeclaredSubscription>,
     /// Backlog and failure of subscriptions, by the names of their objects.
     pub(crate) outages: BTreeMap<String, (u64, Failure)>,
     /// What subscriptions report beside their rows, likewise.
@@ -33,24 +32,22 @@ impl Brokers {
     pub(crate) fn declare_topics(
         &mut self,
         address: &PodAddress,
-        request: &Declarations,
-    ) -> Result<Outcomes, CallError> {
+        request: &DeclareTopicsRequest,
+    ) -> Result<DeclareTopicsResponse, CallError> {
         let naming = self.serving(address)?.0.naming();
         let region = self.serving(address)?.0.environment.get("CMQ_REGION").cloned();
         let arn_prefix = region.map(|region| format!("{}:", region.as_str().unwrap())).unwrap_or_default();
         let topics = self.topics.entry(address.broker.clone()).or_default();
         topics.arn_prefix = arn_prefix;
-        if topics.is_old
-            && let Err(error) = from_value::<DeclareRequest>(json!(request))
-        {
-            let (pod, code, message) = (address.broker.clone(), "invalid_body".into(), error.to_string());
+        if topics.is_old && has_newer_fields(request) {
+            let (pod, code, message) =
+                (address.broker.clone(), "invalid_body".into(), "unknown field".into());
             return Err(CallError::Refused { pod, status: 400, code, message });
         }
         let before = topics.clone();
         let mut request = request.clone();
-        for topic in request.topics.iter_mut().map(|topic| &mut topic.base) {
-            if topics.topics.get(&topic.object).is_none_or(|known| known.base.topic_name != topic.topic_name)
-            {
+        for topic in &mut request.topics {
+            if topics.topics.get(&topic.object).is_none_or(|known| known.topic_name != topic.topic_name) {
                 topic.topic_name = naming.new_name(&topic.object.namespace, &topic.topic_name);
             }
         }
@@ -70,22 +67,22 @@ impl Brokers {
         let index = cursor.map_or(0, |cursor| cursor.parse().unwrap());
         let row = topics.subscriptions.values().nth(index).map(|subscription| topics.row(subscription));
         let cursor = row.as_ref().map(|_| (index + 1).to_string());
-        Ok(SubscriptionList::new(Vec::from_iter(row), cursor))
+        Ok(SubscriptionList { subscriptions: Vec::from_iter(row), cursor })
     }
 }
 
 impl Topics {
-    pub(super) fn apply(&mut self, request: &Declarations) -> Outcomes {
-        let mut response = Outcomes::default();
+    pub(super) fn apply(&mut self, request: &DeclareTopicsRequest) -> DeclareTopicsResponse {
+        let mut response = DeclareTopicsResponse::default();
         for item in &request.withdraw_subscriptions {
-            let outcome = self.remove(item, |found| &found.base.object, &mut response);
-            self.subscriptions.entry(item.object.clone()).and_modify(|stays| stays.draining = true);
+            let outcome = self.remove(item, |found| &found.object, &mut response);
+            self.subscriptions.entry(item.object()).and_modify(|stays| stays.draining = true);
             response.withdraw_subscriptions.push(outcome);
         }
         for item in &request.withdraw_topics {
-            let outcome = self.remove(item, |found| &found.base.topic, &mut response);
+            let outcome = self.remove(item, |found| &found.topic, &mut response);
             if outcome == Outcome::Done(()) {
-                self.topics.remove(&item.object);
+                self.topics.remove(&item.object());
             }
             response.withdraw_topics.push(outcome);
         }
@@ -99,8 +96,7 @@ impl Topics {
         let GrantsRequest { namespace, name, grants, publishers, subscribers, .. } = request.clone();
         let Some(topic) = self.topics.get_mut(&ObjectName { namespace, name }) else { return false };
         let before = topic.clone();
-        (topic.base.grants, topic.base.publishers, topic.base.subscribers) =
-            (grants, publishers, subscribers);
+        (topic.grants, topic.publishers, topic.subscribers) = (grants, publishers, subscribers);
         *topic != before
     }
 
@@ -109,15 +105,15 @@ impl Topics {
         let [from, to] = [&request.from, &request.to].map(object);
         if request.kind == HandoverKind::Topic {
             let Some(mut topic) = self.topics.remove(&from) else { return false };
-            let subscribers = self.subscriptions.values_mut().filter(|found| found.base.topic == from);
-            subscribers.for_each(|found| found.base.topic = to.clone());
-            topic.base.object = to.clone();
+            let subscribers = self.subscriptions.values_mut().filter(|found| found.topic == from);
+            subscribers.for_each(|found| found.topic = to.clone());
+            topic.object = to.clone();
             self.topics.insert(to, topic);
         } else {
             let Some(mut subscription) = self.subscriptions.remove(&from) else { return false };
             let status = self.statuses.remove(&from.name).unwrap_or_default();
             self.statuses.insert(to.name.clone(), status);
-            subscription.base.object = to.clone();
+            subscription.object = to.clone();
             self.subscriptions.insert(to, subscription);
         }
         true
@@ -126,76 +122,87 @@ impl Topics {
     /// Removes the subscriptions whose `owner` is withdrawn, if the policy allows it.
     fn remove(
         &mut self,
-        item: &Withdrawal,
-        owner: fn(&SubscriptionDeclaration) -> &ObjectName,
-        response: &mut Outcomes,
+        item: &TopicWithdrawal,
+        owner: fn(&DeclaredSubscription) -> &ObjectName,
+        response: &mut DeclareTopicsResponse,
     ) -> Outcome<()> {
         let drops = self.is_old || item.deletion_policy == Some(SubscriptionDeletion::Delete);
         for status in self
             .subscriptions
             .values()
-            .filter(|found| *owner(found) == item.object)
+            .filter(|found| *owner(found) == item.object())
             .map(|found| self.row(found))
         {
-            let copies = status.row.backlog + status.parked;
+            let copies = status.backlog + status.parked;
             if copies > 0 && !drops {
                 response.not_empty.push(status);
                 return problem(ProblemCode::Busy);
             }
             response.dropped += if self.is_old { 0 } else { copies };
         }
-        self.subscriptions.retain(|_, found| *owner(found) != item.object);
+        self.subscriptions.retain(|_, found| *owner(found) != item.object());
         Outcome::Done(())
     }
 
-    fn put_topic(&mut self, topic: &TopicDeclaration) -> Outcome<TopicRow> {
+    fn put_topic(&mut self, topic: &DeclaredTopic) -> Outcome<TopicRow> {
         if self.engine_waits {
             return problem(ProblemCode::EngineWaits);
         }
-        if self.topics.values().any(|other| {
-            other.base.topic_name == topic.base.topic_name && other.base.object != topic.base.object
-        }) {
+        if self
+            .topics
+            .values()
+            .any(|other| other.topic_name == topic.topic_name && other.object != topic.object)
+        {
             return problem(ProblemCode::NameTaken);
         }
-        self.topics.insert(topic.base.object.clone(), topic.clone());
+        self.topics.insert(topic.object.clone(), topic.clone());
         let subscriptions =
-            self.subscriptions.values().filter(|found| found.base.topic == topic.base.object).count() as u32;
+            self.subscriptions.values().filter(|found| found.topic == topic.object).count() as u32;
         Outcome::Done(TopicRow {
-            arn: format!("arn:{}{}", self.arn_prefix, topic.base.topic_name),
+            arn: format!("arn:{}{}", self.arn_prefix, topic.topic_name),
             subscriptions,
             ..TopicRow::default()
         })
     }
 
-    fn put_subscription(&mut self, subscription: &SubscriptionDeclaration) -> Outcome<SubscriptionStatus> {
-        let Some(topic) = self.topics.get(&subscription.base.topic) else {
+    fn put_subscription(&mut self, subscription: &DeclaredSubscription) -> Outcome<SubscriptionStatus> {
+        let Some(topic) = self.topics.get(&subscription.topic) else {
             return problem(ProblemCode::TopicMissing);
         };
-        let namespace = &subscription.base.object.namespace;
-        if *namespace != topic.base.object.namespace && !topic.base.subscribers.contains(namespace) {
+        let namespace = &subscription.object.namespace;
+        if *namespace != topic.object.namespace && !topic.subscribers.contains(namespace) {
             return problem(ProblemCode::NamespaceNotAllowed);
         }
-        self.subscriptions.insert(subscription.base.object.clone(), subscription.clone());
+        self.subscriptions.insert(subscription.object.clone(), subscription.clone());
         Outcome::Done(self.row(subscription))
     }
 
-    fn row(&self, subscription: &SubscriptionDeclaration) -> SubscriptionStatus {
-        let ObjectName { namespace, name } = subscription.base.object.clone();
+    fn row(&self, subscription: &DeclaredSubscription) -> SubscriptionStatus {
+        let ObjectName { namespace, name } = subscription.object.clone();
         let (backlog, failure) = self.outages.get(&name).cloned().unzip();
-        let mut status = self.statuses.get(&name).cloned().unwrap_or_default();
-        let topic = self.topics[&subscription.base.topic].base.topic_name.clone();
-        status.row = SubscriptionRow {
+        let reported = self.statuses.get(&name).cloned().unwrap_or_default();
+        let topic = self.topics[&subscription.topic].topic_name.clone();
+        SubscriptionStatus {
             arn: format!("arn:{topic}:{name}"),
             name: format!("{namespace}.{name}"),
             topic,
             declared_by: Some(DeclaredBy { realm: Realm::Cluster, namespace, name }),
-            paused: subscription.base.paused,
+            paused: subscription.paused,
             backlog: backlog.unwrap_or_default(),
             failure,
-            ..SubscriptionRow::default()
-        };
-        status
+            ..reported
+        }
     }
+}
+
+fn has_newer_fields(request: &DeclareTopicsRequest) -> bool {
+    request.topics.iter().any(|topic| topic.when_backlog_full.is_some() || topic.trace)
+        || request.subscriptions.iter().any(|subscription| subscription.draining)
+        || request
+            .withdraw_topics
+            .iter()
+            .chain(&request.withdraw_subscriptions)
+            .any(|it| it.deletion_policy.is_some())
 }
 
 fn problem<T>(code: ProblemCode) -> Outcome<T> {

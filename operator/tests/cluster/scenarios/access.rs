@@ -88,10 +88,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| {
             ready(world, "Queue", &["work"]);
             ready(world, "Topic", &["news"]);
-            assert_eq!(
-                json!(world.brokers().topics["bus"].topics.values().next().unwrap().base.grants),
-                grants()
-            );
+            assert_eq!(json!(world.brokers().topics["bus"].topics.values().next().unwrap().grants), grants());
             assert!(file(world, "issuer.yaml").contains(r#""audience":"bus-cmq.shop.svc""#));
             assert_eq!(binding(world, "AWS_ENDPOINT_URL_STS"), "http://bus-cmq.shop.svc:9324");
             assert_eq!(binding(world, "AWS_ACCESS_KEY_ID"), "");

@@ -333,7 +333,7 @@ fn has_qualified_names(world: &World) {
 fn grants(world: &World) -> [bool; 2] {
     let brokers = world.brokers();
     let on_queue = format!("{:?}", brokers.contents()[0].1["jobs"].labels).contains("web");
-    [on_queue, brokers.topics["bus"].topics.values().any(|topic| !topic.base.grants.is_empty())]
+    [on_queue, brokers.topics["bus"].topics.values().any(|topic| !topic.grants.is_empty())]
 }
 
 /// Who may forward a port. The pods must admit the same namespaces.

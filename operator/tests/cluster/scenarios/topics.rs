@@ -320,9 +320,7 @@ fn on_bus<T>(world: &World, access: impl FnOnce(&mut Topics) -> T) -> T {
 }
 
 fn declared(world: &World, name: &str) -> Option<DeclaredSubscription> {
-    on_bus(world, |bus| {
-        bus.subscriptions.values().map(|found| &found.base).find(|found| found.object.name == name).cloned()
-    })
+    on_bus(world, |bus| bus.subscriptions.values().find(|found| found.object.name == name).cloned())
 }
 
 fn figures(world: &World) -> Value {

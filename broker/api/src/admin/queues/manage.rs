@@ -9,7 +9,7 @@ use cmq_service::types::IfInUse;
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
-use super::{Details, describe};
+use super::describe;
 use crate::admin::call::Call;
 use crate::admin::error::{ApiError, shortened};
 use crate::admin::query::{Parameter, Values};
@@ -33,7 +33,7 @@ const CHANGEABLE: [&str; 8] = [
     "visibilityTimeoutSeconds",
 ];
 
-pub(in crate::admin) async fn create(call: Call) -> Result<Details, ApiError> {
+pub(in crate::admin) async fn create(call: Call) -> Result<QueueDetails, ApiError> {
     let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
     // The first validation compiles the rules of the definition.
     let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
@@ -43,7 +43,7 @@ pub(in crate::admin) async fn create(call: Call) -> Result<Details, ApiError> {
     describe(&call).await
 }
 
-pub(in crate::admin) async fn change(call: Call) -> Result<Details, ApiError> {
+pub(in crate::admin) async fn change(call: Call) -> Result<QueueDetails, ApiError> {
     let form = CHANGEABLE.join(", ");
     let changes: Spec = call.json(&form)?;
     if let Some(field) = changes.keys().find(|field| !CHANGEABLE.contains(&field.as_str())) {
@@ -52,10 +52,10 @@ pub(in crate::admin) async fn change(call: Call) -> Result<Details, ApiError> {
             form,
         ));
     }
-    let Details { base: queue, retention_in_force_seconds, .. } = describe(&call).await?;
+    let queue = describe(&call).await?;
     let (oldest_age_ms, is_declared) = (queue.counts.oldest_age_ms, queue.declared_by.is_some());
     let old_retention = queue.attributes.settings.retention_seconds;
-    let may_hide_older = queue.may_hide_older_messages(retention_in_force_seconds);
+    let may_hide_older = queue.may_hide_older_messages();
     let patch = tokio::task::spawn_blocking(move || read_changes(&queue, &changes)).await??;
     let expires = |seconds| {
         seconds < old_retention && (may_hide_older || oldest_age_ms >= Some(u64::from(seconds) * 1_000))
@@ -70,16 +70,14 @@ pub(in crate::admin) async fn change(call: Call) -> Result<Details, ApiError> {
 
 pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {
     let QueueDetails { counts: MessageCounts { ready, in_flight, delayed, .. }, declared_by, name, .. } =
-        describe(&call).await?.base;
+        describe(&call).await?;
     let messages = ready + in_flight + delayed;
     // The service refuses a declared queue, and `force` would not help there.
     if messages > 0 && declared_by.is_none() && !call.query.flag("force") {
         return Err(needs_force(&format!("the queue has messages ({messages})")));
     }
     call.service()?.delete_queue(call.path("queue"), IfInUse::Refuse).await?;
-    let mut response = Deleted::default();
-    response.deleted = name;
-    Ok(response)
+    Ok(Deleted { deleted: name })
 }
 
 fn needs_force(reason: &str) -> ApiError {

@@ -1,7 +1,6 @@
 //! Creating, pausing and deleting the topics and subscriptions that no object declares.
 
-use cmq_admin::created::WithCreator;
-use cmq_admin::topics::{MessageFilter, SubscriptionDeletion, SubscriptionStatus, TopicRow};
+use cmq_admin::topics::{ListedTopic, MessageFilter, SubscriptionDeletion, SubscriptionStatus};
 use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
 use cmq_service::topics::{
@@ -20,8 +19,8 @@ pub(in crate::admin) const FORCE: &[Parameter] =
 const SUBSCRIPTION_FORM: &str =
     r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue"}"#;
 
-pub(in crate::admin) async fn create(call: Call) -> Result<WithCreator<TopicRow>, ApiError> {
-    let NewTopic { content_based_deduplication, filter_type, .. } =
+pub(in crate::admin) async fn create(call: Call) -> Result<ListedTopic, ApiError> {
+    let NewTopic { content_based_deduplication, filter_type } =
         call.json_or_default(r#"nothing, or {"contentBasedDeduplication", "filterType"}"#)?;
     let fifo = call.path("topic").ends_with(".fifo").then_some(DeduplicationScope::Queue);
     let settings =
@@ -35,11 +34,11 @@ pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {
     let if_subscribed =
         if call.query.flag("force") { IfSubscribed::Unsubscribe } else { IfSubscribed::Refuse };
     call.service()?.delete_topic(call.path("topic"), if_subscribed).await?;
-    Ok(deleted(call.path("topic")))
+    Ok(Deleted { deleted: call.path("topic").into() })
 }
 
 pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
-    let NewSubscription { target, format, filter, dead_letter_queue, .. } = call.json(SUBSCRIPTION_FORM)?;
+    let NewSubscription { target, format, filter, dead_letter_queue } = call.json(SUBSCRIPTION_FORM)?;
     let (service, is_http) = (call.service()?, matches!(target, Target::Http(_)));
     // An endpoint would get the bodies, and the counts of a filter would tell what is in them.
     if !call.shows_bodies() && (is_http || filter != MessageFilter::All) {
@@ -83,7 +82,7 @@ pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiErro
     let may_drop = call.query.flag("force") || !subscription.was_confirmed();
     if subscription.owner.is_none() && !may_drop {
         let status = service.subscription_statuses(&[subscription]).await?.remove(0);
-        let copies = status.row.backlog + status.parked;
+        let copies = status.backlog + status.parked;
         if copies > 0 {
             let message =
                 format!("the subscription has undelivered copies ({copies}); force=true drops them");
@@ -96,7 +95,7 @@ pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiErro
         let message = "copies arrived during the call; the subscription takes no more, and is deleted when it has delivered them";
         return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
     }
-    Ok(deleted(call.path("name")))
+    Ok(Deleted { deleted: call.path("name").into() })
 }
 
 pub(in crate::admin) async fn set_paused<const IS_PAUSED: bool>(
@@ -110,10 +109,4 @@ pub(in crate::admin) async fn set_paused<const IS_PAUSED: bool>(
         .update_subscription(call.path("topic"), SubscriptionKey::Name(call.path("name")), edit)
         .await?;
     super::subscription(call).await
-}
-
-fn deleted(name: &str) -> Deleted {
-    let mut response = Deleted::default();
-    response.deleted = name.into();
-    response
 }

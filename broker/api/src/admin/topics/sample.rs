@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cmq_admin::topics::{FilterType, Format, MessageList, Target};
+use cmq_admin::topics::{FilterType, Format, Target};
 use cmq_admin::triage::Sample;
-use cmq_admin::{Attribute, Body, Message, PublishRequest};
+use cmq_admin::{Attribute, Body, Message, MessageList, PublishRequest};
 use cmq_service::Service;
 use cmq_service::topics::{Subscription, Topic};
 use cmq_service::triage::{BodyPart, MessageOrder, MessageQuery, Selection, TriageError};
@@ -19,9 +19,9 @@ use crate::admin::traffic::content;
 const SUBSCRIPTIONS_MAX: usize = 20;
 
 pub(in crate::admin) async fn get(call: Call) -> Result<Sample, ApiError> {
-    let (service, mut sample) = (call.service()?, Sample::default());
+    let service = call.service()?;
     let topic = service.topic(call.path("topic")).await?;
-    (sample.message, sample.explanation) = if !call.shows_bodies() {
+    let (message, explanation) = if !call.shows_bodies() {
         (None, "This broker hides messages (--admin-bodies off).".into())
     } else if topic.settings.filter_type == FilterType::RoutingKey {
         (None, "This topic filters by routing key, which its copies do not keep.".into())
@@ -31,7 +31,7 @@ pub(in crate::admin) async fn get(call: Call) -> Result<Sample, ApiError> {
             None => (None, "A topic keeps no messages, and no copy was found in the queues or backlogs of its subscriptions.".into()),
         }
     };
-    Ok(sample)
+    Ok(Sample { message, explanation })
 }
 
 /// `name` is what the caller calls the topic.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use cmq_admin::{Body, PublishRequest, SendEntry};
+use cmq_admin::{Body, NewMessage, PublishRequest};
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
@@ -19,8 +19,8 @@ use crate::sqs::{self, TRACE_BYTES_MAX};
 /// The limit of SNS.
 const SUBJECT_CHARS_MAX: usize = 100;
 
-pub(super) fn outgoing(entry: SendEntry, queue: &QueueEntry) -> Result<Outgoing, String> {
-    let (message, priority) = (entry.message, entry.priority.unwrap_or(0));
+pub(super) fn outgoing(message: NewMessage, queue: &QueueEntry) -> Result<Outgoing, String> {
+    let priority = message.priority.unwrap_or(0);
     let (body, is_fifo) = (body(message.body)?, queue.attributes.kind != QueueKind::Standard);
     let mut head = head(message.attributes, message.group, message.deduplication_id, is_fifo)?;
     if is_fifo && queue.attributes.content_based_deduplication {
@@ -36,8 +36,8 @@ pub(super) fn outgoing(entry: SendEntry, queue: &QueueEntry) -> Result<Outgoing,
     if priority > 0 && head.group.is_some() {
         return Err("a message has either a priority or a group: leave one out".into());
     }
-    filter::check_tags(&entry.tags).map_err(|error| error.to_string())?;
-    head.tags = entry.tags.into_iter().map(Into::into).collect();
+    filter::check_tags(&message.tags).map_err(|error| error.to_string())?;
+    head.tags = message.tags.into_iter().map(Into::into).collect();
     let outgoing = Outgoing {
         priority,
         delay: message.delay_seconds.filter(|_| !is_fifo).map(|seconds| Duration::from_secs(seconds.into())),

@@ -266,7 +266,7 @@ async fn copies_do_not_follow_a_shared_name_to_the_team_that_creates_it_next() {
     site.sns("all", "Publish", "events", "Message=m").await.unwrap();
     let subscriptions = site.service.subscriptions(None).await.unwrap();
     let statuses = site.service.subscription_statuses(&subscriptions).await.unwrap();
-    assert_eq!(Vec::from_iter(statuses.iter().map(|status| status.row.backlog)), [1, 1]);
+    assert_eq!(Vec::from_iter(statuses.iter().map(|status| status.backlog)), [1, 1]);
 }
 
 #[tokio::test]

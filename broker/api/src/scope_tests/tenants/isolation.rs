@@ -315,7 +315,7 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     ] {
         let request = serde_json::from_value(request).unwrap();
         let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
-        assert!(outcomes.problems(&request).next().is_some());
+        assert!(outcomes.problems().next().is_some());
         let is_done = |outcome: &Outcome<_>| matches!(outcome, Outcome::Done(_));
         admitted = outcomes.subscriptions.chunks(10).position(|of_topic| of_topic.iter().all(is_done));
     }

@@ -2,8 +2,7 @@
 
 use cmq_access::settings::read_identity;
 use cmq_access::testing::TestIssuer;
-use cmq_admin::AccessKey;
-use cmq_admin::access::scaler_token;
+use cmq_admin::access::{AccessKey, scaler_token};
 use cmq_base::wall_clock;
 
 use super::*;

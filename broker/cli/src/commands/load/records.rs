@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Read, Seek, Write};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use cmq_admin::{Attribute, Body, NewMessage, SendEntry};
+use cmq_admin::{Attribute, Body, NewMessage};
 use serde::{Deserialize, Serialize};
 
 use super::Load;
@@ -38,7 +38,7 @@ impl Exported {
         })
     }
 
-    fn into_message(self, default_group: Option<&String>, is_fifo: bool, now_ms: u64) -> Result<SendEntry> {
+    fn into_message(self, default_group: Option<&String>, is_fifo: bool, now_ms: u64) -> Result<NewMessage> {
         let body = match self.body {
             None => bail!("it has no body, like the export of a broker that hides them\n{FORM}"),
             Some(Body::Damaged(_)) => bail!("its body was corrupt at the export; remove the line"),
@@ -48,7 +48,7 @@ impl Exported {
         ensure!(group.is_some() || !is_fifo, "a FIFO queue needs a message group; name one with --group");
         let priority = self.priority.filter(|_| group.is_none());
         let delay_seconds = self.due_ms.unwrap_or(0).saturating_sub(now_ms).div_ceil(1_000);
-        let mut entry = SendEntry::from(NewMessage {
+        Ok(NewMessage {
             body,
             attributes: self.attributes.unwrap_or_default(),
             group,
@@ -57,9 +57,9 @@ impl Exported {
             // FIFO messages cannot override the delay of their queue.
             delay_seconds: (!is_fifo).then(|| delay_seconds.try_into().unwrap_or(u32::MAX)),
             trace_header: self.trace_header,
-        });
-        (entry.priority, entry.tags) = (priority, self.tags.unwrap_or_default());
-        Ok(entry)
+            priority,
+            tags: self.tags.unwrap_or_default(),
+        })
     }
 }
 
@@ -68,7 +68,7 @@ impl Exported {
 pub(super) struct Record {
     line: u64,
     bytes: usize,
-    message: SendEntry,
+    message: NewMessage,
 }
 
 impl Record {
@@ -82,7 +82,7 @@ impl Storable for Record {
         self.bytes
     }
 
-    fn to_message(&self, _: bool) -> SendEntry {
+    fn to_message(&self, _: bool) -> NewMessage {
         self.message.clone()
     }
 }

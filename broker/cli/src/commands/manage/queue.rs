@@ -2,7 +2,6 @@
 
 use anyhow::{Result, bail, ensure};
 use clap::{Args, Subcommand};
-use cmq_admin::created::WithCreator;
 use cmq_admin::triage::Deleted;
 use cmq_admin::{MessageCounts, QueueDetails};
 use http::Method;
@@ -12,7 +11,6 @@ use serde_json::{Value, json};
 use super::refuse_declared;
 use crate::client::{Client, Path};
 use crate::commands::Outcome;
-use crate::commands::queues::Details;
 use crate::target::Target;
 use crate::terminal::Terminal;
 use crate::terminal::format::{age, count};
@@ -83,7 +81,7 @@ impl Queue {
             }
             Self::Change { mut queue, settings, no_dead_letter_queue } => {
                 let (client, present) = connect(target, &mut queue).await?;
-                let mut spec = settings.into_spec(&client, Some(&present.queue)).await?;
+                let mut spec = settings.into_spec(&client, Some(&present)).await?;
                 if no_dead_letter_queue {
                     spec["deadLetter"] = Value::Null;
                 }
@@ -91,7 +89,7 @@ impl Queue {
             }
             Self::Delete { mut queue, erase } => {
                 let (client, present) = connect(target, &mut queue).await?;
-                delete(&client, &queue, &present.queue, erase, terminal).await?;
+                delete(&client, &queue, &present, erase, terminal).await?;
             }
         }
         Ok(Outcome::Success)
@@ -125,23 +123,23 @@ impl Settings {
     }
 }
 
-async fn connect(target: &Target, queue: &mut String) -> Result<(Client, Details)> {
+async fn connect(target: &Target, queue: &mut String) -> Result<(Client, QueueDetails)> {
     let client = target.connect_to_queue(queue).await?;
-    let present: Details = client.get(&Path::new(["queues", queue])).await?;
-    refuse_declared(queue, present.queue.declared_by.as_ref())?;
+    let present: QueueDetails = client.get(&Path::new(["queues", queue])).await?;
+    refuse_declared(queue, present.declared_by.as_ref())?;
     Ok((client, present))
 }
 
 async fn change(
     client: &Client,
     queue: &str,
-    Details { queue: present, retention_in_force_seconds: in_force, .. }: &Details,
+    present: &QueueDetails,
     spec: &Value,
     terminal: &Terminal,
 ) -> Result<()> {
     ensure!(*spec != json!({}), "name a setting to change, such as --visibility-timeout; --help lists them");
     let oldest_ms = present.counts.oldest_age_ms.unwrap_or(0);
-    let may_hide_older = in_force.is_some_and(|seconds| present.may_hide_older_messages(seconds));
+    let may_hide_older = present.may_hide_older_messages();
     let expires = |seconds: &u64| {
         (1..u64::from(present.attributes.settings.retention_seconds)).contains(seconds)
             && (may_hide_older || *seconds <= oldest_ms / 1_000)
@@ -150,7 +148,8 @@ async fn change(
     if let Some(seconds) = expiring {
         let (broker, oldest) = (client.broker().await?.name, age(oldest_ms));
         let oldest = if may_hide_older { format!("at least {oldest}") } else { oldest };
-        let longer = in_force.filter(|seconds| *seconds > present.attributes.settings.retention_seconds);
+        let longer = Some(present.retention_in_force_seconds)
+            .filter(|seconds| *seconds > present.attributes.settings.retention_seconds);
         let kept = longer.map(|seconds| format!(", and {seconds}s are in force")).unwrap_or_default();
         terminal.confirm(format!(
             "This drops the messages of {queue} on {broker} that are older than {seconds}s. The oldest is {oldest} old{kept}. It cannot be undone."
@@ -163,7 +162,7 @@ async fn change(
 async fn delete(
     client: &Client,
     queue: &str,
-    present: &WithCreator<QueueDetails>,
+    present: &QueueDetails,
     erases: bool,
     terminal: &Terminal,
 ) -> Result<()> {
@@ -188,8 +187,7 @@ async fn delete(
     terminal.show(&deleted, [format!("Deleted {queue}.")])
 }
 
-fn show(terminal: &Terminal, verb: &str, details: &Details) -> Result<()> {
-    let address =
-        details.address.iter().flat_map(|it| [format!("URL: {}", it.url), format!("ARN: {}", it.arn)]);
-    terminal.show(details, [format!("{verb} {}.", details.queue.name)].into_iter().chain(address))
+fn show(terminal: &Terminal, verb: &str, details: &QueueDetails) -> Result<()> {
+    let QueueDetails { name, url, arn, .. } = details;
+    terminal.show(details, [format!("{verb} {name}."), format!("URL: {url}"), format!("ARN: {arn}")])
 }

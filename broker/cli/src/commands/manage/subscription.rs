@@ -96,12 +96,12 @@ impl Create {
         for queue in (!is_url).then_some(&mut self.target).into_iter().chain(&mut self.dead_letter_queue) {
             client.resolve_queue(queue).await?;
         }
-        let mut new = NewSubscription::new(if is_url {
+        let target = if is_url {
             topics::Target::Http(HttpTarget { url: self.target, ..HttpTarget::default() })
         } else {
             topics::Target::Queue(self.target)
-        });
-        new.format = match self.format {
+        };
+        let format = match self.format {
             Format::Raw => topics::Format::Raw,
             Format::Sns => topics::Format::Sns,
             Format::Cmq => topics::Format::Cmq,
@@ -112,12 +112,11 @@ impl Create {
             (!self.tags.is_empty()).then_some(MessageFilter::Tags(self.tags)),
             (!self.binding_keys.is_empty()).then_some(MessageFilter::BindingKeys(self.binding_keys)),
         ];
-        new.filter = filters.into_iter().flatten().next().unwrap_or_default();
-        new.dead_letter_queue = self.dead_letter_queue;
+        let filter = filters.into_iter().flatten().next().unwrap_or_default();
+        let new = NewSubscription { target, format, filter, dead_letter_queue: self.dead_letter_queue };
         let status: SubscriptionStatus =
             client.put(&Path::new(["topics", &self.topic, "subscriptions", &name]), &new).await?;
-        terminal
-            .show(&status, [format!("Created {}/{name}.", self.topic), format!("ARN: {}", status.row.arn)])
+        terminal.show(&status, [format!("Created {}/{name}.", self.topic), format!("ARN: {}", status.arn)])
     }
 }
 
@@ -126,7 +125,7 @@ impl Named {
         if self.subscription.contains('/')
             && let (client, Some(existing)) = subscription::connect(target, &mut self.subscription).await?
         {
-            refuse_declared(&existing, existing.status().row.declared_by.as_ref())?;
+            refuse_declared(&existing, existing.status().declared_by.as_ref())?;
             return Ok((client, existing));
         }
         bail!("write TOPIC/SUBSCRIPTION; `cmq topics` lists them")
@@ -140,18 +139,17 @@ impl Named {
 
     async fn delete(self, target: &Target, erases: bool, terminal: &Terminal) -> Result<()> {
         let (client, existing) = self.connect(target).await?;
-        let SubscriptionStatus { row, parked, .. } = existing.status();
+        let SubscriptionStatus { name, backlog, parked, .. } = existing.status();
         terminal.confirm(format!(
             "This deletes the subscription {existing} on {}, with {} waiting and {}. {}",
             client.broker().await?.name,
-            row.backlog,
+            backlog,
             count(*parked, "parked message"),
-            trash::undo_notice(&client, row.backlog + parked, erases).await?
+            trash::undo_notice(&client, backlog + parked, erases).await?
         ))?;
         // Without `force`, the broker keeps messages that came while the question said that there are none.
-        let path = Path::new(["topics", existing.topic(), "subscriptions", &row.name]);
-        let deleted: Deleted =
-            client.call(Method::DELETE, &path.with("force", row.backlog + parked > 0)).await?;
+        let path = Path::new(["topics", existing.topic(), "subscriptions", name]);
+        let deleted: Deleted = client.call(Method::DELETE, &path.with("force", backlog + parked > 0)).await?;
         if erases {
             trash::erase_subscription(&client, existing.status()).await?;
         }

@@ -46,8 +46,8 @@ impl Topic {
 }
 
 async fn create(target: &Target, name: &str, has_routing_keys: bool, terminal: &Terminal) -> Result<()> {
-    let mut new = NewTopic::default();
-    new.filter_type = if has_routing_keys { FilterType::RoutingKey } else { FilterType::Tags };
+    let filter_type = if has_routing_keys { FilterType::RoutingKey } else { FilterType::Tags };
+    let new = NewTopic { filter_type, ..NewTopic::default() };
     let topic: TopicRow = target.connect_to_create().await?.put(&Path::new(["topics", name]), &new).await?;
     terminal.show(&topic, [format!("Created {}.", topic.name), format!("ARN: {}", topic.arn)])
 }
@@ -57,7 +57,7 @@ async fn delete(target: &Target, mut name: String, erases: bool, terminal: &Term
     let path = Path::new(["topics", &name]);
     refuse_declared(&name, client.get::<TopicRow>(&path).await?.declared_by.as_ref())?;
     let all = subscription::list(&client, Path::new(["topics", &name, "subscriptions"])).await?;
-    let messages = all.iter().map(|one| one.row.backlog + one.parked).sum();
+    let messages = all.iter().map(|one| one.backlog + one.parked).sum();
     terminal.confirm(format!(
         "This deletes the topic {name} on {}, with {} and {}. Subscribed queues still get what waits for them. {}",
         client.broker().await?.name,

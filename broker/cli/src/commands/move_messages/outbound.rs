@@ -126,7 +126,8 @@ impl Direction for Outbound {
     }
 
     async fn change_visibility(&self, messages: &[&ReceivedMessage], seconds: u32) -> Result<()> {
-        self.call_with_handles("visibility", &VisibilityRequest::new(handles(messages), seconds)).await
+        let request = VisibilityRequest { receipt_handles: handles(messages), visibility_seconds: seconds };
+        self.call_with_handles("visibility", &request).await
     }
 
     /// A restored queue has the name and age of its original, but refuses its receipt handles.

@@ -7,7 +7,6 @@ use cmq_admin::triage::BlockedGroups;
 use cmq_admin::{DeadLetterPolicy, QueueDetails, QueueKind};
 use indicatif::{HumanBytes, HumanCount};
 
-use super::Details;
 use crate::client::{Client, Path};
 use crate::commands::blocked;
 use crate::terminal::format::{age, count, duration, labels, time};
@@ -15,9 +14,8 @@ use crate::terminal::format::{age, count, duration, labels, time};
 /// Dead-letter sources that are named.
 const SOURCES_SHOWN_MAX: usize = 5;
 
-/// What takes further calls is left out if they fail, as they do at an older broker or without the right.
-pub(super) async fn lines(client: &Client, details: &Details) -> Vec<String> {
-    let queue = &details.queue;
+/// What takes further calls is left out if they fail, as they do without the right.
+pub(super) async fn lines(client: &Client, queue: &QueueDetails) -> Vec<String> {
     let (counts, counters, settings) = (&queue.counts, &queue.counters, &queue.attributes.settings);
     let consumers = client.get(&Path::new(["queues", &queue.name, "consumers"])).await.ok();
     let blocked = match queue.kind {
@@ -37,10 +35,10 @@ pub(super) async fn lines(client: &Client, details: &Details) -> Vec<String> {
     let problems = Vec::from_iter(problems.iter().flat_map(|list| &list.problems).filter(|problem| {
         problem.subject.queue.as_ref() == Some(&queue.name) && problem.severity != Severity::Note
     }));
-    let state = state(details, blocked)
+    let state = state(queue, blocked)
         .unwrap_or_else(|| if problems.is_empty() { "ok" } else { "needs attention" }.into());
     let rows = [
-        ("Queue", Some(title(details))),
+        ("Queue", Some(title(queue))),
         ("State", Some(state)),
         ("Messages", Some(format!("{ready} ready, {in_flight} in flight, {delayed} delayed"))),
         ("Oldest", counts.oldest_age_ms.map(|ms| format!("sent {} ago", age(ms)))),
@@ -51,12 +49,12 @@ pub(super) async fn lines(client: &Client, details: &Details) -> Vec<String> {
         ),
         ("Dead letters", Some(dead_letters(client, queue).await)),
         ("Dead letters of", sources(&queue.dead_letter_sources)),
-        ("Removed", details.removals.as_deref().map(removals)),
+        ("Removed", Some(removals(&queue.removals))),
         ("Delivery", Some(delivery(queue))),
-        ("Retention", Some(retention(details))),
+        ("Retention", Some(retention(queue))),
         ("Limits", Some(limits)),
-        ("URL", details.address.as_ref().map(|address| address.url.clone())),
-        ("ARN", details.address.as_ref().map(|address| address.arn.clone())),
+        ("URL", Some(queue.url.clone())),
+        ("ARN", Some(queue.arn.clone())),
     ];
     rows.into_iter()
         .chain(problems.iter().map(|problem| ("Problem", Some(problem.summary.clone()))))
@@ -64,7 +62,7 @@ pub(super) async fn lines(client: &Client, details: &Details) -> Vec<String> {
         .collect()
 }
 
-fn title(Details { queue, .. }: &Details) -> String {
+fn title(queue: &QueueDetails) -> String {
     let kind = if queue.kind == QueueKind::Fifo { "FIFO" } else { "standard" };
     let owner = match (&queue.declared_by, &queue.created_by) {
         (Some(object), _) => format!(", declared by {}/{}", object.namespace, object.name),
@@ -74,7 +72,7 @@ fn title(Details { queue, .. }: &Details) -> String {
     format!("{} ({kind}{owner})", queue.name)
 }
 
-fn state(Details { queue, .. }: &Details, blocked: Option<BlockedGroups>) -> Option<String> {
+fn state(queue: &QueueDetails, blocked: Option<BlockedGroups>) -> Option<String> {
     let (counts, settings) = (&queue.counts, &queue.attributes.settings);
     let blocked = blocked.filter(|blocked| blocked.blocked_groups > 0).as_ref().map(blocked::summary);
     let late = counts.late_work_seconds.map(|seconds| {
@@ -136,7 +134,7 @@ fn removals(removals: &[RemovalCount]) -> String {
             RemovalCause::QueueDeleted => "deleted with the queue",
             RemovalCause::Corrupted => "corrupt",
             RemovalCause::HistoryDropped => "dropped from the rewind history",
-            _ => "for another cause",
+            RemovalCause::Other => "for another cause",
         };
         format!("{} {cause}, the latest at {}", HumanCount(removal.messages), time(removal.latest_ms))
     };
@@ -156,10 +154,11 @@ fn delivery(queue: &QueueDetails) -> String {
     text
 }
 
-fn retention(details: &Details) -> String {
-    let settings = &details.queue.attributes.settings;
+fn retention(queue: &QueueDetails) -> String {
+    let settings = &queue.attributes.settings;
     let mut text = duration(settings.retention_seconds);
-    let longer = details.retention_in_force_seconds.filter(|seconds| *seconds > settings.retention_seconds);
+    let longer =
+        Some(queue.retention_in_force_seconds).filter(|seconds| *seconds > settings.retention_seconds);
     text.extend(longer.map(|seconds| format!(", but {} are in force", duration(seconds))));
     text.extend(
         (settings.rewind_seconds > 0)

@@ -108,6 +108,8 @@ impl Ids {
             total,
             moved,
             kept,
+            rate: None,
+            stop_reason: None,
         })
     }
 }

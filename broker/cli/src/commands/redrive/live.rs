@@ -32,10 +32,10 @@ impl<'a> LiveRedrive<'a> {
         let Some(source) = summary(client, queue).await? else { return Ok(None) };
         let redrive = Self { client, target, given, source, to };
         let source = &redrive.source;
-        if source.row.counts.ready == 0 || (source.is_dead_letter_queue && !redrive.is_reversed()) {
+        if source.counts.ready == 0 || (source.is_dead_letter_queue && !redrive.is_reversed()) {
             return Ok(None);
         }
-        let is_standard = |queue: &QueueSummary| queue.row.kind == QueueKind::Standard;
+        let is_standard = |queue: &QueueSummary| queue.kind == QueueKind::Standard;
         let is_possible = match to {
             Some(to) => {
                 to != queue
@@ -61,8 +61,8 @@ impl<'a> LiveRedrive<'a> {
         terminal: &Terminal,
         selection: &Selection,
     ) -> Result<Option<Ids>> {
-        selection.check(self.client, &self.source.row.name).await?;
-        let ready = self.source.row.counts.ready;
+        selection.check(self.client, &self.source.name).await?;
+        let ready = self.source.counts.ready;
         let consequence =
             self.consequence(&format!("{}{}", selection.extent(), count(ready, "message"))).await?;
         if self.to.is_none() || ready > IDS_MAX as u64 {
@@ -85,8 +85,8 @@ impl<'a> LiveRedrive<'a> {
     }
 
     async fn consequence(&self, messages: &str) -> Result<String> {
-        let queue = &self.source.row.name;
-        let broker = place(&self.client.broker().await?.name, self.source.row.declared_by.as_ref());
+        let queue = &self.source.name;
+        let broker = place(&self.client.broker().await?.name, self.source.declared_by.as_ref());
         Ok(match self.to {
             Some(to) if self.is_reversed() => format!(
                 "{to} is the dead-letter queue of {queue}: the names may be swapped. This moves {messages} from {queue} to {to} on {broker}."
@@ -101,7 +101,7 @@ impl<'a> LiveRedrive<'a> {
     }
 
     async fn save_undo(&self, selection: &Selection, state: &str) -> Result<Ids> {
-        let ids = Ids::list(self.client, &self.source.row.name, selection, state).await?;
+        let ids = Ids::list(self.client, &self.source.name, selection, state).await?;
         self.print_undo("--ids", &ids.save()?.to_string_lossy());
         Ok(ids)
     }
@@ -120,5 +120,5 @@ impl<'a> LiveRedrive<'a> {
 async fn summary(client: &Client, name: &str) -> Result<Option<QueueSummary>> {
     let path = Path::new(["queues"]).with("search", name);
     let queues = client.list(path, |page: QueueList| (page.queues, page.cursor)).await?;
-    Ok(queues.into_iter().find(|queue| queue.row.name == name))
+    Ok(queues.into_iter().find(|queue| queue.name == name))
 }

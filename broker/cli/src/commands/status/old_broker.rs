@@ -1,7 +1,7 @@
 //! What `cmq status` checks by itself at a broker that has no list of problems, so that `--strict` stays strict during an upgrade.
 
 use anyhow::Result;
-use cmq_admin::created::Queues;
+use cmq_admin::QueueList;
 use cmq_admin::problems::{ListedProblem, ProblemKind, Subject};
 
 use crate::client::{Client, Path, UnknownCall};
@@ -15,10 +15,10 @@ const MISS_SHOWN_MS: u64 = 24 * 3_600_000;
 pub(super) async fn problems(client: &Client, now_ms: u64) -> Result<(Vec<ListedProblem>, u64)> {
     let mut found = Vec::new();
     for status in subscription::list(client, Path::new(["subscriptions"])).await? {
-        let (topic, name) = (&status.row.topic, &status.row.name);
+        let (topic, name) = (&status.topic, &status.name);
         let states = [
             (status.suspended_since_ms.is_some(), ProblemKind::SubscriptionSuspended, "is suspended"),
-            (status.row.failure.is_some(), ProblemKind::SubscriptionFailing, "is failing"),
+            (status.failure.is_some(), ProblemKind::SubscriptionFailing, "is failing"),
             (status.parked > 0, ProblemKind::Parked, "has parked messages"),
         ];
         found.extend(states.into_iter().filter(|(applies, ..)| *applies).map(|(_, kind, state)| {
@@ -48,7 +48,7 @@ pub(super) async fn problems(client: &Client, now_ms: u64) -> Result<(Vec<Listed
         found.push(ListedProblem::new(kind, Subject::queue(None, queue), summary, "See `cmq schedules`."));
     }
 
-    let queues = client.list(Path::new(["queues"]), |page: Queues| (page.queues, page.cursor)).await?;
+    let queues = client.list(Path::new(["queues"]), |page: QueueList| (page.queues, page.cursor)).await?;
     let surveyed = blocked::survey(client, &queues).await?;
     for (queue, groups) in surveyed.iter().filter(|(_, groups)| groups.stuck_groups > 0) {
         let (summary, remedy) =

@@ -89,7 +89,7 @@ fn a_subscription_is_that_of_its_subscriber_whatever_its_name() {
             namespace: namespace.into(),
             name: name.into(),
         };
-        (status.row.declared_by, status.tenant) = (owner.split_once('/').map(object), tenant.map(Into::into));
+        (status.declared_by, status.tenant) = (owner.split_once('/').map(object), tenant.map(Into::into));
         let prod = |role| namespace("prod", vec![declared(Kind::Subscription, "a/news", "news")], role);
         assert_eq!(
             [Role::OnCall, Role::Platform].map(|role| prod(role).may_mean(&status, name)),
@@ -101,7 +101,8 @@ fn a_subscription_is_that_of_its_subscriber_whatever_its_name() {
 
 #[test]
 fn a_team_names_what_its_program_has_created_as_what_it_declares() {
-    let created = |team: &str| (format!("{team}__jobs"), Owner::of(None, Some(&CreatedBy::new(team, None))));
+    let creator = |team: &str| CreatedBy { namespace: team.into(), service_account: None };
+    let created = |team: &str| (format!("{team}__jobs"), Owner::of(None, Some(&creator(team))));
     let (rows, prod) = (["prod", "staging"].map(created), namespace("prod", Vec::new(), Role::OnCall));
     assert_eq!(prod.choose(Kind::Queue, "jobs", &rows).unwrap(), "prod__jobs");
     assert_eq!(rows.map(|(_, owner)| prod.lists(owner.as_ref())), [true, false]);

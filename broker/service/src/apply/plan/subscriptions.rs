@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cmq_admin::ApplyAction;
 use cmq_admin::names::qualify;
-use cmq_admin::topics::{DeclaredSubscription, MessageFilter, SubscriptionDeclaration, SubscriptionDeletion};
+use cmq_admin::topics::{DeclaredSubscription, MessageFilter, SubscriptionDeletion};
 use serde_json::json;
 
 use super::topics::Homes;
@@ -19,11 +19,11 @@ use crate::topics::{Subscription, SubscriptionSettings};
 impl<'a> Planner<'a> {
     pub(super) fn declare_subscriptions(&mut self, homes: &Homes<'a>) {
         for (item, old) in self.wanted.topics.subscriptions.iter().zip(self.match_subscriptions(homes)) {
-            let step = self.add_step("Subscription", &owner_of(&item.base.object));
+            let step = self.add_step("Subscription", &owner_of(&item.object));
             let refusals = [&self.wanted.held_back, &self.present.refused_endpoints];
-            let refusal = refusals.into_iter().find_map(|reasons| reasons.get(&item.base.object));
-            match (homes.get(&owner_of(&item.base.topic)), refusal, old) {
-                (None, ..) => self.refuse(step, topic_missing(&item.base.topic).message),
+            let refusal = refusals.into_iter().find_map(|reasons| reasons.get(&item.object));
+            match (homes.get(&owner_of(&item.topic)), refusal, old) {
+                (None, ..) => self.refuse(step, topic_missing(&item.topic).message),
                 (_, Some(refusal), _) => self.refuse(step, refusal),
                 (Some(Some(topic)), _, Some(old)) if topic.name == old.topic_name => {
                     self.change_subscription(step, old, item);
@@ -40,7 +40,7 @@ impl<'a> Planner<'a> {
         let by_owner: HashMap<_, _> =
             present.iter().filter_map(|it| Some((it.owner.as_ref()?, it))).collect();
         let mut matches =
-            Vec::from_iter(wanted.iter().map(|it| by_owner.get(&owner_of(&it.base.object)).copied()));
+            Vec::from_iter(wanted.iter().map(|it| by_owner.get(&owner_of(&it.object)).copied()));
         self.claimed.extend(matches.iter().flatten().map(|old| old.id));
         // Several subscriptions may share a target, and differ only in their filters.
         for needs_same_filter in [true, false] {
@@ -53,22 +53,22 @@ impl<'a> Planner<'a> {
 
     fn claim_twin(
         &mut self,
-        item: &SubscriptionDeclaration,
+        item: &DeclaredSubscription,
         homes: &Homes<'a>,
         needs_same_filter: bool,
     ) -> Option<&'a Arc<Subscription>> {
         let twin = self.twins(item, homes).into_iter().find(|twin| {
             (twin.owner.is_none() || twin.is_draining() || self.wanted.prune != Prune::Nothing)
-                && (!needs_same_filter || twin.has_filter_of(&item.base))
+                && (!needs_same_filter || twin.has_filter_of(item))
         })?;
         self.claimed.insert(twin.id);
         Some(twin)
     }
 
     /// The unclaimed subscriptions with the topic and the target of an object that its namespace may have.
-    fn twins(&self, item: &SubscriptionDeclaration, homes: &Homes<'a>) -> Vec<&'a Arc<Subscription>> {
-        let Some(Some(topic)) = homes.get(&owner_of(&item.base.topic)) else { return Vec::new() };
-        let (owner, endpoint) = (owner_of(&item.base.object), item.base.target.endpoint());
+    fn twins(&self, item: &DeclaredSubscription, homes: &Homes<'a>) -> Vec<&'a Arc<Subscription>> {
+        let Some(Some(topic)) = homes.get(&owner_of(&item.topic)) else { return Vec::new() };
+        let (owner, endpoint) = (owner_of(&item.object), item.target.endpoint());
         let mut twins = self.subscriptions_of(topic);
         // A client's subscription follows its queue to the qualified name, unless the short one exists.
         let has_target = |twin: &Subscription| {
@@ -89,10 +89,10 @@ impl<'a> Planner<'a> {
         twins
     }
 
-    fn create_subscription(&mut self, step: StepId, item: &SubscriptionDeclaration, homes: &Homes<'a>) {
-        let new = declared_settings(&item.base, None, self.present.account);
+    fn create_subscription(&mut self, step: StepId, item: &DeclaredSubscription, homes: &Homes<'a>) {
+        let new = declared_settings(item, None, self.present.account);
         let is_duplicate = |twin: &&Arc<Subscription>| {
-            twin.has_filter_of(&item.base)
+            twin.has_filter_of(item)
                 && twin.settings.format == new.format
                 && twin.settings.target == new.target
         };
@@ -108,11 +108,11 @@ impl<'a> Planner<'a> {
         self.plan.work.subscriptions.push((step, (item.clone(), None)));
     }
 
-    fn change_subscription(&mut self, step: StepId, old: &Arc<Subscription>, item: &SubscriptionDeclaration) {
-        let (new, mut item) = (declared_settings(&item.base, Some(old), self.present.account), item.clone());
+    fn change_subscription(&mut self, step: StepId, old: &Arc<Subscription>, item: &DeclaredSubscription) {
+        let (new, mut item) = (declared_settings(item, Some(old), self.present.account), item.clone());
         if self.compare_subscription(step, old, &mut item, &new) {
             self.fates.insert(old.id, Fate::Declared);
-            if self.plan.steps[step].base.action != ApplyAction::Unchanged {
+            if self.plan.steps[step].action != ApplyAction::Unchanged {
                 self.plan.work.subscriptions.push((step, (item, Some(old.clone()))));
             }
         }
@@ -123,11 +123,11 @@ impl<'a> Planner<'a> {
         &mut self,
         step: StepId,
         old: &Subscription,
-        item: &SubscriptionDeclaration,
+        item: &DeclaredSubscription,
         homes: &Homes<'a>,
     ) {
         let (copies, topic) = (self.present.copies[&old.id], &old.topic_name);
-        let effect = format!("leaves topic {topic} for Topic {}", path(&owner_of(&item.base.topic)));
+        let effect = format!("leaves topic {topic} for Topic {}", path(&owner_of(&item.topic)));
         // A move that had to wait for the drain would leave the subscriber with neither topic.
         if copies > 0 && item.deletion_policy != SubscriptionDeletion::Delete {
             // The loss stays listed, or each copy in flight would restart the grace period.
@@ -140,7 +140,7 @@ impl<'a> Planner<'a> {
             return self.refuse(step, problem);
         }
         let twin = self.claim_twin(item, homes, false);
-        let new = declared_settings(&item.base, twin.map(|twin| &**twin), self.present.account);
+        let new = declared_settings(item, twin.map(|twin| &**twin), self.present.account);
         let mut item = item.clone();
         let may_change = self.compare_subscription(step, old, &mut item, &new);
         self.set_action(step, ApplyAction::Update);
@@ -158,11 +158,11 @@ impl<'a> Planner<'a> {
         &mut self,
         step: StepId,
         old: &Subscription,
-        item: &mut SubscriptionDeclaration,
+        item: &mut DeclaredSubscription,
         new: &SubscriptionSettings,
     ) -> bool {
         let from = (old.owner.as_ref().map(path), old.deletion_policy(), old.is_draining());
-        let to = (Some(path(&owner_of(&item.base.object))), item.deletion_policy, item.draining);
+        let to = (Some(path(&owner_of(&item.object))), item.deletion_policy, item.draining);
         if from == to && old.settings == *new {
             return true;
         }
@@ -174,14 +174,14 @@ impl<'a> Planner<'a> {
             old.owner.as_ref(),
             [changes(&old.settings, new), changes(&from, &to)].concat(),
         );
-        let is_taken_over = old.owner != Some(owner_of(&item.base.object)) && !old.is_draining();
+        let is_taken_over = old.owner != Some(owner_of(&item.object)) && !old.is_draining();
         let mut may_change = !is_taken_over
-            || old.has_filter_of(&item.base)
+            || old.has_filter_of(item)
             || self.may_lose(step, format!("replaces the filter of subscription {}", address(old)), 0);
         for (effect, field) in lost_protections(&old.settings, new) {
             match field {
                 Some(field) if self.may_lose_by(step, field, effect, 0) => {}
-                Some(field) => keep(field, &old.settings, &mut item.base),
+                Some(field) => keep(field, &old.settings, item),
                 None => may_change &= self.may_lose(step, effect, 0),
             }
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cmq_admin::ApplyAction;
-use cmq_admin::topics::{ObjectName, SubscriptionDeletion, Withdrawal};
+use cmq_admin::topics::{SubscriptionDeletion, TopicWithdrawal};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::ObjectRef;
 
@@ -61,7 +61,7 @@ impl Planner<'_> {
             } else {
                 self.remove_topic(step, topic);
             }
-            if self.plan.steps[step].base.action != ApplyAction::Delete {
+            if self.plan.steps[step].action != ApplyAction::Delete {
                 self.keep_name(topic);
             }
         }
@@ -72,10 +72,11 @@ impl Planner<'_> {
         &self,
         id: QueueId,
         owner: Option<&'o ObjectRef>,
-        named: &[Withdrawal],
+        named: &[TopicWithdrawal],
     ) -> Option<&'o ObjectRef> {
         ours(owner).filter(|_| !self.claimed.contains(&id)).filter(|owner| {
-            self.wanted.prune != Prune::Nothing || named.iter().any(|item| owner_of(&item.object) == **owner)
+            self.wanted.prune != Prune::Nothing
+                || named.iter().any(|item| owner_of(&item.object()) == **owner)
         })
     }
 
@@ -104,15 +105,16 @@ impl Planner<'_> {
     }
 
     pub(super) fn withdraw_subscription(&mut self, step: StepId, subscription: &Subscription, fate: Fate) {
-        let planned = &self.plan.steps[step].base;
-        let object = ObjectName { namespace: planned.namespace.clone(), name: planned.name.clone() };
+        let planned = &self.plan.steps[step];
+        let (namespace, name) = (planned.namespace.clone(), planned.name.clone());
         // A step that drops nothing must not drop a copy that came after the count.
         let policy = if planned.drops > 0 {
             SubscriptionDeletion::Delete
         } else {
             SubscriptionDeletion::DeleteIfEmpty
         };
-        self.plan.work.removed_subscriptions.push((step, Withdrawal::new(object, Some(policy))));
+        let withdrawal = TopicWithdrawal { namespace, name, deletion_policy: Some(policy) };
+        self.plan.work.removed_subscriptions.push((step, withdrawal));
         self.fates.insert(subscription.id, fate);
     }
 
@@ -139,7 +141,7 @@ impl Planner<'_> {
     /// Refuses the Topic of another namespace that counted on getting the name.
     fn keep_name(&mut self, topic: &Topic) {
         let creations = &mut self.plan.work.topics;
-        if let Some(at) = creations.iter().position(|(_, (item, _))| item.base.topic_name == topic.name) {
+        if let Some(at) = creations.iter().position(|(_, (item, _))| item.topic_name == topic.name) {
             let (successor, _) = creations.remove(at);
             let problem = format!(
                 "topic {} of another namespace is not gone yet; wait, or choose another name",

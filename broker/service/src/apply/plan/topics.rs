@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cmq_admin::ApplyAction;
 use cmq_admin::access::{Grant, Right};
-use cmq_admin::topics::{DeclaredTopic, Problem, TopicDeclaration, WhenBacklogFull};
+use cmq_admin::topics::{DeclaredTopic, Problem, WhenBacklogFull};
 use cmq_engine::catalogue::ObjectRef;
 use serde_json::json;
 
@@ -24,14 +24,14 @@ impl<'a> Planner<'a> {
     pub(super) fn declare_topics(&mut self) -> Homes<'a> {
         let (present, wanted) = (&self.present.topics, &self.wanted.topics.topics);
         let by_name: HashMap<_, _> = present.iter().map(|topic| (&topic.name, topic)).collect();
-        let objects: HashSet<_> = wanted.iter().map(|item| owner_of(&item.base.object)).collect();
+        let objects: HashSet<_> = wanted.iter().map(|item| owner_of(&item.object)).collect();
         let mut homes = Homes::from_iter(present.iter().filter_map(|it| Some((it.owner.clone()?, Some(it)))));
         for item in wanted {
-            let owner = owner_of(&item.base.object);
+            let owner = owner_of(&item.object);
             let (step, owned) = (self.add_step("Topic", &owner), homes.get(&owner).copied().flatten());
-            let named = by_name.get(&item.base.topic_name).copied();
-            let found = check_topic(&item.base, owned.map(|it| &**it), self.present.has_topics)
-                .and_then(|()| named.map_or(Ok(None), |named| self.inherit(named, &item.base, &objects)));
+            let named = by_name.get(&item.topic_name).copied();
+            let found = check_topic(item, owned.map(|it| &**it), self.present.has_topics)
+                .and_then(|()| named.map_or(Ok(None), |named| self.inherit(named, item, &objects)));
             let old = found.clone().unwrap_or(owned);
             self.claimed.extend(old.map(|old| old.id));
             if found.is_ok() {
@@ -68,8 +68,8 @@ impl<'a> Planner<'a> {
         Ok(Some(topic))
     }
 
-    fn change_topic(&mut self, step: StepId, old: &Arc<Topic>, mut item: TopicDeclaration) {
-        let (new, owner) = (topic_settings(&item.base), owner_of(&item.base.object));
+    fn change_topic(&mut self, step: StepId, old: &Arc<Topic>, mut item: DeclaredTopic) {
+        let (new, owner) = (topic_settings(&item), owner_of(&item.object));
         if let Err(error) = old.settings.check_change(&new) {
             return self.refuse(step, error.to_string());
         }
@@ -84,16 +84,16 @@ impl<'a> Planner<'a> {
             "trace": item.trace,
         });
         let mut changes = [changes(&old.settings, &new), changes(&from, &to)].concat();
-        let grants = grants::encode(&item.base.grants, &owner.namespace);
+        let grants = grants::encode(&item.grants, &owner.namespace);
         changes.extend(grants::change(old.labels.grants(), grants.as_deref()));
         if changes.is_empty() {
             return;
         }
         self.set_changes(step, old.owner.as_ref(), changes);
         self.guard_topic(step, old, &mut item);
-        self.guard_subscribers(step, old, &mut item.base);
+        self.guard_subscribers(step, old, &mut item);
 
-        let (settings, new) = (&old.settings, &item.base);
+        let (settings, new) = (&old.settings, &item);
         let grants = grants::encode(&new.grants, &owner.namespace);
         let mut revoked = grants::revoked(old.labels.grants(), grants.as_deref());
         for (old, new) in [(&settings.publishers, &new.publishers), (&settings.subscribers, &new.subscribers)]
@@ -105,7 +105,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Keeps the protections whose loss is not accepted.
-    fn guard_topic(&mut self, step: StepId, old: &Topic, new: &mut TopicDeclaration) {
+    fn guard_topic(&mut self, step: StepId, old: &Topic, new: &mut DeclaredTopic) {
         if (old.when_backlog_full(), new.when_backlog_full) == (Some(WhenBacklogFull::Refuse), None)
             && !self.may_lose_by(
                 step,
@@ -117,7 +117,7 @@ impl<'a> Planner<'a> {
             new.when_backlog_full = old.when_backlog_full();
         }
         if old.settings.fifo == Some(DeduplicationScope::MessageGroup)
-            && new.base.fifo != old.settings.fifo
+            && new.fifo != old.settings.fifo
             && !self.may_lose_by(
                 step,
                 Guarded::DeduplicationScope,
@@ -125,7 +125,7 @@ impl<'a> Planner<'a> {
                 0,
             )
         {
-            new.base.fifo = old.settings.fifo;
+            new.fifo = old.settings.fifo;
         }
     }
 

@@ -73,6 +73,6 @@ fn the_lists_of_older_and_newer_brokers_are_read() {
     let mut list = json!({"problems": [], "omitted": [], "stale": false, "blockedMessages": 0});
     assert_eq!(from_value::<ProblemList>(list.clone()).unwrap(), ProblemList::default());
     list["certificates"] = json!([{"name": "unheard_of", "notBeforeMs": 1, "notAfterMs": 2}]);
-    let known = [CertificateLife::new(CertificateName::Other, 1..=2)];
+    let known = [CertificateLife { name: CertificateName::Other, not_before_ms: 1, not_after_ms: 2 }];
     assert_eq!(from_value::<ProblemList>(list).unwrap().certificates, known);
 }

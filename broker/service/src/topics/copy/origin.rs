@@ -46,9 +46,15 @@ impl MessageCopy {
         reason: GiveUpReason,
         error: &str,
     ) -> Outgoing {
-        let (topic, name, id) =
-            (subscription.topic_name.clone(), subscription.name.clone(), self.message.id.to_string());
-        let origin = CopyOrigin::new(topic, name, id, self.attempts, reason.label().into(), printable(error));
+        let origin = CopyOrigin {
+            topic: subscription.topic_name.clone(),
+            subscription: subscription.name.clone(),
+            alias: None,
+            publish_id: self.message.id.to_string(),
+            attempts: self.attempts,
+            reason: reason.label().into(),
+            last_error: printable(error),
+        };
         let stored = Stored {
             origin,
             kind: self.message.kind.label().into(),

@@ -1,7 +1,8 @@
 //! Withdrawals of topics and subscriptions, by their deletion policies.
 
 use cmq_admin::topics::{
-    Outcome, Outcomes, Problem, ProblemCode, SubscriptionDeletion, SubscriptionStatus, Withdrawal,
+    DeclareTopicsResponse, Outcome, Problem, ProblemCode, SubscriptionDeletion, SubscriptionStatus,
+    TopicWithdrawal,
 };
 
 use super::{Declaration, committed};
@@ -21,9 +22,9 @@ pub(crate) enum Withdrawn {
 }
 
 impl Declaration<'_> {
-    pub(crate) async fn withdraw_subscription(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
+    pub(crate) async fn withdraw_subscription(&self, item: &TopicWithdrawal) -> Result<Withdrawn, Problem> {
         let index = self.service.core.index();
-        let Some(subscription) = index.subscription_declared_by(&self.owner(&item.object)) else {
+        let Some(subscription) = index.subscription_declared_by(&self.owner(&item.object())) else {
             return Ok(Withdrawn::Gone { dropped: 0 });
         };
         let policy = item.deletion_policy.unwrap_or(subscription.deletion_policy());
@@ -49,22 +50,20 @@ impl Declaration<'_> {
         committed(self.service.core.put_entry(draft.into_put(&topic.name, Some(topic))).await?)
     }
 
-    pub(super) async fn withdraw_topic(&self, item: &Withdrawal) -> Result<Withdrawn, Problem> {
+    pub(super) async fn withdraw_topic(&self, item: &TopicWithdrawal) -> Result<Withdrawn, Problem> {
         let index = self.service.core.index();
-        let Some(topic) = index.topic_declared_by(&self.owner(&item.object)) else {
+        let Some(topic) = index.topic_declared_by(&self.owner(&item.object())) else {
             return Ok(Withdrawn::Gone { dropped: 0 });
         };
         let subscriptions = index.subscriptions_of(&topic);
         let statuses = self.service.subscription_statuses(&subscriptions).await.map_err(TopicError::from)?;
         let (policy, mut dropped) = (item.deletion_policy.unwrap_or(topic.deletion_policy()), 0);
-        for (subscription, status) in
-            subscriptions.iter().zip(statuses).filter(|(_, status)| !status.row.pending)
+        for (subscription, status) in subscriptions.iter().zip(statuses).filter(|(_, status)| !status.pending)
         {
             // The removal waits for the queues that can take their copies.
-            let arrives =
-                self.service.core.target_queue(subscription).is_some() && status.row.failure.is_none();
-            let stranded = status.parked + if arrives { 0 } else { status.row.backlog };
-            let is_draining = subscription.owner.is_some() && status.row.backlog > 0;
+            let arrives = self.service.core.target_queue(subscription).is_some() && status.failure.is_none();
+            let stranded = status.parked + if arrives { 0 } else { status.backlog };
+            let is_draining = subscription.owner.is_some() && status.backlog > 0;
             if policy != SubscriptionDeletion::Delete && (stranded > 0 || is_draining) {
                 return Ok(Withdrawn::NotEmpty(status.into()));
             }
@@ -79,7 +78,7 @@ impl Declaration<'_> {
 /// The outcomes of withdrawals. What they drop or wait for is added to `response`.
 pub(super) fn outcomes(
     results: Vec<Result<Withdrawn, Problem>>,
-    response: &mut Outcomes,
+    response: &mut DeclareTopicsResponse,
 ) -> Vec<Outcome<()>> {
     let outcome = |result| match result {
         Ok(Withdrawn::Gone { dropped }) => {
@@ -97,8 +96,8 @@ pub(super) fn outcomes(
 }
 
 /// `Busy` makes a client of 0.2.0 show the message, and ask again.
-fn not_empty(SubscriptionStatus { row, parked, .. }: &SubscriptionStatus) -> Problem {
-    let (path, backlog) = (format!("{}/{}", row.topic, row.name), row.backlog);
+fn not_empty(SubscriptionStatus { topic, name, backlog, parked, .. }: &SubscriptionStatus) -> Problem {
+    let path = format!("{topic}/{name}");
     let message = format!(
         "subscription {path} has undelivered messages: {backlog} waiting, {parked} parked; repair its target, run \
          `cmq redrive {path}` or `cmq purge {path}`, or set deletionPolicy to Delete"

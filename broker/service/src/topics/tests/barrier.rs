@@ -24,7 +24,7 @@ async fn a_copy_stays_in_its_outbox_while_shards_are_captured() {
         Ok(status(&service, "t.fifo", "q.fifo").await.backlog)
     };
     assert_eq!(service.core.behind_barrier(capture).await, Ok(1));
-    until_status(&service, "t.fifo", "q.fifo", |status| status.row.backlog == 0).await;
+    until_status(&service, "t.fifo", "q.fifo", |status| status.backlog == 0).await;
     assert!(bodies(&service, "q.fifo", 0).await.is_empty());
 }
 

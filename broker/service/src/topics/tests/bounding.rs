@@ -39,8 +39,8 @@ async fn a_full_backlog_refuses_before_any_copy_or_suspends_its_subscription() {
     set_policy(&service, WhenBacklogFull::Suspend).await;
     publish(&service, "t", message("missed")).await.unwrap();
     assert_eq!(bodies(&service, "healthy", 0).await, ["missed"]);
-    let shown = whole_status(&service, "t", "slow").await;
-    assert_eq!((shown.missed, shown.row.dropped, shown.suspended_since_ms.is_some()), (1, 1, true));
+    let shown = status(&service, "t", "slow").await;
+    assert_eq!((shown.missed, shown.dropped, shown.suspended_since_ms.is_some()), (1, 1, true));
 
     let _dispatchers = dispatch::testing::start(&service);
     queue(&service, "slow", ROOMY).await;
@@ -63,8 +63,8 @@ async fn a_subscription_that_was_left_behind_fails_no_publish_and_fills_no_quota
     subscribe(&service, "t", "temporary", |settings| settings.dialect = Dialect::Sns).await;
     publish_numbers(&service, "t", 5).await;
     publish_numbers(&service, "t", 3).await;
-    let shown = whole_status(&service, "t", "temporary").await;
-    assert_eq!((shown.abandoned, shown.row.backlog, shown.missed), (true, 5, 3));
+    let shown = status(&service, "t", "temporary").await;
+    assert_eq!((shown.abandoned, shown.backlog, shown.missed), (true, 5, 3));
     assert_eq!(charged(&service).await.len(), 1, "the topic alone");
 
     set_policy(&service, WhenBacklogFull::Refuse).await;
@@ -151,8 +151,8 @@ async fn a_full_pool_takes_only_a_little_for_a_subscription_that_was_just_left_b
     service.core.measure_backlogs().await.unwrap();
     subscribe(&service, "t", "newcomer", |settings| settings.dialect = Dialect::Sns).await;
     publish_numbers(&service, "t", 8).await;
-    let shown = whole_status(&service, "t", "newcomer").await;
-    assert_eq!((shown.row.backlog, shown.missed, shown.suspended_since_ms.is_some()), (5, 3, true));
+    let shown = status(&service, "t", "newcomer").await;
+    assert_eq!((shown.backlog, shown.missed, shown.suspended_since_ms.is_some()), (5, 3, true));
     node.end().await;
 }
 
@@ -180,8 +180,8 @@ async fn no_bound_takes_out_a_parked_copy() {
     for engine in [3, 4] {
         let (service, _node) = start_engine_with_clock("t", engine).await;
         let _dispatchers = park_beyond_the_bounds(&service).await;
-        let shown = whole_status(&service, "t", "hook").await;
-        assert_eq!((shown.parked, shown.row.dropped, shown.suspended_since_ms), (3, 0, None));
+        let shown = status(&service, "t", "hook").await;
+        assert_eq!((shown.parked, shown.dropped, shown.suspended_since_ms), (3, 0, None));
     }
 }
 
@@ -190,7 +190,7 @@ async fn parked_copies_expire_after_14_days_and_are_counted() {
     let (service, _node) = start_with_clock("t").await;
     let _dispatchers = park_beyond_the_bounds(&service).await;
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
-    until_status(&service, "t", "hook", |status| (status.parked, status.row.dropped) == (0, 3)).await;
+    until_status(&service, "t", "hook", |status| (status.parked, status.dropped) == (0, 3)).await;
     for _ in 0..2 {
         service.core.measure_backlogs().await.unwrap();
         assert_eq!(dropped_in_metrics(&service), 3);
@@ -207,7 +207,7 @@ async fn a_backlog_without_a_dead_letter_queue_expires_after_28_days_and_is_coun
     service.core.copy_sender().dead_letter_overflows().await;
     assert_eq!(status(&service, "t", "missing").await.backlog, 2);
     service.advance_clock(DELIVER_WITHIN).await.unwrap();
-    until_status(&service, "t", "missing", |status| (status.row.backlog, status.row.dropped) == (0, 2)).await;
+    until_status(&service, "t", "missing", |status| (status.backlog, status.dropped) == (0, 2)).await;
     assert_eq!(removed(&service, RemovalCause::Expired).await, 2);
 }
 
@@ -217,7 +217,7 @@ async fn what_expires_in_a_fifo_topic_counts_for_the_subscriptions_that_waited_f
     subscribe(&service, "t.fifo", "early", |_| ()).await;
     publish_numbers(&service, "t.fifo", 2).await;
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
-    until_status(&service, "t.fifo", "early", |status| status.row.dropped == 2).await;
+    until_status(&service, "t.fifo", "early", |status| status.dropped == 2).await;
     service.advance_clock(LEASE).await.unwrap();
     subscribe(&service, "t.fifo", "late", |_| ()).await;
     assert_eq!(status(&service, "t.fifo", "late").await.dropped, 0);

@@ -1,6 +1,6 @@
 //! Declared topics and subscriptions, and the keys of teams.
 
-use cmq_admin::topics::{Declarations, DeclareRequest, DeclareResponse, Outcome};
+use cmq_admin::topics::Outcome;
 use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
 
 use super::*;
@@ -176,7 +176,7 @@ async fn a_withdrawal_waits_for_copies_unless_it_says_delete() {
     both["withdrawSubscriptions"][0]["deletionPolicy"] = "Delete".into();
     let request = serde_json::from_value(both).unwrap();
     let response = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
-    assert_eq!((response.dropped, response.problems(&request).count()), (2, 0));
+    assert_eq!((response.dropped, response.problems().count()), (2, 0));
     assert_eq!(declare(&service, corrected).await, ["invalid"], "a late correction must not subscribe again");
     node.end().await;
 }
@@ -193,27 +193,16 @@ async fn the_withdrawal_of_a_topic_waits_for_the_copies_of_a_client_too() {
     request["withdrawTopics"][0]["deletionPolicy"] = "Delete".into();
     let request = serde_json::from_value(request).unwrap();
     let response = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
-    assert_eq!((response.dropped, response.problems(&request).count()), (1, 0));
+    assert_eq!((response.dropped, response.problems().count()), (1, 0));
     node.end().await;
 }
 
 #[tokio::test]
-async fn the_released_types_read_the_same_json() {
-    let request: Declarations = serde_json::from_value(orders()).unwrap();
-    assert_eq!(json!(request), json!(serde_json::from_value::<DeclareRequest>(orders()).unwrap()));
-    for list in ["topics", "subscriptions"] {
-        let mut wrong = orders();
-        wrong[list][0]["typo"] = true.into();
-        assert!(
-            serde_json::from_value::<Declarations>(wrong).unwrap_err().to_string().contains("unknown field")
-        );
-    }
-
+async fn a_withdrawal_that_waits_says_for_how_many_copies() {
     let (service, node) = start_declared("rival").await;
     publish(&service, "orders", message("m")).await.unwrap();
     let request = serde_json::from_value(json!({"withdrawSubscriptions": [object("billing")]})).unwrap();
-    let response = json!(service.declare_topic_objects(Realm::Cluster, &request).await.unwrap());
-    let response: DeclareResponse = serde_json::from_value(response).unwrap();
+    let response = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
     let [Outcome::Problem(problem)] = &response.withdraw_subscriptions[..] else { panic!("{response:?}") };
     assert!(problem.message.contains("1 waiting, 0 parked"), "{problem:?}");
     node.end().await;

@@ -97,8 +97,8 @@ async fn a_full_queue_holds_up_no_other_and_later_subscribers_are_skipped() {
     assert_eq!(bodies(&service, "large.fifo", 4).await, ["1", "2", "3", "4"]);
     assert_eq!(bodies(&service, "late.fifo", 1).await, ["4"]);
     let is_full =
-        |row: &SubscriptionRow| row.failure.as_ref().is_some_and(|it| it.cause == FailureCause::QueueFull);
-    until_status(&service, "t.fifo", "small.fifo", |it| it.row.backlog == 2 && is_full(&it.row)).await;
+        |row: &SubscriptionStatus| row.failure.as_ref().is_some_and(|it| it.cause == FailureCause::QueueFull);
+    until_status(&service, "t.fifo", "small.fifo", |it| it.backlog == 2 && is_full(it)).await;
     assert_eq!(bodies(&service, "small.fifo", 5).await, ["0", "1", "2", "3", "4"]);
     node.end().await;
 }

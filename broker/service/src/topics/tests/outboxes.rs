@@ -137,7 +137,7 @@ async fn what_is_too_old_is_given_up_and_counted() {
     assert_eq!(service.subscriptions(None).await.unwrap().len(), 2);
     assert_eq!(status(service, "t", "paused").await.backlog, 1);
     service.advance_clock(BACKLOG_RETENTION).await.unwrap();
-    until_status(service, "t", "paused", |status| (status.row.backlog, status.row.dropped) == (0, 1)).await;
+    until_status(service, "t", "paused", |status| (status.backlog, status.dropped) == (0, 1)).await;
     node.end().await;
 }
 

@@ -29,8 +29,8 @@ async fn a_parked_copy_keeps_its_origin_and_goes_back_to_its_subscriber_alone() 
         "attempts": 2, "reason": "retries_exhausted", "lastError": "404\u{fffd}",
     });
     assert_eq!(json!(parked[0].origin), origin);
-    let shown = whole_status(&service, "t", "hook").await;
-    assert_eq!((shown.parked, shown.row.backlog, shown.row.dropped), (1, 0, 0));
+    let shown = status(&service, "t", "hook").await;
+    assert_eq!((shown.parked, shown.backlog, shown.dropped), (1, 0, 0));
 
     assert_eq!(service.redrive_parked(&hook, everything()).await.unwrap().done, 1);
     let again = next(&outbox).await;
@@ -38,7 +38,7 @@ async fn a_parked_copy_keeps_its_origin_and_goes_back_to_its_subscriber_alone() 
     assert_eq!(bodies(&service, "q", 0).await, ["m"]);
     outbox.give_up(again, GiveUpReason::Expired).await;
     assert_eq!(service.purge_parked(&hook, everything()).await.unwrap().done, 1);
-    assert_eq!(whole_status(&service, "t", "hook").await.parked, 0);
+    assert_eq!(status(&service, "t", "hook").await.parked, 0);
     node.end().await;
 }
 
@@ -85,7 +85,7 @@ async fn a_draining_subscription_parks_if_its_dead_letter_queue_is_gone() {
     let (outbox, _) = outboxes.recv().await.unwrap();
     outbox.give_up(next(&outbox).await, GiveUpReason::RetriesExhausted).await;
     service.core.finish_removals().await.unwrap();
-    let shown = whole_status(&service, "t", "hook").await;
+    let shown = status(&service, "t", "hook").await;
     assert_eq!((shown.draining, shown.parked), (true, 1));
     node.end().await;
 }
@@ -118,7 +118,7 @@ async fn the_limit_of_a_queue_applies_to_the_message_as_published() {
             publish(&service, name, message(&"\"".repeat(size))).await.unwrap();
         }
         assert!(matches!(&bodies(&service, target, 1).await[..], [envelope] if envelope.len() > 8_000));
-        until_status(&service, name, target, |status| (status.parked, status.row.backlog) == (1, 0)).await;
+        until_status(&service, name, target, |status| (status.parked, status.backlog) == (1, 0)).await;
         node.end().await;
     }
 }

@@ -100,8 +100,7 @@ async fn what_a_queue_can_never_take_is_given_up_alone() {
     assert_eq!(bodies(&service, "q", 0).await, ["fits"]);
     let _dispatchers = dispatch::testing::start(&service);
     assert!(bodies(&service, "dead", 1).await[0].contains("\"a10\""));
-    until_status(&service, "t", "q", |it| (it.row.dead_lettered, it.parked, it.row.dropped) == (1, 1, 0))
-        .await;
+    until_status(&service, "t", "q", |it| (it.dead_lettered, it.parked, it.dropped) == (1, 1, 0)).await;
     node.end().await;
 }
 

@@ -24,8 +24,7 @@ fn large(number: usize) -> String {
 }
 
 async fn until_given_up(service: &Service, topic: &str, count: u64) {
-    until_status(service, topic, "q", |it| (it.row.backlog, it.parked + it.row.dead_lettered) == (0, count))
-        .await;
+    until_status(service, topic, "q", |it| (it.backlog, it.parked + it.dead_lettered) == (0, count)).await;
 }
 
 async fn read_page(service: &Service, from: &QueueEntry) -> Vec<StoredMessage> {
@@ -65,7 +64,7 @@ async fn two_redrives_through_two_brokers_deliver_each_copy_once() {
             second.redrive_page(&from, None, pages.1, Default::default()),
         );
         assert_eq!(one.unwrap().done + other.unwrap().done, 12);
-        until_status(first, "t", "q", |it| (it.row.backlog, it.parked) == (0, 0)).await;
+        until_status(first, "t", "q", |it| (it.backlog, it.parked) == (0, 0)).await;
         let mut arrived = bodies(first, "q", 12).await;
         arrived.sort();
         assert_eq!(arrived, published);

@@ -53,7 +53,7 @@ async fn set_queues(service: &Service, queues: &[(&str, &str)]) {
 async fn declare(service: &Service, realm: Realm, list: &str, item: Value) {
     let request = serde_json::from_value(json!({list: [item]})).unwrap();
     let response = service.declare_topic_objects(realm, &request).await.unwrap();
-    assert_eq!(response.problems(&request).count(), 0, "{response:?}");
+    assert_eq!(response.problems().count(), 0, "{response:?}");
 }
 
 /// The topic `t` of `shop`, which `bank` may manage.
@@ -107,7 +107,7 @@ async fn engine_version_2_delivers_what_was_acknowledged_to_a_revoked_subscriber
     }
     service.deny(&["bank/*".parse().unwrap()]);
     let _dispatchers = dispatch::testing::start(&service);
-    until_status(&service, "t.fifo", "q", |it| it.row.backlog == 1).await;
+    until_status(&service, "t.fifo", "q", |it| it.backlog == 1).await;
     let mut arrived = bodies(&service, "q", 2).await;
     arrived.sort();
     assert_eq!(arrived, ["1", "2"]);
@@ -127,9 +127,9 @@ async fn a_repeated_subscribe_records_an_unknown_subscriber_and_denial_counts_wh
     repeat_subscribe(&app, "q").await;
     service.deny(&["bank/app".parse().unwrap()]);
     assert!(!reaches(&service, "q").await);
-    let shown = whole_status(&service, "t", "q").await;
+    let shown = status(&service, "t", "q").await;
     assert_eq!(shown.missed, 2);
-    assert!(shown.row.failure.unwrap().last_error.contains("subscribe again"));
+    assert!(shown.failure.unwrap().last_error.contains("subscribe again"));
     repeat_subscribe(&caller(&service, "bank/next"), "q").await;
     assert!(reaches(&service, "q").await);
 }
@@ -234,7 +234,7 @@ async fn another_teams_envelope_that_is_too_large_is_parked_and_fails_no_publish
         assert!(publish().await.unwrap().iter().all(Result::is_ok));
         let _dispatchers = dispatch::testing::start(&service);
         assert!(bodies(&service, "q", 2).await.iter().all(|body| body.starts_with('{')));
-        until_status(&service, name, "q", |it| (it.row.backlog, it.parked) == (0, 1)).await;
+        until_status(&service, name, "q", |it| (it.backlog, it.parked) == (0, 1)).await;
         let parker = subscription(&service, name, "q").await;
         service.redrive_parked(&parker, super::parking::everything()).await.unwrap();
         assert_eq!(bodies(&service, "q", 1).await, [large]);
@@ -331,7 +331,7 @@ async fn only_shares_limit_the_subscriptions_of_a_team_to_a_topic() {
     let refusals = async |count: usize| {
         let items = Value::from_iter((0..count).map(|at| declared("bank", &format!("s{at}"), &endpoint(""))));
         let request = serde_json::from_value(json!({"subscriptions": items})).unwrap();
-        service.declare_topic_objects(Realm::Cluster, &request).await.unwrap().problems(&request).count()
+        service.declare_topic_objects(Realm::Cluster, &request).await.unwrap().problems().count()
     };
     assert_eq!([refusals(220).await, refusals(221).await], [0, 0]);
     service.set_naming(Naming::PerNamespace);
@@ -354,7 +354,7 @@ async fn with_names_per_namespace_only_the_owner_of_a_topic_lets_a_foreign_backl
     assert!(!is_taken("m").await, "quotas alone suspend nobody");
     service.set_naming(Naming::PerNamespace);
     assert!(is_taken("m").await);
-    assert_eq!(whole_status(&service, "t", "q").await.missed, 1);
+    assert_eq!(status(&service, "t", "q").await.missed, 1);
     assert_eq!(charged(&service).await, [Some("shop".into()), Some("bank".into())]);
     declare_topic(&service, Realm::Cluster, json!({"whenBacklogFull": "Refuse"})).await;
     assert!(!is_taken("m").await);
@@ -367,7 +367,7 @@ async fn a_team_sees_what_its_service_accounts_subscribed_and_cannot_redirect_it
     set_queues(&service, &[("bank", "q"), ("shop", "foreign")]).await;
     subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
     let [bank, shop] = ["bank", "shop"].map(|own| service.within(Arc::new(Scope::new(vec![own.into()]))));
-    assert_eq!(whole_status(&bank, "t", "q").await.tenant.as_deref(), Some("bank"));
+    assert_eq!(status(&bank, "t", "q").await.tenant.as_deref(), Some("bank"));
     assert!(shop.subscriptions(None).await.unwrap().is_empty());
     let change = bank.update_subscription("t", SubscriptionKey::Name("q"), |it, _| {
         it.dead_letter_queue = Some("foreign".into());

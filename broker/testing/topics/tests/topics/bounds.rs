@@ -337,7 +337,7 @@ impl Run {
         for one in &self.subscribers {
             let accounted = match one.role {
                 Role::Deleted => self.books(1).await.removed[&RemovalCause::QueueDeleted],
-                Role::Expiring => self.status(one.role).await.row.backlog,
+                Role::Expiring => self.status(one.role).await.backlog,
                 _ => 0,
             };
             let absent = Vec::from_iter(one.taken.borrow().difference(&one.consumed.borrow()).copied());
@@ -350,14 +350,14 @@ impl Run {
 
     /// A backlog outlasts the 14 days after which a dead-letter queue would get it, and is counted when its outbox's retention ends.
     async fn expire(&self) -> Verdict {
-        let waiting = self.status(Role::Expiring).await.row.backlog;
+        let waiting = self.status(Role::Expiring).await.backlog;
         advance(BACKLOG_RETENTION).await;
         sleep(10 * SECOND).await;
         self.audit.allow(RemovalCause::Expired);
         advance(BACKLOG_RETENTION).await;
         sleep(10 * SECOND).await;
         let status = self.status(Role::Expiring).await;
-        let is_counted = status.row.backlog == 0 && status.row.dropped == status.missed + waiting;
+        let is_counted = status.backlog == 0 && status.dropped == status.missed + waiting;
         require(is_counted, NO_COPY_LEAVES_EARLY, || format!("{waiting} waited: {status:?}"))
     }
 
@@ -434,7 +434,7 @@ async fn declare_teams(service: &Service) -> Result<(), String> {
     });
     let request = serde_json::from_value(request).unwrap();
     match service.declare_topic_objects(Realm::Cluster, &request).await {
-        Ok(outcomes) if outcomes.problems(&request).count() == 0 => Ok(()),
+        Ok(outcomes) if outcomes.problems().count() == 0 => Ok(()),
         other => Err(format!("{other:?}")),
     }
 }

@@ -186,12 +186,12 @@ async fn drain(cluster: &Arc<Cluster>, subscriber: &Subscriber) -> Verdict {
     for _ in 0..DRAIN_ROUNDS {
         let (service, subscription) = look_up(cluster, subscriber).await;
         let status = service.subscription_statuses(&[subscription]).await.unwrap().remove(0);
-        let mut left = status.row.backlog;
+        let mut left = status.backlog;
         for depth in 0..subscriber.queues() {
             left += Queue::new(cluster, subscriber.queue(depth)).messages().await;
         }
         if left == 0 {
-            cluster.history.add(Event::Dropped(subscriber.name, status.row.dropped));
+            cluster.history.add(Event::Dropped(subscriber.name, status.dropped));
             return Ok(());
         }
         sleep(SECOND).await;

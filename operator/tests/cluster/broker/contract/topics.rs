@@ -1,13 +1,13 @@
 //! The simulated broker accepts and refuses the same declarations of topics as the real one.
 
-use cmq_admin::topics::{Declarations, Outcome, Outcomes, ProblemCode};
+use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse, Outcome, ProblemCode};
 use cmq_service::topics::testing::{message, publish};
 use serde_json::{Value, json};
 
 use super::real::Real;
 use crate::cluster::broker::topics::Topics;
 
-fn problems(response: &Outcomes) -> Vec<Option<ProblemCode>> {
+fn problems(response: &DeclareTopicsResponse) -> Vec<Option<ProblemCode>> {
     fn code<T>(outcome: &Outcome<T>) -> Option<ProblemCode> {
         if let Outcome::Problem(problem) = outcome { Some(problem.code) } else { None }
     }
@@ -40,8 +40,8 @@ async fn declarations_and_withdrawals_agree() {
         json!({ "withdrawTopics": [object("shop", "events")] }),
         json!({ "withdrawSubscriptions": [object("bank", "billing")] }),
     ] {
-        let request: Declarations = serde_json::from_value(request).unwrap();
-        let real = client.declare_topic_objects(&pod, &request).await.unwrap();
+        let request: DeclareTopicsRequest = serde_json::from_value(request).unwrap();
+        let real = client.declare_topics(&pod, &request).await.unwrap();
         assert_eq!(problems(&real), problems(&simulated.apply(&request)), "{request:?}");
         let listed = client.subscriptions(&pod, None).await.unwrap().subscriptions;
         let owners = listed.iter().map(|row| &row.declared_by.as_ref().unwrap().namespace);
@@ -61,14 +61,14 @@ async fn withdrawals_with_a_backlog_agree() {
     simulated.statuses.entry("events".into()).or_default().parked = 1;
     for list in ["withdrawSubscriptions", "withdrawTopics"] {
         simulated.apply(&both);
-        client.declare_topic_objects(&pod, &both).await.unwrap();
+        client.declare_topics(&pod, &both).await.unwrap();
         publish(&broker.service, "events", message("waits")).await.unwrap();
         for policy in ["DeleteIfEmpty", "Delete"] {
             let request =
                 json!({ list: [{ "namespace": "shop", "name": "events", "deletionPolicy": policy }] });
             let request = serde_json::from_value(request).unwrap();
             let [real, simulated] =
-                [client.declare_topic_objects(&pod, &request).await.unwrap(), simulated.apply(&request)]
+                [client.declare_topics(&pod, &request).await.unwrap(), simulated.apply(&request)]
                     .map(|response| (problems(&response), response.not_empty.len(), response.dropped));
             assert_eq!(real, simulated, "{list} {policy}");
         }

@@ -1,7 +1,6 @@
 //! The Secrets that Queues and Topics get unasked.
 
-use cmq_admin::AccessKey;
-use cmq_admin::access::scaler_token;
+use cmq_admin::access::{AccessKey, scaler_token};
 use serde_json::{Value, json};
 
 use super::{BANK, bus, give_key_to, vault};

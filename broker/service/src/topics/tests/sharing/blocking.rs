@@ -62,7 +62,7 @@ async fn deliver_all(service: &Service) {
     for _ in 0..status(service, "t", HOOK).await.backlog {
         outbox.ack(next(&outbox).await).await;
     }
-    until_status(service, "t", HOOK, |it| it.row.backlog == 0).await;
+    until_status(service, "t", HOOK, |it| it.backlog == 0).await;
 }
 
 #[tokio::test]
@@ -72,8 +72,8 @@ async fn a_webhook_that_is_down_for_a_day_holds_every_acknowledged_publish() {
     outage(&service).await;
     let acknowledged = 1 + flood(&service).await;
     assert_eq!(offer(&service).await, blocked());
-    let shown = whole_status(&service, "t", HOOK).await;
-    assert_eq!((shown.row.backlog, shown.missed, shown.suspended_since_ms), (acknowledged, 0, None));
+    let shown = status(&service, "t", HOOK).await;
+    assert_eq!((shown.backlog, shown.missed, shown.suspended_since_ms), (acknowledged, 0, None));
     assert!(shown.abandoned && shown.blocks_topic, "{shown:?}");
 
     let query = ProblemQuery { limit: 1, ..ProblemQuery::default() };
@@ -84,7 +84,7 @@ async fn a_webhook_that_is_down_for_a_day_holds_every_acknowledged_publish() {
 
     deliver_all(&service).await;
     assert_eq!(offer(&service).await, Ok(1));
-    assert!(!whole_status(&service, "t", HOOK).await.blocks_topic);
+    assert!(!status(&service, "t", HOOK).await.blocks_topic);
 }
 
 #[tokio::test]
@@ -110,7 +110,7 @@ async fn a_fifo_topic_is_blocked_by_a_missing_queue_and_then_delivers_all_in_ord
 
     let queue = WantedQueue { attributes: Default::default(), ..wanted("shop", "q") };
     assert_eq!(service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Others).await.problems, []);
-    until_status(&service, "t.fifo", "shop.q", |it| it.row.backlog == 0).await;
+    until_status(&service, "t.fifo", "shop.q", |it| it.backlog == 0).await;
     service.core.measure_backlogs().await.unwrap();
     publish(&service, "t.fifo", message("again")).await.unwrap();
     acknowledged.push("again".into());
@@ -166,7 +166,7 @@ async fn a_written_suspend_counts_as_long_as_it_is_written() {
     assert_eq!((flood(&service).await, offer(&service).await), (25, Ok(0)));
     declare_topic(&service, Realm::Cluster, json!({})).await;
     assert_eq!(offer(&service).await, blocked());
-    assert_eq!(whole_status(&service, "t", HOOK).await.suspended_since_ms, None);
+    assert_eq!(status(&service, "t", HOOK).await.suspended_since_ms, None);
 }
 
 #[tokio::test]

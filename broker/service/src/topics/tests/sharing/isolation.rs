@@ -42,7 +42,7 @@ fn attributes(count: usize) -> Vec<Attribute> {
 
 /// Waits until one copy is parked, and returns what a peek shows of it.
 async fn parked(service: &Service, topic: &str) -> String {
-    until_status(service, topic, "q", |it| (it.row.backlog, it.parked) == (0, 1)).await;
+    until_status(service, topic, "q", |it| (it.backlog, it.parked) == (0, 1)).await;
     let parker = subscription(service, topic, "q").await;
     format!("{:?}", service.parked_messages(&parker, everything(), MessageOrder::Stored).await.unwrap())
 }
@@ -151,9 +151,9 @@ async fn copies_take_a_namespace_to_twice_its_quota_and_no_further() {
         publish(&service, "t", message(&"m".repeat(1_100))).await.unwrap().matched
     };
     assert_eq!([matched().await, matched().await, matched().await], [1, 1, 0]);
-    let shown = whole_status(&service, "t", "q").await;
+    let shown = status(&service, "t", "q").await;
     assert_eq!(shown.missed, 1);
-    assert!(shown.row.failure.unwrap().last_error.contains("twice its quota"));
+    assert!(shown.failure.unwrap().last_error.contains("twice its quota"));
     take(&service, "q", 1).await;
     assert_eq!(matched().await, 1);
 }
