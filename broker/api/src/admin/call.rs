@@ -24,6 +24,10 @@ use super::route::Matched;
 
 /// Characters of a JSON error that are repeated to the caller.
 const ERROR_CHARS_MAX: usize = 400;
+/// JSON values in a body, unless it has the operator's declarations. In memory, a short value takes many times its bytes.
+///
+/// Beyond it: the caller gets status 400.
+const VALUES_MAX: usize = 500_000;
 
 /// A request that is authorized, and whose parameters are within their bounds.
 pub(super) struct Call {
@@ -71,6 +75,9 @@ impl Call {
 
     /// The body. `form` shows it to a caller who sent something else.
     pub(super) fn json<T: DeserializeOwned>(&self, form: &str) -> Result<T, ApiError> {
+        if values_in(&self.body) > VALUES_MAX {
+            return Err(ApiError::body(format!("the body has more than {VALUES_MAX} values"), form));
+        }
         object_of(&self.body, form)
     }
 
@@ -133,4 +140,18 @@ pub(super) fn object_of<T: DeserializeOwned>(body: &[u8], form: &str) -> Result<
     }
     serde_json::from_slice(body)
         .map_err(|error| ApiError::body(shortened_to(&error.to_string(), ERROR_CHARS_MAX), form))
+}
+
+/// The elements and fields of all lists and objects in a JSON text. An empty list or object counts as having one.
+fn values_in(json: &[u8]) -> usize {
+    let (mut bytes, mut is_in_text, mut values) = (json.iter(), false, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_text = !is_in_text,
+            b'[' | b'{' | b',' if !is_in_text => values += 1,
+            _ => {}
+        }
+    }
+    values
 }

@@ -3,6 +3,7 @@
 mod access;
 mod apply;
 mod copies;
+mod large_bodies;
 mod lists;
 pub(super) mod openapi;
 mod schedules;
