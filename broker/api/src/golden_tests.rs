@@ -127,13 +127,13 @@ where
     sns::error::Error: From<E>,
     cmq::Error: From<E>,
     inbox::error::Error: From<E>,
-    admin::error::ApiError: From<E>,
+    admin::frame::ApiError: From<E>,
 {
     let sns = sns::error::Error::from(error.clone()).code;
     let cmq = cmq::Error::from(error.clone());
     let inbox = inbox::error::Error::from(error.clone());
     let inbox_code = inbox.kind().name();
-    let admin = admin::error::ApiError::from(error.clone());
+    let admin = admin::frame::ApiError::from(error.clone());
     [
         format!("{} {}", sns.status().as_u16(), sns.name()),
         format!("{} {}", cmq.code, cmq.module),
@@ -179,7 +179,7 @@ fn errors_keep_their_codes() {
 #[test]
 fn the_admin_api_asks_for_a_retry_beyond_any_rate() {
     for error in [ServiceError::QueueRate, QuotaExceeded::Rate("shop".into(), 1).into()] {
-        let error = admin::error::ApiError::from(error);
+        let error = admin::frame::ApiError::from(error);
         assert_eq!((error.status.as_u16(), error.code), (503, "busy"));
     }
 }

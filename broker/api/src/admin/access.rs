@@ -5,19 +5,29 @@ use cmq_service::trail::Object;
 use cmq_service::types::NAME_BYTES_MAX;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
-use super::query::{Parameter, Values};
-use super::team;
+use super::frame::Need::Read;
+use super::frame::{ApiError, Call, Parameter, Route, Values, not_for_teams};
 
-pub(super) const CAN_I: &[Parameter] = &[
+const CAN_I: &[Parameter] = &[
     Parameter::new("identity", Values::Any, "Required: a ServiceAccount, as NAMESPACE/NAME."),
     Parameter::new("right", Values::Any, "Required: view, send, receive or manage."),
     Parameter::new("queue", Values::Text(NAME_BYTES_MAX), "The queue, unless a topic is named."),
     Parameter::new("topic", Values::Text(NAME_BYTES_MAX), "The topic, unless a queue is named."),
 ];
 
-pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /access", "getAccess", Read, info)
+            .for_teams()
+            .about("Get the issuer and the deny list that this broker has loaded."),
+        Route::new("GET /can-i", "canI", Read, can_i)
+            .for_teams()
+            .query(CAN_I)
+            .about("Explain whether a ServiceAccount has a right on a queue or topic."),
+    ]
+}
+
+async fn can_i(call: Call) -> Result<Decision, ApiError> {
     let [identity, right] = ["identity", "right"].map(|name| call.query.get(name).unwrap_or_default());
     let identity =
         identity.parse::<Identity>().map_err(|rule| ApiError::parameter("identity", identity, rule))?;
@@ -38,7 +48,7 @@ pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
         && !call.acts_for(Some(identity.parts().0))
         && !call.acts_for(call.service()?.topic(name).await?.namespace())
     {
-        return Err(team::not_for_teams());
+        return Err(not_for_teams());
     }
     let decision = call.service()?.decide(&identity, right, object).await?;
     if call.console.options().access.is_open() {
@@ -48,7 +58,7 @@ pub(super) async fn can_i(call: Call) -> Result<Decision, ApiError> {
     Ok(decision)
 }
 
-pub(super) async fn info(call: Call) -> Result<AccessInfo, ApiError> {
+async fn info(call: Call) -> Result<AccessInfo, ApiError> {
     let Some((keys, _)) = call.console.options().access.keys() else {
         return Ok(AccessInfo { open: true, ..AccessInfo::default() });
     };

@@ -8,12 +8,22 @@ use cmq_service::Service;
 use cmq_service::apply::{ApplyMode, Prune};
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::Change;
+use super::frame::{ApiError, Call, Route};
 
 const FORM: &str = r#"{"files": [{"name", "text"}], "dryRun", "prune", "acceptLoss", "acceptOnly"}"#;
 
-pub(super) async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::new("POST /apply", "applyManifests", Change, apply).large_body::<ApplyRequest>().about(
+        "Apply manifests to the whole cluster. It never changes what the operator declares. A \
+         broker with `--manifests` takes only dry runs. It adopts what clients created. Nothing \
+         changes if the plan has a problem, or drops messages without `acceptLoss`. Pass the \
+         `losses` of a dry run as `acceptOnly` to refuse a plan that has grown since. A dry run \
+         does not check limits and quotas.",
+    )]
+}
+
+async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     let service = call.service()?.clone();
     let mut request: ApplyRequest = call.json(FORM)?;
     if !(1..=FILES_MAX).contains(&request.files.len()) {

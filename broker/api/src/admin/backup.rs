@@ -2,128 +2,34 @@
 
 mod credentials;
 
-use std::io;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
-use bytes::Bytes;
 use cmq_admin::LastBackup;
 use cmq_base::wall_clock;
-use cmq_net::http::callers::{Resource, Taken};
-use cmq_service::backup::BackupError;
-use http_body_util::Full;
-use hyper::Response;
-use hyper::body::{Frame, SizeHint};
-use hyper::header::{CONTENT_TYPE, HeaderValue};
-use schemars::SchemaGenerator;
-use serde_json::{Value, json};
-use tokio::sync::mpsc::{self, Receiver};
-use tokio::sync::{Mutex, watch};
-use tokio::task::JoinHandle;
+use cmq_net::http::callers::Resource;
+use tokio::sync::mpsc;
 
-use super::call::{Call, Reply, Respond};
-use super::error::ApiError;
-use super::guard::Principal;
-use super::query::{Parameter, Values};
+use super::frame::Need::Backup;
+use super::frame::{ApiError, Backups, Body, Call, Parameter, Principal, Route, Values};
 
-pub(super) const COMPLETE: Parameter =
+const COMPLETE: Parameter =
     Parameter::new("complete", Values::Flag, "Refuse the call if the backup would omit credentials.");
 
 /// Blocks of about 1 MiB that wait for the caller.
 const BLOCKS_MAX: usize = 1;
 
-/// An answer of the admin port.
-#[derive(Debug)]
-pub(super) enum Body {
-    /// As a whole.
-    Page(Full<Bytes>),
-    /// Block by block, as the caller takes them.
-    Backup {
-        blocks: Receiver<Bytes>,
-        making: JoinHandle<Result<u64, BackupError>>,
-        /// Other calls end with the head of their answer. Without this, the connection would count as idle.
-        _call: Taken,
-    },
-}
-
-impl From<Full<Bytes>> for Body {
-    fn from(page: Full<Bytes>) -> Self {
-        Self::Page(page)
-    }
-}
-
-impl hyper::body::Body for Body {
-    type Data = Bytes;
-    type Error = io::Error;
-
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, io::Error>>> {
-        match self.get_mut() {
-            Self::Page(page) => {
-                let frame = ready!(Pin::new(page).poll_frame(cx));
-                Poll::Ready(frame.map(|frame| frame.map_err(|never| match never {})))
-            }
-            Self::Backup { blocks, making, .. } => {
-                if let Some(block) = ready!(blocks.poll_recv(cx)) {
-                    return Poll::Ready(Some(Ok(Frame::data(block))));
-                }
-                // An error cuts the answer off, so that the caller sees that it is not whole.
-                Poll::Ready(match ready!(Pin::new(making).poll(cx)) {
-                    Ok(Ok(_)) => None,
-                    Ok(Err(error)) => Some(Err(io::Error::other(error))),
-                    Err(panic) => Some(Err(io::Error::other(panic))),
-                })
-            }
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            Self::Page(page) => page.is_end_stream(),
-            Self::Backup { .. } => false,
-        }
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            Self::Page(page) => page.size_hint(),
-            Self::Backup { .. } => SizeHint::default(),
-        }
-    }
-}
-
-impl Respond for Body {
-    fn into_reply(self) -> Reply {
-        let mut response = Response::new(self);
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-        Reply::Metered(response)
-    }
-
-    fn content(_: &mut SchemaGenerator) -> Value {
-        json!({ "application/octet-stream": {} })
-    }
-}
-
-/// The backups of this process.
-#[derive(Default)]
-pub(super) struct Backups {
-    running: Arc<Mutex<()>>,
-    last: watch::Sender<Option<LastBackup>>,
-}
-
-impl Backups {
-    /// The last one that was completed.
-    pub(super) fn last(&self) -> Option<LastBackup> {
-        *self.last.borrow()
-    }
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::new("POST /backup", "backUp", Backup, stream).query(&[COMPLETE]).about(
+        "Stream a backup of everything. If it fails, the response is cut off, and a restore \
+         refuses the file. A broker works on one backup at a time. With the console key, the \
+         backup omits the credentials of webhooks, except on an admin port without TLS. With \
+         `--admin-tls`, this call alone also accepts a client certificate for `backup.cmq.dev`, \
+         or for all DNS names of the broker.",
+    )]
 }
 
 /// Makes a backup while its caller reads it.
-pub(super) async fn stream(call: Call) -> Result<Body, ApiError> {
+async fn stream(call: Call) -> Result<Body, ApiError> {
     if !call.shows_bodies() {
         return Err(ApiError::bodies_off());
     }

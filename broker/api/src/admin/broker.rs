@@ -4,10 +4,20 @@ use cmq_admin::people::Role;
 use cmq_admin::{BrokerInfo, BrokerStatus, BrokerTls, Cluster, EngineInfo, EngineWait, LoadedCertificate};
 use cmq_net::tls::Tls;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::Read;
+use super::frame::{ApiError, Call, Route};
 
-pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /broker", "getBroker", Read, status).for_teams().about("Describe this broker."),
+        Route::new("GET /cluster", "getCluster", Read, cluster).for_teams().about(
+            "Get the reachability, leadership and disk space of all members. This needs no quorum. \
+             Counts may be stale while `leaderlessShards` is not empty.",
+        ),
+    ]
+}
+
+async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
     let (service, options) = (call.service()?, call.console.options());
     let info = info(&call).await?;
     Ok(BrokerStatus {
@@ -21,7 +31,6 @@ pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
             && call.namespace().is_none()
             && call.has_role(Role::Admin),
         now_ms: service.clock().0,
-
         namespace: call.namespace().map(Into::into),
         person: call.principal.person().cloned(),
         undo_seconds: service.undo_seconds(info.engine.version),
@@ -30,7 +39,7 @@ pub(super) async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
     })
 }
 
-pub(super) async fn cluster(call: Call) -> Result<Cluster, ApiError> {
+async fn cluster(call: Call) -> Result<Cluster, ApiError> {
     let mut cluster = call.service()?.cluster(call.console.options().name.clone()).await?;
     cluster.alone = call.console.members().is_none();
     Ok(cluster)

@@ -7,24 +7,32 @@ use cmq_replication::runtime::AdvanceError;
 use cmq_service::types::ServiceError;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
-use super::query::{Parameter, Values};
+use super::frame::Need::{Change, Read};
+use super::frame::{ApiError, Call, Parameter, Route, Values};
 
 /// By how much one call may turn the clock: ten years.
-pub(super) const ADVANCE_MAX: Duration = Duration::from_secs(3_650 * 86_400);
+const ADVANCE_MAX: Duration = Duration::from_secs(3_650 * 86_400);
 /// What a duration may be, for who sent something else.
 const DURATIONS: &str = "a duration of up to 3650d in ms, s, m, h and d, such as 15m, 1h30m or 14d";
 
-pub(super) const ADVANCE: &[Parameter] =
+const ADVANCE: &[Parameter] =
     &[Parameter::new("advance", Values::Any, "Required: a duration such as `15m`, `1h30m` or `14d`.")];
 
-pub(super) async fn get(call: Call) -> Result<Clock, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /clock", "getClock", Read, get).about("Read the clock that queues use."),
+        Route::new("POST /clock", "advanceClock", Change, advance)
+            .query(ADVANCE)
+            .about("Advance the clock of `--clock manual`."),
+    ]
+}
+
+async fn get(call: Call) -> Result<Clock, ApiError> {
     let (now_ms, is_manual) = call.service()?.clock();
     Ok(Clock { clock: if is_manual { "manual" } else { "system" }.into(), now_ms })
 }
 
-pub(super) async fn advance(call: Call) -> Result<Clock, ApiError> {
+async fn advance(call: Call) -> Result<Clock, ApiError> {
     let by = duration(call.query.get("advance").unwrap_or_default())?;
     Ok(Clock { now_ms: call.service()?.advance_clock(by).await?, ..get(call).await? })
 }

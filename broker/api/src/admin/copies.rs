@@ -3,24 +3,24 @@
 use std::time::Duration;
 
 use cmq_admin::MessageList;
+use cmq_admin::people::Role;
 use cmq_admin::topics::CopiesDone;
 use cmq_service::triage::{PAGE_MESSAGES_MAX, Selection, TriageError};
 use cmq_service::types::ServiceError;
 use tokio::time::Instant;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::{Change, Read};
+use super::frame::{ApiError, CURSOR, Call, Parameter, Route, TEXT_MAX, Values};
 use super::messages::{
-    ATTRIBUTE, CAUSE, CONTAINS, GROUP, ID, MIN_RECEIVES, SEARCH, SENT_AFTER, SENT_BEFORE, SOURCE, STATE,
-    read_query,
+    self, ATTRIBUTE, CAUSE, CONTAINS, GROUP, ID, MIN_RECEIVES, SEARCH, SENT_AFTER, SENT_BEFORE, SOURCE,
+    STATE, read_query,
 };
 use super::operations::RATE;
-use super::query::{CURSOR, Parameter, TEXT_MAX, Values};
 use super::topics::named;
 
 const TO: Parameter =
     Parameter::new("to", Values::Text(TEXT_MAX), "A queue. Default: each goes to its source.");
-pub(super) const TARGET_AND_SELECTION: &[Parameter] = &[
+const TARGET_AND_SELECTION: &[Parameter] = &[
     TO,
     ID,
     GROUP,
@@ -36,25 +36,89 @@ pub(super) const TARGET_AND_SELECTION: &[Parameter] = &[
     CURSOR,
     RATE,
 ];
-pub(super) const SELECTION: &[Parameter] = TARGET_AND_SELECTION.split_at(1).1;
+const SELECTION: &[Parameter] = TARGET_AND_SELECTION.split_at(1).1;
 
-pub(super) async fn list_parked(call: Call) -> Result<MessageList, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("POST /queues/{queue}/dead-letters/redrive", "redriveSelected", Change, redrive_selected)
+            .role(Role::Operate)
+            .for_teams()
+            .walks()
+            .query(TARGET_AND_SELECTION)
+            .about(
+                "Send chosen dead letters back. Repeat the call as for `redriveParked`. It moves only \
+                 ready messages. Those of a FIFO group keep their order; if one is in flight, the rest of \
+                 its group stays, and `kept` is above 0.",
+            ),
+        Route::new("GET /topics/{topic}/subscriptions/{name}/parked", "listParked", Read, list_parked)
+            .shows_content()
+            .for_teams()
+            .walks()
+            .query(messages::LIST)
+            .about("List the parked copies."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/parked/redrive",
+            "redriveParked",
+            Change,
+            redrive_parked,
+        )
+        .role(Role::Operate)
+        .for_teams()
+        .walks()
+        .query(SELECTION)
+        .about(
+            "Send parked copies again, to this subscriber alone. Each call does one step: repeat it \
+             with the response's `cursor`, and its `sentBeforeMs` as `sent_before`, until the cursor \
+             is null.",
+        ),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/parked/purge",
+            "purgeParked",
+            Change,
+            purge_parked,
+        )
+        .role(Role::Operate)
+        .for_teams()
+        .walks()
+        .query(SELECTION)
+        .about("Delete parked copies. Repeat the call as for `redriveParked`."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/dead-letters/redrive",
+            "redriveDeadLetters",
+            Change,
+            redrive_dead_letters,
+        )
+        .role(Role::Operate)
+        .for_teams()
+        .walks()
+        .query(SELECTION)
+        .about("Send a subscription's dead letters again. Repeat the call as for `redriveParked`."),
+        Route::new("POST /queues/{queue}/copies/redrive", "redriveCopies", Change, redrive_queue)
+            .role(Role::Operate)
+            .for_teams()
+            .walks()
+            .query(SELECTION)
+            .about("Send dead letters back to their subscriptions. Repeat the call as for `redriveParked`."),
+    ]
+}
+
+async fn list_parked(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = read_query(&call.query, call.shows_bodies())?;
     let subscription = named(&call).await?;
     Ok(call.service()?.parked_messages(&subscription, query, order).await?)
 }
 
-pub(super) async fn redrive_parked(call: Call) -> Result<CopiesDone, ApiError> {
+async fn redrive_parked(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
     Ok(paced(&call, call.service()?.redrive_parked(&subscription, query)).await?)
 }
 
-pub(super) async fn purge_parked(call: Call) -> Result<CopiesDone, ApiError> {
+async fn purge_parked(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
     Ok(paced(&call, call.service()?.purge_parked(&subscription, query)).await?)
 }
 
-pub(super) async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiError> {
+async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
     let Some(queue) = &subscription.settings.dead_letter_queue else { return Ok(CopiesDone::default()) };
     match paced(&call, call.service()?.redrive_dead_copies(queue, Some(&subscription), query)).await {
@@ -64,11 +128,11 @@ pub(super) async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiEr
     }
 }
 
-pub(super) async fn redrive_queue(call: Call) -> Result<CopiesDone, ApiError> {
+async fn redrive_queue(call: Call) -> Result<CopiesDone, ApiError> {
     Ok(paced(&call, call.service()?.redrive_dead_copies(call.path("queue"), None, selection(&call)?)).await?)
 }
 
-pub(super) async fn redrive_selected(call: Call) -> Result<CopiesDone, ApiError> {
+async fn redrive_selected(call: Call) -> Result<CopiesDone, ApiError> {
     let step =
         call.service()?.redrive_selected(call.path("queue"), call.query.get(TO.name), selection(&call)?);
     Ok(paced(&call, step).await?)

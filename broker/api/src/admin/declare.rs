@@ -7,9 +7,7 @@ pub(crate) mod answer;
 use std::collections::{HashMap, HashSet};
 
 use cmq_admin::names::{Naming, qualify};
-use cmq_admin::{
-    DeclareAnswer, DeclareRequest, DeclaredQueue, GrantsRequest, HandoverResponse, ProblemCode, StoredName,
-};
+use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode, StoredName};
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
@@ -18,14 +16,11 @@ use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue, Wit
 use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
-use super::call::Call;
-use super::error::{ApiError, shortened_to};
+use super::frame::Need::Operate;
+use super::frame::{ApiError, Call, Route, shortened_to};
+use super::queues::manage::Spec;
 use answer::TOLD_CHARS_MAX;
 
-/// Bytes of the call's body at most.
-///
-/// Beyond it: the caller gets status 413. Sends, publishes and applies have the same limit.
-pub const BODY_BYTES_MAX: usize = 16 << 20;
 /// Objects in each list of a call at most.
 ///
 /// Beyond it: the caller gets status 400.
@@ -44,7 +39,22 @@ const REALM: Realm = Realm::Cluster;
 /// What is allowed as a body.
 const FORM: &str = "{\"queues\": [{\"namespace\", \"name\", \"adopt\", \"spec\"}], \"withdraw\": [{\"namespace\", \"name\", \"deletionPolicy\", \"revision\"}]}";
 
-pub(super) async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("POST /declare", "declareQueues", Operate, declare)
+            .large_body::<DeclareRequest<Spec>>()
+            .about(
+                "Declare and withdraw Queue objects. Each list may have 10,000, and an invalid one stops \
+                 no other. Objects that the call does not name stay as they are. A call without a \
+                 response, or with the problem `busy`, may still run and undo a newer call: repeat the \
+                 newer call then. Give each withdrawal the `revision` that a call with the body `{}` \
+                 returns, or a late withdrawal can delete a new queue. Repeat a withdrawal whose state is \
+                 `waiting`.",
+            ),
+    ]
+}
+
+async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
     let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
     // On a stale replica, a queue that exists may seem to be gone.
     service.catch_up().await?;
@@ -60,19 +70,6 @@ pub(super) async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
         Ok(reading.await??.carry_out(&service).await)
     });
     work.await?
-}
-
-/// `POST /api/v1/declare/grants`.
-pub(super) async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiError> {
-    let request: GrantsRequest =
-        call.json(r#"{"kind", "namespace", "name", "grants", "publishers", "subscribers"}"#)?;
-    let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
-    // The command repeats the settings of its queue, so no declaration may come between, even if the caller leaves.
-    let work = tokio::spawn(async move {
-        let _lock = lock;
-        service.replace_grants(&request).await
-    });
-    Ok(HandoverResponse { changed: work.await?? })
 }
 
 /// What is declared, and what is not any more.

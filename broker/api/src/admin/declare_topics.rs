@@ -3,15 +3,26 @@
 use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse};
 use cmq_engine::catalogue::Realm;
 
-use super::call::{Call, object_of};
 use super::declare::OBJECTS_MAX;
-use super::error::ApiError;
+use super::frame::Need::Operate;
+use super::frame::{ApiError, Call, Route, object_of};
 
 /// What is allowed as the body of a declare call.
 const FORM: &str =
     r#"{"topics": […], "subscriptions": […], "withdrawTopics": […], "withdrawSubscriptions": […]}"#;
 
-pub(super) async fn declare(call: Call) -> Result<DeclareTopicsResponse, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("POST /declare/topics", "declareTopics", Operate, declare)
+            .large_body::<DeclareTopicsRequest>()
+            .about(
+                "Declare and withdraw Topic and Subscription objects. Each list may have 10,000. \
+                 Withdrawals come first.",
+            ),
+    ]
+}
+
+async fn declare(call: Call) -> Result<DeclareTopicsResponse, ApiError> {
     let (service, request) = (call.service()?, read_declaration(&call.body)?);
     let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await?;
     if outcomes.problems().next().is_some() {

@@ -6,8 +6,8 @@ use cmq_service::topics::{check_declared_subscription, check_declared_topic};
 use hyper::Method;
 
 use super::declare::Declaration;
-use super::query::Query;
-use super::{declare_topics, messages, queues, route};
+use super::frame::Query;
+use super::{ROUTES, declare_topics, frame, messages, queues};
 
 pub(crate) const ADMIN_CALL: Target =
     Target { name: "admin_call", run: admin_call, seeds: || texts_as_seeds(&CALLS) };
@@ -33,7 +33,7 @@ fn admin_call(input: &[u8]) {
     let [path, query] = texts(input).map(String::from_utf8_lossy);
     for method in [Method::GET, Method::POST, Method::DELETE] {
         // Whatever is refused says something.
-        let refusal = route::find(&method, &path).err();
+        let refusal = frame::find(&ROUTES, &method, &path).err();
         assert!(refusal.is_none_or(|error| !error.message.is_empty()));
     }
     if let Ok((read, _)) =

@@ -2,11 +2,18 @@
 
 use cmq_admin::{HandoverRequest, HandoverResponse};
 
-use super::call::Call;
 use super::declare::{NAME_LENGTH_MAX, check_name};
-use super::error::ApiError;
+use super::frame::Need::Operate;
+use super::frame::{ApiError, Call, Route};
 
-pub(super) async fn hand_over(call: Call) -> Result<HandoverResponse, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::new("POST /handover", "handOver", Operate, hand_over).body::<HandoverRequest>().about(
+        "Make a renamed object the owner of what its predecessor declared. Call this in place of \
+         the withdrawal, and then declare the successor.",
+    )]
+}
+
+async fn hand_over(call: Call) -> Result<HandoverResponse, ApiError> {
     let request: HandoverRequest = call.json(r#"{"kind", "namespace", "from", "to"}"#)?;
     check_name("the body", "to", &request.to, NAME_LENGTH_MAX)?;
     Ok(HandoverResponse { changed: cmq_service::handover::hand_over(call.service()?, &request).await? })

@@ -12,11 +12,26 @@ use cmq_service::Service;
 use cmq_service::members::Membership;
 use hyper::StatusCode;
 
-use super::call::{Call, Object, object_of};
-use super::error::ApiError;
+use super::frame::Need::{Operate, Read};
+use super::frame::{ApiError, Call, Object, Own, Route, object_of};
 
 /// What is allowed as a body.
 const FORM: &str = "{\"members\": [{\"slot\": 1 to 9, \"volume\": 32 hexadecimal digits, \"address\": \"host:port\", \"zone\": up to 63 bytes, optional}], \"shards\": 1 to 511, optional, \"replicationFactor\": 3 or 5, optional}";
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /members", "getMembers", Read, get).about(
+            "Get the membership. A broker with `--join` responds before it belongs to a cluster. \
+             Without a quorum the call takes three seconds, and lists no members.",
+        ),
+        Route::new("PUT /members", "setMembers", Operate, set).body::<MembersRequest>().about(
+            "Change the membership, in the background. A member that is left out leaves the cluster. \
+             The change is complete when `settled` is true. While `degraded` is true, stop no other \
+             member. The call that creates a cluster ignores `shards` and `replicationFactor`, and \
+             uses `--shards` and a factor of 3.",
+        ),
+    ]
+}
 
 /// Reads an order.
 pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
@@ -60,18 +75,11 @@ pub(super) fn read(body: &[u8]) -> Result<MembersRequest<Member>, ApiError> {
     Ok(MembersRequest { members, shards: request.shards, replication_factor: request.replication_factor })
 }
 
-/// What the volume of this broker knows of its cluster.
-pub(super) struct Own {
-    pub(super) members: Members,
-    /// The cluster that it must be of (`--cluster-id`).
-    pub(super) wanted: Option<u128>,
-}
-
-pub(super) async fn get(call: Call) -> Result<MembersAnswer, ApiError> {
+async fn get(call: Call) -> Result<MembersAnswer, ApiError> {
     answer(call.console.members(), call.service().ok(), None).await
 }
 
-pub(super) async fn set(call: Call) -> Result<MembersAnswer, ApiError> {
+async fn set(call: Call) -> Result<MembersAnswer, ApiError> {
     answer(call.console.members(), call.service().ok(), Some(read(&call.body)?)).await
 }
 

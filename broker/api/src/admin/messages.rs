@@ -1,16 +1,16 @@
 //! Looking at messages, and changing single ones.
 
-use cmq_admin::{ListedMessage, MessageDone, MessageList};
+use cmq_admin::people::Role;
+use cmq_admin::{ListedMessage, MessageDone, MessageList, RedriveRequest};
 use cmq_engine::browse::Visited;
 use cmq_service::reference::{Cursor, MessageRef};
 use cmq_service::triage::{BodyPart, MessageName, MessageOrder, MessageQuery, Selection, SortKey};
 use cmq_service::types::MessageId;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::{Change, Read};
+use super::frame::Values::{Any, Flag, Number, OneOf, Text};
+use super::frame::{ApiError, CURSOR, Call, LIMIT, Parameter, Query, Route, TEXT_MAX};
 use super::operations::redrive_target;
-use super::query::Values::{Any, Flag, Number, OneOf, Text};
-use super::query::{CURSOR, LIMIT, Parameter, Query, TEXT_MAX};
 
 const PREFIX_BYTES_DEFAULT: u64 = 256;
 /// A time below this would be in 1973, so its sender means seconds.
@@ -70,25 +70,74 @@ pub(super) const LIST: &[Parameter] = &[
     Parameter::new("prefix", Number(1, 4_096), "The bytes that `body=prefix` shows. Default: 256."),
 ];
 
-pub(super) async fn list(call: Call) -> Result<MessageList, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /queues/{queue}/messages", "listMessages", Read, list)
+            .shows_content()
+            .for_teams()
+            .walks()
+            .query(LIST)
+            .about(
+                "List messages without receiving them. Follow the cursors until one is null, also after \
+                 an empty page. `search` looks through Base64, gzip, zlib and escaped JSON. \
+                 `order=newest` sorts about 32,000 messages, and sets `partial` for a longer queue; only \
+                 the default order reaches all.",
+            ),
+        Route::new("GET /queues/{queue}/messages/{ref}", "getMessage", Read, get)
+            .shows_content()
+            .for_teams()
+            .walks()
+            .about(
+                "Get a whole message without receiving it. In all paths, `ref` may also be a message id, \
+                 which is searched among the first 65,536 messages and groups. A `ref` is found at once, \
+                 but may change when a delay or timeout ends, and may name another message after a \
+                 restore.",
+            ),
+        Route::new("DELETE /queues/{queue}/messages/{ref}", "deleteMessage", Change, delete)
+            .role(Role::Operate)
+            .for_teams()
+            .walks()
+            .about(
+                "Delete a message in any state. Its receipt handle becomes invalid. A rewind brings it \
+                 back, without its delay.",
+            ),
+        Route::new("POST /queues/{queue}/messages/{ref}/return", "returnMessage", Change, make_ready)
+            .role(Role::Operate)
+            .for_teams()
+            .walks()
+            .about(
+                "Make a delayed or in-flight message ready. Its receive count stays. Only SQS clients of \
+                 a standard queue can still use its receipt handle. Refused if the message was received \
+                 again since it was listed.",
+            ),
+        Route::new("POST /queues/{queue}/messages/{ref}/redrive", "redriveMessage", Change, redrive)
+            .role(Role::Operate)
+            .for_teams()
+            .walks()
+            .optional_body::<RedriveRequest>()
+            .about("Send one dead letter back. It must be ready."),
+    ]
+}
+
+async fn list(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = read_query(&call.query, call.shows_bodies())?;
     Ok(call.service()?.list_messages(call.path("queue"), query, order).await?)
 }
 
-pub(super) async fn get(call: Call) -> Result<ListedMessage, ApiError> {
+async fn get(call: Call) -> Result<ListedMessage, ApiError> {
     let body = if call.shows_bodies() { BodyPart::Whole } else { BodyPart::None };
     Ok(call.service()?.listed_message(call.path("queue"), named(&call)?, body).await?)
 }
 
-pub(super) async fn delete(call: Call) -> Result<MessageDone, ApiError> {
+async fn delete(call: Call) -> Result<MessageDone, ApiError> {
     Ok(done(call.service()?.remove_message(call.path("queue"), named(&call)?).await?, "deleted"))
 }
 
-pub(super) async fn make_ready(call: Call) -> Result<MessageDone, ApiError> {
+async fn make_ready(call: Call) -> Result<MessageDone, ApiError> {
     Ok(done(call.service()?.return_message(call.path("queue"), named(&call)?).await?, "returned"))
 }
 
-pub(super) async fn redrive(call: Call) -> Result<MessageDone, ApiError> {
+async fn redrive(call: Call) -> Result<MessageDone, ApiError> {
     let (message, to) = (named(&call)?, redrive_target(&call)?);
     Ok(done(call.service()?.redrive_message(call.path("queue"), message, to.as_deref()).await?, "redriven"))
 }

@@ -5,23 +5,24 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Value, json};
 
-use super::call::{Call, Respond};
-use super::error::ApiError;
-use super::query::{Parameter, Values};
-use super::route::{Need, PREFIX, Route};
-use super::routes::ROUTES;
+use super::frame::Need::Read;
+use super::frame::{ApiError, Call, Need, PREFIX, Parameter, Respond, Route, Values};
 
-pub(super) async fn serve(_: Call) -> Result<Value, ApiError> {
-    Ok(document())
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::new("GET /openapi.json", "getOpenApi", Read, serve).for_teams().about("Get this document.")]
 }
 
-pub(super) fn document() -> Value {
+async fn serve(call: Call) -> Result<Value, ApiError> {
+    Ok(document(call.routes))
+}
+
+pub(super) fn document(routes: &[Route]) -> Value {
     let settings =
         SchemaSettings::draft2020_12().with(|it| it.definitions_path = "/components/schemas".into());
     let mut requests = settings.clone().for_deserialize().into_generator();
     let mut responses = settings.for_serialize().into_generator();
     let mut paths = json!({});
-    for route in ROUTES.iter() {
+    for route in routes {
         paths[route.path][route.method.to_lowercase()] = operation(route, &mut requests, &mut responses);
     }
     let error = json!({ "description": "The call failed.", "content": ErrorAnswer::content(&mut responses) });

@@ -1,44 +1,78 @@
 //! Purge, rewind and redrive.
 
+use cmq_admin::people::Role;
 use cmq_admin::{QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 use cmq_engine::shard::RedriveProgress;
 use cmq_service::triage::Redriven;
 
-use super::call::Call;
-use super::error::ApiError;
-use super::query::{Parameter, Values};
+use super::frame::Need::{Change, Read};
+use super::frame::{ApiError, Call, Parameter, Route, Values};
 
 /// With the bounds of a move task of SQS, which shows the same redrive.
 pub(super) const RATE: Parameter =
     Parameter::new("rate", Values::Number(1, 500), "Messages a second at most. Default: no limit.");
 
-pub(super) async fn purge(call: Call) -> Result<QueueDone, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("POST /queues/{queue}/purge", "purgeQueue", Change, purge)
+            .role(Role::Operate)
+            .for_teams()
+            .about("Delete all messages. They go to the trash, and a rewind does not bring them back."),
+        Route::new("POST /queues/{queue}/rewind", "rewindQueue", Change, rewind)
+            .role(Role::Operate)
+            .for_teams()
+            .body::<RewindRequest>()
+            .about(
+                "Bring deleted messages back. The queue needs `rewindSeconds` above 0, and `start` is in \
+                 Unix seconds. Lists and counts may then also show older deleted messages as ready. Those \
+                 are not delivered, but count towards `maxMessages` until consumers reach them.",
+            ),
+        Route::new("GET /queues/{queue}/redrive", "getRedrive", Read, redrive_progress)
+            .for_teams()
+            .about("Get the progress of the latest redrive."),
+        Route::new("POST /queues/{queue}/redrive", "startRedrive", Change, start_redrive)
+            .role(Role::Operate)
+            .for_teams()
+            .query(&[RATE])
+            .optional_body::<RedriveRequest>()
+            .about(
+                "Send dead letters back, in the background. Their receive count and retention start \
+                 again.",
+            ),
+        Route::new("DELETE /queues/{queue}/redrive", "stopRedrive", Change, stop_redrive)
+            .role(Role::Operate)
+            .for_teams()
+            .about("Stop a redrive."),
+    ]
+}
+
+async fn purge(call: Call) -> Result<QueueDone, ApiError> {
     let queue = call.path("queue");
     call.service()?.purge_queue(queue).await?;
     Ok(QueueDone { queue: queue.into(), done: "purged".into() })
 }
 
-pub(super) async fn rewind(call: Call) -> Result<QueueDone, ApiError> {
+async fn rewind(call: Call) -> Result<QueueDone, ApiError> {
     let (queue, RewindRequest { start }) =
         (call.path("queue"), call.json(r#"{"start": Unix time in seconds}"#)?);
     call.service()?.rewind_queue(queue, start).await?;
     Ok(QueueDone { queue: queue.into(), done: "rewound".into() })
 }
 
-pub(super) async fn start_redrive(call: Call) -> Result<Redrive, ApiError> {
+async fn start_redrive(call: Call) -> Result<Redrive, ApiError> {
     let (queue, to) = (call.path("queue"), redrive_target(&call)?);
     let rate = call.query.number(RATE.name).map(|rate| rate as u16);
     progress(&call, call.service()?.redrive(queue, to.as_deref(), rate).await?)
 }
 
-pub(super) async fn redrive_progress(call: Call) -> Result<Redrive, ApiError> {
+async fn redrive_progress(call: Call) -> Result<Redrive, ApiError> {
     let (service, queue) = (call.service()?, call.path("queue"));
     // On a stale replica, a redrive that another broker has just begun would seem to be over.
     service.catch_up().await?;
     progress(&call, service.redrive_progress(queue).await?)
 }
 
-pub(super) async fn stop_redrive(call: Call) -> Result<Redrive, ApiError> {
+async fn stop_redrive(call: Call) -> Result<Redrive, ApiError> {
     let queue = call.path("queue");
     progress(&call, call.service()?.stop_redrive(queue, None).await?)
 }

@@ -9,10 +9,9 @@ use cmq_service::stats::{QueueQuery, Ranking, Span};
 use cmq_service::view;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
-use super::query::Values::{Flag, OneOf, Text};
-use super::query::{CURSOR, LIMIT, Parameter, SEARCH, TEXT_MAX, cursor_after};
+use super::frame::Need::Read;
+use super::frame::Values::{Flag, OneOf, Text};
+use super::frame::{ApiError, CURSOR, Call, LIMIT, Parameter, Route, SEARCH, TEXT_MAX, cursor_after};
 
 pub(super) const LIST: &[Parameter] = &[
     SEARCH,
@@ -23,7 +22,7 @@ pub(super) const LIST: &[Parameter] = &[
     Parameter::new("history", Flag, "Adds the last hour of each queue."),
 ];
 
-pub(super) const HISTORY: &[Parameter] = &[
+const HISTORY: &[Parameter] = &[
     Parameter::new("queue", Text(TEXT_MAX), "Default: the sum of all queues."),
     Parameter::new(
         "topic",
@@ -37,7 +36,29 @@ pub(super) const HISTORY: &[Parameter] = &[
     ),
 ];
 
-pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /queues", "listQueues", Read, list)
+            .for_teams()
+            .query(LIST)
+            .about("List queues. The list needs no quorum, and may be a moment behind other brokers."),
+        Route::new("GET /queues/{queue}", "getQueue", Read, get).for_teams().about(
+            "Describe a queue. The counts are those of the whole cluster, except `waitingHere`. For a \
+             rate, read the `counters` twice at the same broker.",
+        ),
+        Route::new("GET /totals", "getTotals", Read, totals)
+            .for_teams()
+            .about("Sum up all queues. With more than 256 queues, the sums are up to two seconds old."),
+        Route::new("GET /history", "getHistory", Read, history).for_teams().query(HISTORY).about(
+            "Get the last hour or day of a queue, a topic, or all queues. An hour has a point a \
+             minute, and a day one every ten minutes. `marks` show expired messages, dead letters, \
+             purges and new leaders. Each broker keeps its own history in memory, from `sinceMs` on, \
+             so ask another one after a restart.",
+        ),
+    ]
+}
+
+async fn list(call: Call) -> Result<QueueList, ApiError> {
     let query = QueueQuery {
         search: call.query.search().into(),
         only_dead_letters: call.query.flag("dead_letters"),
@@ -54,11 +75,11 @@ pub(super) async fn list(call: Call) -> Result<QueueList, ApiError> {
     Ok(QueueList { cursor: list.cursor.map(cursor_after), ..list })
 }
 
-pub(super) async fn totals(call: Call) -> Result<Totals, ApiError> {
+async fn totals(call: Call) -> Result<Totals, ApiError> {
     Ok(call.monitor()?.totals().await?)
 }
 
-pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
+async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
     let (service, monitor) = (call.service()?, call.monitor()?);
     let span = if call.query.get("range") == Some("day") { Span::Day } else { Span::Hour };
     Ok(match (call.query.get("queue"), call.query.get("topic")) {
@@ -72,7 +93,7 @@ pub(super) async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
     })
 }
 
-pub(super) async fn get(call: Call) -> Result<QueueDetails, ApiError> {
+async fn get(call: Call) -> Result<QueueDetails, ApiError> {
     describe(&call).await
 }
 

@@ -2,9 +2,17 @@
 
 use cmq_admin::quotas::QuotaList;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::Read;
+use super::frame::{ApiError, Call, Route};
 
-pub(super) async fn list(call: Call) -> Result<QuotaList, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /quotas", "listQuotas", Read, list)
+            .for_teams()
+            .about("List the queues and bytes of each namespace, with its quota."),
+    ]
+}
+
+async fn list(call: Call) -> Result<QuotaList, ApiError> {
     Ok(call.service()?.quota_usage().await?)
 }

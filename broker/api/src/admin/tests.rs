@@ -6,6 +6,7 @@ mod copies;
 mod large_bodies;
 mod lists;
 pub(super) mod openapi;
+mod routes;
 mod schedules;
 mod teams;
 mod traffic;

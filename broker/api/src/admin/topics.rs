@@ -15,14 +15,13 @@ use cmq_service::types::Class;
 use cmq_service::view;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::Read;
+use super::frame::{ApiError, CURSOR, Call, LIMIT, Parameter, Query, Route, SEARCH, Values, cursor_after};
 use super::messages;
-use super::query::{CURSOR, LIMIT, Parameter, Query, SEARCH, Values, cursor_after};
 use super::traffic::{content, invalid};
 
-pub(super) const LIST: &[Parameter] = &[SEARCH, CURSOR, LIMIT];
-pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
+const LIST: &[Parameter] = &[SEARCH, CURSOR, LIMIT];
+const SUBSCRIPTIONS: &[Parameter] = &[
     SEARCH,
     CURSOR,
     LIMIT,
@@ -31,13 +30,45 @@ pub(super) const SUBSCRIPTIONS: &[Parameter] = &[
     Parameter::new("suspended", Values::Flag, "Only those that are suspended."),
 ];
 
-pub(super) async fn list(call: Call) -> Result<TopicPage, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /topics", "listTopics", Read, list).for_teams().query(LIST).about("List topics."),
+        Route::new("GET /topics/{topic}", "getTopic", Read, get).for_teams().about("Describe a topic."),
+        Route::new("POST /topics/{topic}/test", "testFilters", Read, test_filters)
+            .for_teams()
+            .large_body::<FilterTest>()
+            .about("Explain which subscriptions would get a message. It is not published."),
+        Route::new("GET /subscriptions", "listAllSubscriptions", Read, all_subscriptions)
+            .for_teams()
+            .query(SUBSCRIPTIONS)
+            .about("List the subscriptions of all topics."),
+        Route::new("GET /topics/{topic}/subscriptions", "listSubscriptions", Read, subscriptions)
+            .for_teams()
+            .query(SUBSCRIPTIONS)
+            .about("List the subscriptions of a topic."),
+        Route::new("GET /topics/{topic}/subscriptions/{name}", "getSubscription", Read, subscription)
+            .for_teams()
+            .about(
+                "Describe a subscription. Its status is replicated about a second late, so a broker that \
+                 is killed loses its last second of counts. Each broker counts `matched` and `filtered` \
+                 in memory, since the filter was set. Secrets and the query of a URL are never shown.",
+            ),
+        Route::new("GET /topics/{topic}/subscriptions/{name}/messages", "listOutbox", Read, outbox)
+            .shows_content()
+            .for_teams()
+            .walks()
+            .query(messages::LIST)
+            .about("List the messages that wait for delivery."),
+    ]
+}
+
+async fn list(call: Call) -> Result<TopicPage, ApiError> {
     let service = call.service()?;
     let (topics, cursor) = page(service.topics().await?, &call.query, |topic| topic.name.clone())?;
     Ok(TopicPage { topics: rows(&call, &topics).await?, cursor })
 }
 
-pub(super) async fn get(call: Call) -> Result<TopicDetails, ApiError> {
+async fn get(call: Call) -> Result<TopicDetails, ApiError> {
     let service = call.service()?;
     let topic = service.topic(call.path("topic")).await?;
     let listed = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
@@ -55,11 +86,11 @@ async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<ListedTopic>, Ap
     Ok(rows.into_iter().zip(topics).map(shown).collect())
 }
 
-pub(super) async fn all_subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
+async fn all_subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
     subscription_page(&call, None).await
 }
 
-pub(super) async fn subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
+async fn subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
     subscription_page(&call, Some(call.path("topic"))).await
 }
 
@@ -86,17 +117,17 @@ async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<Subscript
     Ok(SubscriptionList { subscriptions: service.subscription_statuses(&found).await?, cursor })
 }
 
-pub(super) async fn subscription(call: Call) -> Result<SubscriptionStatus, ApiError> {
+async fn subscription(call: Call) -> Result<SubscriptionStatus, ApiError> {
     Ok(call.service()?.subscription_statuses(&[named(&call).await?]).await?.remove(0))
 }
 
-pub(super) async fn outbox(call: Call) -> Result<MessageList, ApiError> {
+async fn outbox(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = messages::read_query(&call.query, call.shows_bodies())?;
     let subscription = named(&call).await?;
     Ok(call.service()?.list_outbox(&subscription, query, order).await?)
 }
 
-pub(super) async fn test_filters(call: Call) -> Result<FilterResults, ApiError> {
+async fn test_filters(call: Call) -> Result<FilterResults, ApiError> {
     let FilterTest { message, filter } =
         call.json(r#"{"message": {"body": {"text": …}, "attributes", "tags", "routingKey"}, "filter"}"#)?;
     let message = content::sample(message).map_err(invalid)?;

@@ -5,14 +5,13 @@ use cmq_service::trace::{AnyId, EVENTS_MAX, Tracer};
 use cmq_service::trail::Object;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
-use super::query::Values::{Any, Number, Text};
-use super::query::{Parameter, TEXT_MAX};
+use super::frame::Need::{Change, Read};
+use super::frame::Values::{Any, Number, Text};
+use super::frame::{ApiError, Call, Parameter, Route, TEXT_MAX};
 
 const EVENTS_DEFAULT: u64 = 100;
 
-pub(super) const QUERY: &[Parameter] = &[
+const QUERY: &[Parameter] = &[
     Parameter::new("id", Any, "The CMQ or SQS id of a message, or the id of a publish."),
     Parameter::new(
         "queue",
@@ -27,7 +26,33 @@ pub(super) const QUERY: &[Parameter] = &[
     ),
 ];
 
-pub(super) async fn get(call: Call) -> Result<Trace, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /trace", "getTrace", Read, get)
+            .shows_content()
+            .for_teams()
+            .walks()
+            .query(QUERY)
+            .about("Find a message, and show what happened to it. Without `id`, show the latest events."),
+        Route::new("GET /queues/{queue}/consumers", "listConsumers", Read, consumers)
+            .for_teams()
+            .about("List who has received from a queue in the last five minutes, or holds a message."),
+        Route::new("GET /queues/{queue}/trace", "getQueueTrace", Read, get_switch)
+            .for_teams()
+            .about("Get whether a queue asks for a trace."),
+        Route::new("PUT /queues/{queue}/trace", "setQueueTrace", Change, set_switch)
+            .body::<TraceSwitch>()
+            .about("Switch the trace of a queue that no object declares."),
+        Route::new("GET /topics/{topic}/trace", "getTopicTrace", Read, get_switch)
+            .for_teams()
+            .about("Get whether a topic asks for a trace."),
+        Route::new("PUT /topics/{topic}/trace", "setTopicTrace", Change, set_switch)
+            .body::<TraceSwitch>()
+            .about("Switch the trace of a topic that no object declares."),
+    ]
+}
+
+async fn get(call: Call) -> Result<Trace, ApiError> {
     let (tracer, query) = (tracer(&call)?, &call.query);
     let refused = |message| ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", message);
     let id = query.decoded("id", "the id that a send, receive or publish has returned", AnyId::parse)?;
@@ -45,15 +70,15 @@ pub(super) async fn get(call: Call) -> Result<Trace, ApiError> {
     }
 }
 
-pub(super) async fn consumers(call: Call) -> Result<Consumers, ApiError> {
+async fn consumers(call: Call) -> Result<Consumers, ApiError> {
     Ok(tracer(&call)?.consumers(call.path("queue")).await?)
 }
 
-pub(super) async fn get_switch(call: Call) -> Result<TraceSwitch, ApiError> {
+async fn get_switch(call: Call) -> Result<TraceSwitch, ApiError> {
     Ok(TraceSwitch { trace: tracer(&call)?.is_on(object(&call)).await? })
 }
 
-pub(super) async fn set_switch(call: Call) -> Result<TraceSwitch, ApiError> {
+async fn set_switch(call: Call) -> Result<TraceSwitch, ApiError> {
     let switch: TraceSwitch = call.json(r#"{"trace": true} or {"trace": false}"#)?;
     tracer(&call)?.switch(object(&call), switch.trace).await?;
     Ok(switch)

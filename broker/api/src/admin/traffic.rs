@@ -6,9 +6,10 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cmq_admin::people::Role;
 use cmq_admin::{
-    AcknowledgeRequest, AcknowledgeResponse, PublishResponse, ReceiveRequest, ReceiveResponse,
-    ReceivedMessage, SendRequest, SendResponse, SendResult, Sent, VisibilityRequest,
+    AcknowledgeRequest, AcknowledgeResponse, PublishRequest, PublishResponse, ReceiveRequest,
+    ReceiveResponse, ReceivedMessage, SendRequest, SendResponse, SendResult, Sent, VisibilityRequest,
 };
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
@@ -19,8 +20,8 @@ use hyper::StatusCode;
 use schemars::SchemaGenerator;
 use serde_json::Value;
 
-use super::call::{Call, Reply, Respond};
-use super::error::{ApiError, encode, json};
+use super::frame::Need::Change;
+use super::frame::{ApiError, Call, Reply, Respond, Route, encode, json};
 
 const BATCH: RangeInclusive<usize> = 1..=BATCH_MESSAGES_MAX;
 const WAIT_SECONDS: RangeInclusive<u32> = 0..=20;
@@ -31,7 +32,37 @@ const SEND_FORM: &str = r#"{"messages": [{"body": {"text": …}, "attributes", "
 const PUBLISH_FORM: &str =
     r#"{"body": {"text": …}, "subject", "attributes", "group", "deduplicationId", "tags", "routingKey"}"#;
 
-pub(super) async fn send(call: Call) -> Result<SendResponse, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("POST /queues/{queue}/messages", "sendMessages", Change, send)
+            .role(Role::Operate)
+            .for_teams()
+            .large_body::<SendRequest>()
+            .about("Send messages."),
+        Route::new("POST /queues/{queue}/receive", "receiveMessages", Change, receive)
+            .role(Role::Operate)
+            .for_teams()
+            .optional_body::<ReceiveRequest>()
+            .about("Receive messages."),
+        Route::new("POST /queues/{queue}/acknowledge", "acknowledgeMessages", Change, acknowledge)
+            .role(Role::Operate)
+            .for_teams()
+            .body::<AcknowledgeRequest>()
+            .about("Delete received messages."),
+        Route::new("POST /queues/{queue}/visibility", "changeVisibility", Change, change_visibility)
+            .role(Role::Operate)
+            .for_teams()
+            .body::<VisibilityRequest>()
+            .about("Extend or end the visibility timeout of received messages."),
+        Route::new("POST /topics/{topic}/messages", "publishMessage", Change, publish)
+            .role(Role::Operate)
+            .for_teams()
+            .large_body::<PublishRequest>()
+            .about("Publish a message."),
+    ]
+}
+
+async fn send(call: Call) -> Result<SendResponse, ApiError> {
     let (service, SendRequest { messages }) = (call.service()?, call.json(SEND_FORM)?);
     let count = within("the number of messages", messages.len(), BATCH)?;
     let (queue, uuids) = (service.find(call.path("queue")).await?, service.uuids()?);
@@ -92,7 +123,7 @@ impl Respond for Received {
     }
 }
 
-pub(super) async fn receive(call: Call) -> Result<Received, ApiError> {
+async fn receive(call: Call) -> Result<Received, ApiError> {
     if !call.shows_bodies() {
         return Err(ApiError::bodies_off());
     }
@@ -123,7 +154,7 @@ pub(super) async fn receive(call: Call) -> Result<Received, ApiError> {
     Ok(Received(call.caller.hold_answer(memory, response.clone()).unwrap_or(response)))
 }
 
-pub(super) async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiError> {
+async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiError> {
     let AcknowledgeRequest { receipt_handles } = call.json(r#"{"receiptHandles": […]}"#)?;
     within("the number of receipt handles", receipt_handles.len(), BATCH)?;
     let handles = Vec::from_iter(receipt_handles.iter().map(String::as_str));
@@ -131,7 +162,7 @@ pub(super) async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiEr
     per_handle(&call, outcomes)
 }
 
-pub(super) async fn change_visibility(call: Call) -> Result<AcknowledgeResponse, ApiError> {
+async fn change_visibility(call: Call) -> Result<AcknowledgeResponse, ApiError> {
     let request: VisibilityRequest = call.json(r#"{"receiptHandles": […], "visibilitySeconds": …}"#)?;
     within("the number of receipt handles", request.receipt_handles.len(), BATCH)?;
     let seconds = within("visibilitySeconds", request.visibility_seconds, VISIBILITY_TIMEOUT_SECONDS)?;
@@ -155,7 +186,7 @@ fn per_handle(call: &Call, outcomes: Vec<Result<(), ServiceError>>) -> Result<Ac
     Ok(AcknowledgeResponse { errors })
 }
 
-pub(super) async fn publish(call: Call) -> Result<PublishResponse, ApiError> {
+async fn publish(call: Call) -> Result<PublishResponse, ApiError> {
     let request = call.json(PUBLISH_FORM)?;
     let publisher = call.service()?.publisher(call.path("topic")).await?;
     let message = content::publication(request, &publisher.topic().settings).map_err(invalid)?;

@@ -1,18 +1,42 @@
 //! The trash: listing, undoing and erasing.
 
+use cmq_admin::people::Role;
 use cmq_admin::trash::{Erased, Trash, UndoRequest, Undone};
 use cmq_service::trash::UndoError;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::{Change, Read};
+use super::frame::{ApiError, Call, Route};
 use super::queues::manage::{Spec, read_spec};
 
-pub(super) async fn list(call: Call) -> Result<Trash, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /trash", "listTrash", Read, list)
+            .for_teams()
+            .about("List the purges and deletions that can be undone."),
+        Route::new("POST /trash/{entry}/undo", "undo", Change, undo)
+            .role(Role::Operate)
+            .for_teams()
+            .optional_body::<UndoRequest>()
+            .about(
+                "Undo a purge or deletion. A deleted queue exists again if its name is free. Otherwise \
+                 the messages return in the background to the queue or subscription of that name, behind \
+                 newer ones.",
+            ),
+        Route::new("DELETE /trash/{entry}", "eraseTrashEntry", Change, erase)
+            .for_teams()
+            .about("Erase one entry of the trash for good."),
+        Route::new("DELETE /trash", "emptyTrash", Change, empty)
+            .for_teams()
+            .about("Erase all entries of the trash for good. A team erases only its own."),
+    ]
+}
+
+async fn list(call: Call) -> Result<Trash, ApiError> {
     Ok(call.service()?.trash().await?)
 }
 
-pub(super) async fn undo(call: Call) -> Result<Undone, ApiError> {
+async fn undo(call: Call) -> Result<Undone, ApiError> {
     let UndoRequest { new_name } = call.json_or_default(r#"nothing, or {"newName": name of the queue}"#)?;
     if let Some(name) = new_name.clone() {
         tokio::task::spawn_blocking(move || read_spec(name, Spec::new())).await??;
@@ -20,11 +44,11 @@ pub(super) async fn undo(call: Call) -> Result<Undone, ApiError> {
     Ok(call.service()?.undo(entry(&call)?, new_name.as_deref()).await?)
 }
 
-pub(super) async fn erase(call: Call) -> Result<Erased, ApiError> {
+async fn erase(call: Call) -> Result<Erased, ApiError> {
     Ok(call.service()?.erase_trash(Some(entry(&call)?)).await?)
 }
 
-pub(super) async fn empty(call: Call) -> Result<Erased, ApiError> {
+async fn empty(call: Call) -> Result<Erased, ApiError> {
     Ok(call.service()?.erase_trash(None).await?)
 }
 

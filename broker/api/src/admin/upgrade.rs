@@ -5,10 +5,17 @@ use cmq_service::Service;
 use cmq_service::upgrade::FinishError;
 use hyper::StatusCode;
 
-use super::call::Call;
-use super::error::ApiError;
+use super::frame::Need::Change;
+use super::frame::{ApiError, Call, Route};
 
-pub(super) async fn serve(call: Call) -> Result<EngineInfo, ApiError> {
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::new("POST /upgrade/finish", "finishUpgrade", Change, serve).about(
+        "Begin the next engine version now. After that, no rollback is possible. \
+         `engine.waitsFor` in `GET /broker` names the brokers that hold it up.",
+    )]
+}
+
+async fn serve(call: Call) -> Result<EngineInfo, ApiError> {
     finish(call.service()?).await
 }
 

@@ -10,7 +10,7 @@ use cmq_service::declare::{self, Declared, QueueDeclaration, State};
 use cmq_service::types::{Class, ServiceError};
 
 use super::Declaration;
-use crate::admin::error::shortened_to;
+use crate::admin::frame::shortened_to;
 
 /// Wrong fields of one object that an answer names.
 const FIELDS_TOLD_MAX: usize = 8;

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::super::testing::{BY, Broker};
 use super::*;
+use crate::admin::frame::LARGE_BODY_BYTES_MAX;
 
 impl Broker {
     async fn declare(&self, body: &Value) -> Value {
@@ -423,7 +424,7 @@ async fn bodies_that_are_no_declaration_are_refused() {
     ] {
         assert_eq!(broker.declare_refused(body).await, "400 invalid_body", "{:.200}", body);
     }
-    assert_eq!(broker.declare_refused(&" ".repeat(BODY_BYTES_MAX + 1)).await, "413 unreadable_body");
+    assert_eq!(broker.declare_refused(&" ".repeat(LARGE_BODY_BYTES_MAX + 1)).await, "413 unreadable_body");
     let (status, answer) = broker.ask_with("POST", "/api/v1/declare", "", "{}").await;
     assert_eq!((status, &answer["error"]["code"]), (403, &json!("header_missing")));
     // As many as there may be, of the largest size, and too large a single one beside them.

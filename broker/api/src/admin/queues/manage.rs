@@ -10,15 +10,13 @@ use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::describe;
-use crate::admin::call::Call;
-use crate::admin::error::{ApiError, shortened};
-use crate::admin::query::{Parameter, Values};
+use crate::admin::frame::Need::Change;
+use crate::admin::frame::{ApiError, Call, Parameter, Route, Values, shortened};
 
 /// The spec of a Queue, which its resource definition validates.
 pub(in crate::admin) type Spec = Map<String, Value>;
 
-pub(in crate::admin) const FORCE: &[Parameter] =
-    &[Parameter::new("force", Values::Flag, "Also if that removes messages.")];
+const FORCE: &[Parameter] = &[Parameter::new("force", Values::Flag, "Also if that removes messages.")];
 
 const SPEC_FORM: &str = "nothing, or the settings, fifo and deadLetter of a Queue's spec";
 /// The settings that SDKs can change too.
@@ -33,7 +31,27 @@ const CHANGEABLE: [&str; 8] = [
     "visibilityTimeoutSeconds",
 ];
 
-pub(in crate::admin) async fn create(call: Call) -> Result<QueueDetails, ApiError> {
+pub(in crate::admin) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("PUT /queues/{queue}", "createQueue", Change, create).optional_body::<Spec>().about(
+            "Create a queue, as a client would. The body has the settings, `fifo` and `deadLetter` of \
+             a Queue's spec. A name that ends in `.fifo` makes a FIFO queue.",
+        ),
+        Route::new("PATCH /queues/{queue}", "changeQueue", Change, change).query(FORCE).body::<Spec>().about(
+            "Change a queue that no object declares. The body has any of `delaySeconds`, \
+             `maxMessageBytes`, `maxMessages`, `pollingWaitSeconds`, `retentionSeconds`, \
+             `rewindSeconds`, `visibilityTimeoutSeconds` and `deadLetter`, as in a Queue's spec. A \
+             null restores the default. A retention below the age of the oldest message needs \
+             `force`.",
+        ),
+        Route::new("DELETE /queues/{queue}", "deleteQueue", Change, delete).query(FORCE).about(
+            "Delete a queue that no object declares, and that is no other queue's dead-letter queue. \
+             It needs `force` if it has messages when the call begins. Those go to the trash.",
+        ),
+    ]
+}
+
+async fn create(call: Call) -> Result<QueueDetails, ApiError> {
     let (name, spec) = (call.path("queue").to_owned(), call.json_or_default(SPEC_FORM)?);
     // The first validation compiles the rules of the definition.
     let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
@@ -43,7 +61,7 @@ pub(in crate::admin) async fn create(call: Call) -> Result<QueueDetails, ApiErro
     describe(&call).await
 }
 
-pub(in crate::admin) async fn change(call: Call) -> Result<QueueDetails, ApiError> {
+async fn change(call: Call) -> Result<QueueDetails, ApiError> {
     let form = CHANGEABLE.join(", ");
     let changes: Spec = call.json(&form)?;
     if let Some(field) = changes.keys().find(|field| !CHANGEABLE.contains(&field.as_str())) {
@@ -68,7 +86,7 @@ pub(in crate::admin) async fn change(call: Call) -> Result<QueueDetails, ApiErro
     describe(&call).await
 }
 
-pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {
+async fn delete(call: Call) -> Result<Deleted, ApiError> {
     let QueueDetails { counts: MessageCounts { ready, in_flight, delayed, .. }, declared_by, name, .. } =
         describe(&call).await?;
     let messages = ready + in_flight + delayed;

@@ -10,7 +10,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::{BY, Broker};
-use crate::admin::routes::ROUTES;
+use crate::admin::ROUTES;
 use crate::admin::testing::exchange;
 use crate::admin::{Console, ConsoleKey, ConsoleOptions, ConsolePort, Settings, serve_console};
 

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 use serde_json::{Value, json};
 
 use super::Broker;
-use crate::admin::{openapi, route};
+use crate::admin::{ROUTES, frame, openapi};
 
-static DOCUMENT: LazyLock<Value> = LazyLock::new(openapi::document);
+static DOCUMENT: LazyLock<Value> = LazyLock::new(|| openapi::document(&ROUTES));
 
 pub(in crate::admin) fn assert_documented(
     method: &str,
@@ -23,7 +23,8 @@ pub(in crate::admin) fn assert_documented(
     if status != 200 {
         return assert_content(&DOCUMENT["components"]["responses"]["Error"], response);
     }
-    let route = route::find(&method.parse().unwrap(), target.split('?').next().unwrap()).unwrap().route;
+    let route =
+        frame::find(&ROUTES, &method.parse().unwrap(), target.split('?').next().unwrap()).unwrap().route;
     let operation = &DOCUMENT["paths"][route.path][method.to_lowercase()];
     assert_content(&operation["responses"]["200"], response);
     // A declare call succeeds with invalid objects too, and lists them as problems.

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{BY, Broker, each};
-use crate::admin::routes::ROUTES;
+use crate::admin::ROUTES;
 use crate::admin::testing::exchange;
 use crate::admin::{Console, ConsoleKey, ConsoleOptions, ConsolePort, Settings, VolumeState, serve};
 

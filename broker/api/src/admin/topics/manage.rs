@@ -1,5 +1,6 @@
 //! Creating, pausing and deleting the topics and subscriptions that no object declares.
 
+use cmq_admin::people::Role;
 use cmq_admin::topics::{ListedTopic, MessageFilter, SubscriptionDeletion, SubscriptionStatus};
 use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
@@ -9,17 +10,52 @@ use cmq_service::topics::{
 };
 use hyper::StatusCode;
 
-use crate::admin::call::Call;
-use crate::admin::error::ApiError;
-use crate::admin::query::{Parameter, Values};
+use crate::admin::frame::Need::Change;
+use crate::admin::frame::{ApiError, Call, Parameter, Route, Values};
 
-pub(in crate::admin) const FORCE: &[Parameter] =
+const FORCE: &[Parameter] =
     &[Parameter::new("force", Values::Flag, "Also deletes subscriptions and undelivered copies.")];
 
 const SUBSCRIPTION_FORM: &str =
     r#"{"target": {"queue": …} or {"http": {"url": …}}, "format", "filter", "deadLetterQueue"}"#;
 
-pub(in crate::admin) async fn create(call: Call) -> Result<ListedTopic, ApiError> {
+pub(in crate::admin) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("PUT /topics/{topic}", "createTopic", Change, create)
+            .optional_body::<NewTopic>()
+            .about("Create a topic, as a client would."),
+        Route::new("DELETE /topics/{topic}", "deleteTopic", Change, delete)
+            .query(FORCE)
+            .about("Delete a topic that no object declares."),
+        Route::new("PUT /topics/{topic}/subscriptions/{name}", "subscribe", Change, subscribe)
+            .large_body::<NewSubscription>()
+            .about(
+                "Subscribe to a topic that no object declares. With `--admin-bodies off`, the target must \
+                 be a queue, and the subscription can have no filter.",
+            ),
+        Route::new("DELETE /topics/{topic}/subscriptions/{name}", "unsubscribe", Change, unsubscribe)
+            .query(FORCE)
+            .about("Delete a subscription that no object declares."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/pause",
+            "pauseSubscription",
+            Change,
+            set_paused::<true>,
+        )
+        .role(Role::Operate)
+        .about("Pause a subscription that no object declares. Its copies wait in its backlog."),
+        Route::new(
+            "POST /topics/{topic}/subscriptions/{name}/resume",
+            "resumeSubscription",
+            Change,
+            set_paused::<false>,
+        )
+        .role(Role::Operate)
+        .about("End the pause of a subscription that no object declares."),
+    ]
+}
+
+async fn create(call: Call) -> Result<ListedTopic, ApiError> {
     let NewTopic { content_based_deduplication, filter_type } =
         call.json_or_default(r#"nothing, or {"contentBasedDeduplication", "filterType"}"#)?;
     let fifo = call.path("topic").ends_with(".fifo").then_some(DeduplicationScope::Queue);
@@ -30,14 +66,14 @@ pub(in crate::admin) async fn create(call: Call) -> Result<ListedTopic, ApiError
     Ok(super::rows(&call, &[topic]).await?.remove(0))
 }
 
-pub(in crate::admin) async fn delete(call: Call) -> Result<Deleted, ApiError> {
+async fn delete(call: Call) -> Result<Deleted, ApiError> {
     let if_subscribed =
         if call.query.flag("force") { IfSubscribed::Unsubscribe } else { IfSubscribed::Refuse };
     call.service()?.delete_topic(call.path("topic"), if_subscribed).await?;
     Ok(Deleted { deleted: call.path("topic").into() })
 }
 
-pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
+async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
     let NewSubscription { target, format, filter, dead_letter_queue } = call.json(SUBSCRIPTION_FORM)?;
     let (service, is_http) = (call.service()?, matches!(target, Target::Http(_)));
     // An endpoint would get the bodies, and the counts of a filter would tell what is in them.
@@ -76,7 +112,7 @@ pub(in crate::admin) async fn subscribe(call: Call) -> Result<SubscriptionStatus
     super::subscription(call).await
 }
 
-pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
+async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
     let (service, subscription) = (call.service()?, super::named(&call).await?);
     // A subscription that was never confirmed holds only requests to confirm it.
     let may_drop = call.query.flag("force") || !subscription.was_confirmed();
@@ -98,9 +134,7 @@ pub(in crate::admin) async fn unsubscribe(call: Call) -> Result<Deleted, ApiErro
     Ok(Deleted { deleted: call.path("name").into() })
 }
 
-pub(in crate::admin) async fn set_paused<const IS_PAUSED: bool>(
-    call: Call,
-) -> Result<SubscriptionStatus, ApiError> {
+async fn set_paused<const IS_PAUSED: bool>(call: Call) -> Result<SubscriptionStatus, ApiError> {
     let edit = |settings: &mut SubscriptionSettings, _: &mut Labels| {
         settings.is_paused = IS_PAUSED;
         Ok::<_, TopicError>(())

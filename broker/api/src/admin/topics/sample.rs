@@ -11,14 +11,29 @@ use cmq_service::triage::{BodyPart, MessageOrder, MessageQuery, Selection, Triag
 use cmq_service::types::ServiceError;
 use serde::Deserialize;
 
-use crate::admin::call::Call;
-use crate::admin::error::ApiError;
+use crate::admin::frame::Need::Read;
+use crate::admin::frame::{ApiError, Call, Route};
 use crate::admin::traffic::content;
 
 /// Subscriptions whose copies are read.
 const SUBSCRIPTIONS_MAX: usize = 20;
 
-pub(in crate::admin) async fn get(call: Call) -> Result<Sample, ApiError> {
+pub(in crate::admin) fn routes() -> Vec<Route> {
+    vec![
+        Route::new("GET /topics/{topic}/sample", "getSample", Read, get)
+            .shows_content()
+            .for_teams()
+            .walks()
+            .about(
+                "Find a real message to test filters with. A topic keeps none, so this reads the backlogs \
+                 and target queues of its subscriptions. A raw copy cannot be told from a message that \
+                 was sent to the queue. Copies have no routing key, so a topic that filters by it has no \
+                 sample.",
+            ),
+    ]
+}
+
+async fn get(call: Call) -> Result<Sample, ApiError> {
     let service = call.service()?;
     let topic = service.topic(call.path("topic")).await?;
     let (message, explanation) = if !call.shows_bodies() {

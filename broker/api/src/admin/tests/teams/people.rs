@@ -5,7 +5,7 @@ use cmq_access::settings::read_people;
 use cmq_admin::people::Role;
 
 use super::*;
-use crate::admin::route::Route;
+use crate::admin::frame::Route;
 use crate::admin::serve_people;
 
 const ISSUER: &str = "https://login.test";

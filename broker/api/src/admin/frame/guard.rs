@@ -24,7 +24,7 @@ pub(super) const REQUESTED_BY: &str = "x-requested-by";
 
 /// What a caller has proved.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Principal {
+pub(crate) enum Principal {
     /// Nothing, on a listener that asks for nothing.
     Anonymous,
     /// It has the console key, where that is for the people on call.
@@ -48,7 +48,7 @@ impl Principal {
         if let Self::Token(holder) = self { Some(&holder.identity) } else { None }
     }
 
-    pub(super) fn person(&self) -> Option<&Person> {
+    pub(crate) fn person(&self) -> Option<&Person> {
         if let Self::Person(acting) = self { Some(acting.person()) } else { None }
     }
 
@@ -64,7 +64,7 @@ impl Principal {
 
 /// The credentials that one listener accepts.
 #[derive(Clone)]
-pub(super) struct Guard {
+pub(crate) struct Guard {
     tls: Option<Tls>,
     key: Option<ConsoleKey>,
     /// Whether the key makes a [`Principal::AdminKey`].
@@ -80,11 +80,11 @@ impl Guard {
         Self { is_admin_key: tls.is_none() && !is_read_only, tls, key, sign_in: None, is_read_only }
     }
 
-    pub(super) fn of_console(key: ConsoleKey, is_read_only: bool) -> Self {
+    pub(crate) fn of_console(key: ConsoleKey, is_read_only: bool) -> Self {
         Self { tls: None, key: Some(key), is_admin_key: false, sign_in: None, is_read_only }
     }
 
-    pub(super) fn of_people(sign_in: SignIn, is_read_only: bool) -> Self {
+    pub(crate) fn of_people(sign_in: SignIn, is_read_only: bool) -> Self {
         Self { tls: None, key: None, is_admin_key: false, sign_in: Some(sign_in), is_read_only }
     }
 

@@ -16,58 +16,58 @@ use tokio::task::JoinError;
 pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) code: &'static str,
-    pub(super) message: String,
+    pub(crate) message: String,
     /// What would be taken instead.
-    pub(super) allowed: Option<String>,
+    pub(crate) allowed: Option<String>,
 }
 
 impl ApiError {
-    pub(super) fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
+    pub(crate) fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
         Self { status, code, message: message.into(), allowed: None }
     }
 
-    pub(super) fn allowing(self, allowed: impl Into<String>) -> Self {
+    pub(crate) fn allowing(self, allowed: impl Into<String>) -> Self {
         Self { allowed: Some(allowed.into()), ..self }
     }
 
     /// A parameter that is not what it may be.
-    pub(super) fn parameter(name: &str, value: &str, allowed: impl Into<String>) -> Self {
+    pub(crate) fn parameter(name: &str, value: &str, allowed: impl Into<String>) -> Self {
         let message = format!("{name}={} is not allowed", shortened(value));
         Self::new(StatusCode::BAD_REQUEST, "invalid_parameter", message).allowing(allowed)
     }
 
     /// A body that is not what it may be.
-    pub(super) fn body(message: impl Into<String>, allowed: impl Into<String>) -> Self {
+    pub(crate) fn body(message: impl Into<String>, allowed: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, "invalid_body", message).allowing(allowed)
     }
 
     /// The same call may succeed in a moment.
-    pub(super) fn busy(message: &str) -> Self {
+    pub(crate) fn busy(message: &str) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "busy", message)
     }
 
     /// The broker is not open yet.
-    pub(super) fn starting() -> Self {
+    pub(crate) fn starting() -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, "starting", "the broker is starting; retry")
     }
 
     /// A bug. Its details go to the log.
-    pub(super) fn internal(error: impl std::fmt::Display) -> Self {
+    pub(crate) fn internal(error: impl std::fmt::Display) -> Self {
         tracing::error!(%error, "an admin call failed with an internal error");
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", "internal error; the broker's log says more")
     }
 
-    pub(super) fn bodies_off() -> Self {
+    pub(crate) fn bodies_off() -> Self {
         let message =
             "this call reads the bodies of messages, which this broker does not show (--admin-bodies off)";
         Self::new(StatusCode::FORBIDDEN, "bodies_off", message)
     }
 
-    pub(super) fn detail(&self) -> ErrorDetail {
+    pub(crate) fn detail(&self) -> ErrorDetail {
         ErrorDetail { code: self.code.into(), message: self.message.clone(), allowed: self.allowed.clone() }
     }
 
-    pub(super) fn response(&self) -> Response {
+    pub(crate) fn response(&self) -> Response {
         let mut response = json(self.status, encode(&ErrorAnswer { error: self.detail() }));
         let headers = response.headers_mut();
         match self.status {
@@ -88,12 +88,12 @@ impl ApiError {
 /// Characters of a caller's value that an error repeats.
 const REPEATED_MAX: usize = 80;
 
-pub(super) fn shortened(value: &str) -> String {
+pub(crate) fn shortened(value: &str) -> String {
     shortened_to(value, REPEATED_MAX)
 }
 
 /// A text without control characters and with an end.
-pub(super) fn shortened_to(value: &str, chars: usize) -> String {
+pub(crate) fn shortened_to(value: &str, chars: usize) -> String {
     let mut shown: String =
         value.chars().take(chars).map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect();
     if value.chars().nth(chars).is_some() {
@@ -103,7 +103,7 @@ pub(super) fn shortened_to(value: &str, chars: usize) -> String {
 }
 
 /// An answer in JSON. What it shows changes by itself, so nobody may keep it.
-pub(super) fn json(status: StatusCode, body: Bytes) -> Response {
+pub(crate) fn json(status: StatusCode, body: Bytes) -> Response {
     const JSON: HeaderValue = HeaderValue::from_static("application/json");
     let mut response = Response::new(Full::new(body));
     *response.status_mut() = status;
@@ -114,7 +114,7 @@ pub(super) fn json(status: StatusCode, body: Bytes) -> Response {
     response
 }
 
-pub(super) fn encode(value: &impl Serialize) -> Bytes {
+pub(crate) fn encode(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).expect("these structures have only text keys and finite numbers").into()
 }
 

@@ -5,16 +5,16 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use cmq_access::Access;
+use cmq_admin::LastBackup;
 use cmq_net::tls::Tls;
 use cmq_peers::Members;
 use cmq_service::Service;
 use cmq_service::stats::Monitor;
-use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce};
+use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce, watch};
 
-use super::backup::Backups;
 use super::error::ApiError;
 use super::shares::Shares;
-use super::{Assets, ConsoleKey, members};
+use super::{Assets, ConsoleKey};
 
 /// What the admin API works on, once the broker is open.
 pub struct Console {
@@ -22,7 +22,7 @@ pub struct Console {
     options: ConsoleOptions,
     opened: SetOnce<Opened>,
     /// What the volume knows of its cluster; nothing where the broker runs alone.
-    members: OnceLock<members::Own>,
+    members: OnceLock<Own>,
     declaring: Arc<Mutex<()>>,
     backups: Backups,
     shares: Shares,
@@ -75,17 +75,38 @@ impl Default for ConsoleOptions {
 pub enum ConsolePort {
     /// The admin port, whose API then asks for this key.
     Admin(Option<ConsoleKey>),
-    /// The one of [`super::serve_console`].
+    /// The one of [`crate::admin::serve_console`].
     Own {
         /// What the API of the admin port asks for.
         admin_key: Option<ConsoleKey>,
     },
 }
 
-pub(super) struct Opened {
-    pub(super) service: Service,
-    pub(super) monitor: Monitor,
-    pub(super) volume: Box<dyn Fn() -> VolumeState + Send + Sync>,
+pub(crate) struct Opened {
+    pub(crate) service: Service,
+    pub(crate) monitor: Monitor,
+    pub(crate) volume: Box<dyn Fn() -> VolumeState + Send + Sync>,
+}
+
+/// The backups of this process.
+#[derive(Default)]
+pub(crate) struct Backups {
+    pub(crate) running: Arc<Mutex<()>>,
+    pub(crate) last: watch::Sender<Option<LastBackup>>,
+}
+
+impl Backups {
+    /// The last one that was completed.
+    pub(crate) fn last(&self) -> Option<LastBackup> {
+        *self.last.borrow()
+    }
+}
+
+/// What the volume of this broker knows of its cluster.
+pub(crate) struct Own {
+    pub(crate) members: Members,
+    /// The cluster that it must be of (`--cluster-id`).
+    pub(crate) wanted: Option<u128>,
 }
 
 /// How it stands with the volume.
@@ -151,18 +172,18 @@ impl Console {
     /// one stays.
     pub fn meet(&self, members: Members, wanted: Option<u128>) {
         // A process has one volume.
-        let _ = self.members.set(members::Own { members, wanted });
+        let _ = self.members.set(Own { members, wanted });
     }
 
-    pub(super) fn settings(&self) -> &Settings {
+    pub(crate) fn settings(&self) -> &Settings {
         &self.settings
     }
 
-    pub(super) fn options(&self) -> &ConsoleOptions {
+    pub(crate) fn options(&self) -> &ConsoleOptions {
         &self.options
     }
 
-    pub(super) fn opened(&self) -> Result<&Opened, ApiError> {
+    pub(crate) fn opened(&self) -> Result<&Opened, ApiError> {
         self.opened.get().ok_or_else(|| self.not_open())
     }
 
@@ -182,11 +203,11 @@ impl Console {
         ApiError { message: message.into(), ..ApiError::starting() }
     }
 
-    pub(super) fn members(&self) -> Option<&members::Own> {
+    pub(crate) fn members(&self) -> Option<&Own> {
         self.members.get()
     }
 
-    pub(super) fn backups(&self) -> &Backups {
+    pub(crate) fn backups(&self) -> &Backups {
         &self.backups
     }
 
@@ -195,14 +216,14 @@ impl Console {
     }
 
     /// The lock of the one declare or apply call that may run: each plans by the queues that it found at its start.
-    pub(super) fn begin_declaring(&self) -> Result<OwnedMutexGuard<()>, ApiError> {
+    pub(crate) fn begin_declaring(&self) -> Result<OwnedMutexGuard<()>, ApiError> {
         self.declaring
             .clone()
             .try_lock_owned()
             .map_err(|_| ApiError::busy("another declare call is under way; retry"))
     }
 
-    pub(super) async fn record_history(&self) -> Infallible {
+    pub(crate) async fn record_history(&self) -> Infallible {
         self.opened.wait().await.monitor.record().await
     }
 }

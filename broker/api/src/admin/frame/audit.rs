@@ -11,7 +11,7 @@ use hyper::http::request::Parts;
 use super::error::shortened;
 use super::guard::{Principal, REQUESTED_BY};
 use super::person;
-use super::route::{self, Matched, Need};
+use super::route::{self, Matched, Need, Route};
 
 /// Names in a path may have any length. The longest real one is `NAMESPACE.NAME`.
 const NAME_CHARS_MAX: usize = 63 + 1 + 253;
@@ -25,7 +25,7 @@ pub(super) struct Audited {
 
 impl Audited {
     /// Begins the record of a call that is not authenticated yet.
-    pub(super) fn begin(audit: &Audit, head: &Parts, address: IpAddr) -> Self {
+    pub(super) fn begin(audit: &Audit, routes: &'static [Route], head: &Parts, address: IpAddr) -> Self {
         let requested_by =
             head.headers.get(REQUESTED_BY).map(|by| shortened(&String::from_utf8_lossy(by.as_bytes())));
         let event = Event {
@@ -35,7 +35,7 @@ impl Audited {
             requested_by,
             ..Event::default()
         };
-        let Ok(matched) = route::find(&head.method, head.uri.path()) else {
+        let Ok(matched) = route::find(routes, &head.method, head.uri.path()) else {
             return Self { record: audit.begin(Level::All, None, event), trail: None };
         };
         let route = matched.route;

@@ -61,7 +61,7 @@ pub(super) fn authorize(identity: &Identity, route: &Route) -> Result<(), ApiErr
     if route.is_for_teams { Ok(()) } else { Err(not_for_teams()) }
 }
 
-pub(super) fn not_for_teams() -> ApiError {
+pub(crate) fn not_for_teams() -> ApiError {
     let message = "this call reaches beyond one namespace; declare objects with kubectl, or ask the owner of the Broker";
     ApiError::new(StatusCode::FORBIDDEN, "not_for_teams", message)
 }

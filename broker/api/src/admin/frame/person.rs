@@ -23,7 +23,7 @@ pub(super) const SIGN_IN_PATH: &str = "/sign-in.json";
 
 /// A person who has a role in the scope of their call.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Acting {
+pub(crate) struct Acting {
     person: Person,
     /// None: the whole broker.
     namespace: Option<String>,

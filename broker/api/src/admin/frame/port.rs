@@ -18,12 +18,12 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use super::audit::Audited;
-use super::backup::Body;
-use super::call::{Call, Reply};
+use super::call::Call;
 use super::error::ApiError;
 use super::guard::{Guard, Principal};
 use super::query::Query;
-use super::route::{self, Matched, Need};
+use super::reply::{Body, Reply};
+use super::route::{self, Matched, Need, Route};
 use super::shares::Share;
 use super::{Console, ConsolePort, Readiness, assets, person, team};
 use crate::pages;
@@ -38,7 +38,8 @@ const CONSOLE_PATHS: &str = "this port serves the console at /, and the admin AP
 const DRAINS_MAX: usize = 8;
 
 #[derive(Clone)]
-pub(super) struct Port {
+pub(crate) struct Port {
+    routes: &'static [Route],
     console: Arc<Console>,
     guard: Guard,
     /// None on the listeners of the console and of people, which have no probes either.
@@ -64,7 +65,8 @@ impl Handler for Port {
     async fn handle(self, caller: Caller, request: Request<Incoming>) -> hyper::Response<Body> {
         let (head, mut body) = request.into_parts();
         let reply = if head.uri.path().starts_with("/api/") {
-            let mut audited = Audited::begin(self.console.options().access.audit(), &head, caller.peer());
+            let mut audited =
+                Audited::begin(self.console.options().access.audit(), self.routes, &head, caller.peer());
             let reply = self.call(&head, &mut body, &caller, &mut audited).await;
             audited.finish(reply.as_ref().err().map(|error| error.code));
             reply
@@ -95,7 +97,12 @@ impl Handler for Port {
 }
 
 impl Port {
-    pub(super) fn admin(metrics: Metrics, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
+    pub(crate) fn admin(
+        routes: &'static [Route],
+        metrics: Metrics,
+        console: Arc<Console>,
+        ready: watch::Receiver<Readiness>,
+    ) -> Self {
         let (tls, options) = (console.settings().admin_tls.clone(), console.options());
         let (has_pages, guard) = match &options.port {
             // A browser has no client certificate, so with TLS the console needs a key.
@@ -109,6 +116,7 @@ impl Port {
             }
         };
         Self {
+            routes,
             console,
             guard,
             metrics: Some(metrics),
@@ -118,8 +126,14 @@ impl Port {
         }
     }
 
-    pub(super) fn console(guard: Guard, console: Arc<Console>, ready: watch::Receiver<Readiness>) -> Self {
+    pub(crate) fn console(
+        routes: &'static [Route],
+        guard: Guard,
+        console: Arc<Console>,
+        ready: watch::Receiver<Readiness>,
+    ) -> Self {
         Self {
+            routes,
             console,
             guard,
             metrics: None,
@@ -153,6 +167,7 @@ impl Port {
         let call = Call {
             console: self.console.clone(),
             caller: caller.clone(),
+            routes: self.routes,
             matched,
             query,
             body,
@@ -182,7 +197,7 @@ impl Port {
         caller: &Caller,
         audited: &mut Audited,
     ) -> Result<Admitted, ApiError> {
-        let matched = route::find(&head.method, head.uri.path());
+        let matched = route::find(self.routes, &head.method, head.uri.path());
         let needs = matched.as_ref().map_or(Need::Read, |matched| matched.route.needs);
         let principal = self.guard.authenticate(head, needs, &self.console.options().access).await?;
         audited.identify(&principal);
@@ -299,8 +314,12 @@ mod tests {
     use crate::admin::{NotReady, Settings};
 
     async fn check(ready: Readiness, method: &Method, path: &str, status: u16) -> Response {
-        let port =
-            Port::admin(Metrics::new(), Arc::new(Console::new(Settings::default())), watch::channel(ready).1);
+        let port = Port::admin(
+            &[],
+            Metrics::new(),
+            Arc::new(Console::new(Settings::default())),
+            watch::channel(ready).1,
+        );
         let callers = Callers::new([1, 1, 0, 0, 0], IntCounter::new("closed", "closed").unwrap());
         let entered = callers.enter(Ipv4Addr::LOCALHOST.into()).unwrap();
         let (head, ()) = Request::builder().method(method).uri(path).body(()).unwrap().into_parts();

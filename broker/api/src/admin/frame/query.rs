@@ -8,23 +8,23 @@ use hyper::StatusCode;
 use super::error::{ApiError, shortened};
 
 /// Characters of a text that is searched for.
-pub(super) const TEXT_MAX: usize = 256;
+pub(crate) const TEXT_MAX: usize = 256;
 const LIMIT_DEFAULT: usize = 20;
 
-pub(super) const SEARCH: Parameter =
+pub(crate) const SEARCH: Parameter =
     Parameter::new("search", Values::Text(TEXT_MAX), "A part of the name, in any letter case.");
-pub(super) const CURSOR: Parameter = Parameter::new("cursor", Values::Any, "The cursor of the page before.");
-pub(super) const LIMIT: Parameter =
+pub(crate) const CURSOR: Parameter = Parameter::new("cursor", Values::Any, "The cursor of the page before.");
+pub(crate) const LIMIT: Parameter =
     Parameter::new("limit", Values::Number(1, QUEUES_PAGE_MAX as u64), "Entries on a page. Default: 20.");
 
-pub(super) struct Parameter {
-    pub(super) name: &'static str,
-    pub(super) values: Values,
-    pub(super) description: &'static str,
+pub(crate) struct Parameter {
+    pub(crate) name: &'static str,
+    pub(crate) values: Values,
+    pub(crate) description: &'static str,
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Values {
+pub(crate) enum Values {
     /// The handler checks it.
     Any,
     /// From one to so many characters.
@@ -37,7 +37,7 @@ pub(super) enum Values {
 }
 
 impl Parameter {
-    pub(super) const fn new(name: &'static str, values: Values, description: &'static str) -> Self {
+    pub(crate) const fn new(name: &'static str, values: Values, description: &'static str) -> Self {
         Self { name, values, description }
     }
 
@@ -59,10 +59,10 @@ impl Parameter {
 }
 
 /// The parameters of a call: each is known to its route, within its bounds, and there at most once.
-pub(super) struct Query(Vec<(&'static str, String)>);
+pub(crate) struct Query(Vec<(&'static str, String)>);
 
 impl Query {
-    pub(super) fn parse(text: &str, known: &[Parameter]) -> Result<Self, ApiError> {
+    pub(crate) fn parse(text: &str, known: &[Parameter]) -> Result<Self, ApiError> {
         let refused = |message: String| {
             let names = Vec::from_iter(known.iter().map(|parameter| parameter.name));
             ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", message)
@@ -82,20 +82,20 @@ impl Query {
         Ok(query)
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&str> {
+    pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str())
     }
 
-    pub(super) fn number(&self, name: &str) -> Option<u64> {
+    pub(crate) fn number(&self, name: &str) -> Option<u64> {
         self.get(name)?.parse().ok()
     }
 
-    pub(super) fn flag(&self, name: &str) -> bool {
+    pub(crate) fn flag(&self, name: &str) -> bool {
         self.get(name) == Some("true")
     }
 
     /// A parameter that `decode` must accept.
-    pub(super) fn decoded<T>(
+    pub(crate) fn decoded<T>(
         &self,
         name: &str,
         allowed: &str,
@@ -106,25 +106,25 @@ impl Query {
             .transpose()
     }
 
-    pub(super) fn search(&self) -> &str {
+    pub(crate) fn search(&self) -> &str {
         self.get(SEARCH.name).unwrap_or_default()
     }
 
-    pub(super) fn limit(&self) -> usize {
+    pub(crate) fn limit(&self) -> usize {
         self.number(LIMIT.name).map_or(LIMIT_DEFAULT, |limit| limit as usize)
     }
 
-    pub(super) fn cursor<T>(&self, decode: impl Fn(&str) -> Option<T>) -> Result<Option<T>, ApiError> {
+    pub(crate) fn cursor<T>(&self, decode: impl Fn(&str) -> Option<T>) -> Result<Option<T>, ApiError> {
         self.decoded(CURSOR.name, "the cursor of the page before", decode)
     }
 
     /// The key in a cursor of [`cursor_after`].
-    pub(super) fn after(&self) -> Result<Option<String>, ApiError> {
+    pub(crate) fn after(&self) -> Result<Option<String>, ApiError> {
         self.cursor(|cursor| String::from_utf8(URL_SAFE_NO_PAD.decode(cursor).ok()?).ok())
     }
 }
 
 /// The cursor of the page that begins behind a key.
-pub(super) fn cursor_after(key: String) -> String {
+pub(crate) fn cursor_after(key: String) -> String {
     URL_SAFE_NO_PAD.encode(key)
 }

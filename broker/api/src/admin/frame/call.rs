@@ -1,26 +1,21 @@
-//! What a handler gets, and what it may return.
+//! What a handler gets.
 
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cmq_admin::people::Role;
-use cmq_net::http::Response;
 use cmq_net::http::callers::{Caller, Taken};
 use cmq_service::Service;
 use cmq_service::stats::Monitor;
-use hyper::StatusCode;
-use schemars::{JsonSchema, SchemaGenerator};
 use serde::de::{DeserializeOwned, Error};
-use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde::{Deserialize, Deserializer};
 use tokio::time::Instant;
 
 use super::Console;
-use super::backup::Body;
-use super::error::{ApiError, encode, json, shortened_to};
+use super::error::{ApiError, shortened_to};
 use super::guard::Principal;
 use super::query::Query;
-use super::route::Matched;
+use super::route::{Matched, Route};
 
 /// Characters of a JSON error that are repeated to the caller.
 const ERROR_CHARS_MAX: usize = 400;
@@ -30,51 +25,53 @@ const ERROR_CHARS_MAX: usize = 400;
 const VALUES_MAX: usize = 500_000;
 
 /// A request that is authorized, and whose parameters are within their bounds.
-pub(super) struct Call {
-    pub(super) console: Arc<Console>,
-    pub(super) caller: Caller,
-    pub(super) principal: Principal,
+pub(crate) struct Call {
+    pub(crate) console: Arc<Console>,
+    pub(crate) caller: Caller,
+    pub(crate) principal: Principal,
     /// Within the scope of the principal. An error until the broker is open.
-    pub(super) service: Result<Service, ApiError>,
-    pub(super) matched: Matched,
-    pub(super) query: Query,
-    pub(super) body: Bytes,
+    pub(crate) service: Result<Service, ApiError>,
+    /// All routes of the listener.
+    pub(crate) routes: &'static [Route],
+    pub(crate) matched: Matched,
+    pub(crate) query: Query,
+    pub(crate) body: Bytes,
     /// Counts the body against the memory of the port.
-    pub(super) _memory: Taken,
-    pub(super) may_change: bool,
-    pub(super) is_ready: bool,
+    pub(crate) _memory: Taken,
+    pub(crate) may_change: bool,
+    pub(crate) is_ready: bool,
     /// Holds back the response. A handler that slept instead would keep its team's turn to walk.
-    pub(super) respond_at: Arc<OnceLock<Instant>>,
+    pub(crate) respond_at: Arc<OnceLock<Instant>>,
 }
 
 impl Call {
-    pub(super) fn service(&self) -> Result<&Service, ApiError> {
+    pub(crate) fn service(&self) -> Result<&Service, ApiError> {
         self.service.as_ref().map_err(ApiError::clone)
     }
 
     /// The figures of the queues that the caller sees.
-    pub(super) fn monitor(&self) -> Result<Monitor, ApiError> {
+    pub(crate) fn monitor(&self) -> Result<Monitor, ApiError> {
         let monitor = &self.console.opened()?.monitor;
         Ok(if self.namespace().is_some() { monitor.within(self.service()?.clone()) } else { monitor.clone() })
     }
 
     /// The namespace to which the caller is confined.
-    pub(super) fn namespace(&self) -> Option<&str> {
+    pub(crate) fn namespace(&self) -> Option<&str> {
         self.principal.namespace()
     }
 
     /// Whether the caller may know what is private to a namespace, or with None to the owner of the broker.
-    pub(super) fn acts_for(&self, namespace: Option<&str>) -> bool {
+    pub(crate) fn acts_for(&self, namespace: Option<&str>) -> bool {
         self.namespace().is_none_or(|own| Some(own) == namespace)
     }
 
     /// The part of the path that the route calls `{name}`.
-    pub(super) fn path(&self, name: &str) -> &str {
+    pub(crate) fn path(&self, name: &str) -> &str {
         self.matched.parameter(name)
     }
 
     /// The body. `form` shows it to a caller who sent something else.
-    pub(super) fn json<T: DeserializeOwned>(&self, form: &str) -> Result<T, ApiError> {
+    pub(crate) fn json<T: DeserializeOwned>(&self, form: &str) -> Result<T, ApiError> {
         if values_in(&self.body) > VALUES_MAX {
             return Err(ApiError::body(format!("the body has more than {VALUES_MAX} values"), form));
         }
@@ -82,48 +79,22 @@ impl Call {
     }
 
     /// As [`Call::json`], for a body that may be empty.
-    pub(super) fn json_or_default<T: DeserializeOwned + Default>(&self, form: &str) -> Result<T, ApiError> {
+    pub(crate) fn json_or_default<T: DeserializeOwned + Default>(&self, form: &str) -> Result<T, ApiError> {
         if self.body.is_empty() { Ok(T::default()) } else { self.json(form) }
     }
 
-    pub(super) fn shows_bodies(&self) -> bool {
+    pub(crate) fn shows_bodies(&self) -> bool {
         !self.console.settings().hides_bodies && self.has_role(Role::Read)
     }
 
     /// Whether the caller has this role or a higher one. Only people are limited by roles.
-    pub(super) fn has_role(&self, role: Role) -> bool {
+    pub(crate) fn has_role(&self, role: Role) -> bool {
         self.principal.person().is_none_or(|person| person.role >= role)
     }
 }
 
-/// A successful response.
-pub(super) enum Reply {
-    /// One that the port has yet to count against its memory.
-    Whole(Response),
-    /// One that bounds its memory itself.
-    Metered(hyper::Response<Body>),
-}
-
-/// The return type of a handler. The OpenAPI document takes the schema from it, so the two cannot differ.
-pub(super) trait Respond {
-    fn into_reply(self) -> Reply;
-
-    /// The `content` of the response in OpenAPI.
-    fn content(schemas: &mut SchemaGenerator) -> Value;
-}
-
-impl<T: Serialize + JsonSchema> Respond for T {
-    fn into_reply(self) -> Reply {
-        Reply::Whole(json(StatusCode::OK, encode(&self)))
-    }
-
-    fn content(schemas: &mut SchemaGenerator) -> Value {
-        serde_json::json!({ "application/json": { "schema": schemas.subschema_for::<T>() } })
-    }
-}
-
 /// What has to be an object: a list of its fields without names would do too otherwise.
-pub(super) struct Object<T>(pub(super) T);
+pub(crate) struct Object<T>(pub(crate) T);
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Object<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -133,7 +104,7 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Object<T> {
 }
 
 /// Reads a body, which has to be a JSON object.
-pub(super) fn object_of<T: DeserializeOwned>(body: &[u8], form: &str) -> Result<T, ApiError> {
+pub(crate) fn object_of<T: DeserializeOwned>(body: &[u8], form: &str) -> Result<T, ApiError> {
     // serde would take a list for the fields in their order.
     if body.trim_ascii_start().first() != Some(&b'{') {
         return Err(ApiError::body("the body is not a JSON object", form));
