@@ -103,8 +103,9 @@ impl<K: Renamable> Lineage<K> {
                 self.predecessor().is_some_and(can_hand_over)
                     || (object.is_renaming() && finalizer::is_set(object))
             }
+            // It may have a successor while it still awaits another one.
             (true, true) => {
-                object.is_renaming() || (can_hand_over(object) && matches!(self, Self::HandsOver(_)))
+                object.is_renaming() || (can_hand_over(object) && successor(object, context).is_some())
             }
             // Nothing was handed over by a predecessor that stays.
             (true, false) => object.is_renaming() && self.predecessor().is_none_or(is_deleted),
