@@ -39,7 +39,7 @@ def test_bodies_keep_their_bytes_and_cannot_control_the_terminal(broker):
         assert output.replace("\n", "").isprintable()
         assert ("truncated" in output) == (command == "peek work")
     assert "\x1b" not in broker.error("peek", "\x1b[2J")
-    assert "must be UTF-8" in broker.error("send", "work", stdin=b"\xff")
+    assert "save the file as UTF-8" in broker.error("send", "work", stdin=b"\xff")
     assert "at most 1048576 bytes" in broker.error("send", "work", stdin="a" * ((1 << 20) + 1))
 
 
