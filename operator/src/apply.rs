@@ -13,14 +13,13 @@ use serde_json::{Value, json};
 
 use crate::consent::InForce;
 use crate::labels::{FIELD_MANAGER, STATUS_MANAGER};
-use crate::remembered::Remembered;
 use crate::watch::Watchable;
 
 /// Why a child was not applied or removed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ApplyError {
     /// An object of that name belongs to somebody else.
-    #[error("{} {owner}", Remembered::StoppedAt { kind, name })]
+    #[error("{kind} {name} exists and {owner}")]
     NotOurs {
         /// Kind of the child.
         kind: String,
@@ -117,26 +116,19 @@ pub(crate) async fn write_status<K: Watchable>(
         match api.patch_status(&object.name_any(), &parameters, &Patch::Apply(&body)).await {
             Ok(_) => return Ok(()),
             Err(error) if is_absent(&error) => return Ok(()),
-            Err(error) => {
-                let effect = drop_undeclared(&mut body["status"], &error).ok_or(error)?;
-                tracing::warn!(kind = %K::kind(&()), "{effect} until the CRD is upgraded");
-            }
+            Err(error) if drop_stays_open(&mut body["status"], &error) => tracing::warn!(
+                kind = %K::kind(&()),
+                "open pods close if their StatefulSet is created again until the CRD is upgraded"
+            ),
+            Err(error) => return Err(error),
         }
     }
 }
 
-/// Takes a field out of a status if an older CRD has refused it for that, and says what is missing without it.
-fn drop_undeclared(status: &mut Value, error: &kube::Error) -> Option<&'static str> {
-    let (kube::Error::Api(refusal), Value::Object(fields)) = (error, status) else { return None };
-    let optional = [
-        ("accepted", "no change waits for consent"),
-        ("deadlines", "no deadline is shown"),
-        ("staysOpen", "open pods close if their StatefulSet is created again"),
-    ];
-    optional.into_iter().find_map(|(field, effect)| {
-        let is_named = refusal.message.contains(&format!(".{field}: field not declared"));
-        (is_named && fields.remove(field).is_some()).then_some(effect)
-    })
+/// Takes `staysOpen` out of a status if the CRD of 0.5.0 has refused it for that. Returns whether it did.
+fn drop_stays_open(status: &mut Value, error: &kube::Error) -> bool {
+    let (kube::Error::Api(refusal), Value::Object(fields)) = (error, status) else { return false };
+    refusal.message.contains(".staysOpen: field not declared") && fields.remove("staysOpen").is_some()
 }
 
 /// Changes some fields of an object by a merge patch.
@@ -293,7 +285,7 @@ where
 pub(crate) fn owned(meta: &ObjectMeta, kind: &str, reference: &OwnerReference) -> Result<String, ApplyError> {
     let marked =
         |flag: bool| meta.owner_references.iter().flatten().find(|owner| owner.controller == Some(flag));
-    // `broker::rollback_guard` hides a ConfigMap from the operator of 0.2.0 with `controller: false`.
+    // Operators up to 0.5.0 stored some ConfigMaps with `controller: false`.
     let controller = marked(true).or_else(|| marked(false).filter(|_| kind == "ConfigMap"));
     let (kind, name) = (kind.to_owned(), meta.name.clone().unwrap_or_default());
     match controller {
@@ -334,6 +326,8 @@ mod tests {
             owned(&meta(vec![reference("Broker", "orders", "0")]), "Service", &ours),
             Err(ApplyError::Leaving { .. })
         ));
+        let marked = meta(vec![OwnerReference { controller: Some(false), ..ours.clone() }]);
+        assert!(owned(&marked, "ConfigMap", &ours).is_ok() && owned(&marked, "Service", &ours).is_err());
         for foreign in [vec![], vec![reference("Broker", "other", "2")], vec![not_controller]] {
             assert!(matches!(owned(&meta(foreign), "Service", &ours), Err(ApplyError::NotOurs { .. })));
         }

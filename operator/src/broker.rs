@@ -58,7 +58,6 @@ mod quorum;
 pub(crate) mod refusal;
 pub(crate) mod render;
 mod roll;
-mod rollback_guard;
 mod self_service;
 pub(crate) mod served;
 mod set;

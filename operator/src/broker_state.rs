@@ -5,10 +5,11 @@ use cmq_crds::broker::sharing::Naming;
 
 use crate::condition::{self, ConditionType};
 use crate::reason::Reason;
+use crate::verdict::Verdict;
 use crate::wakes::Key;
 
-/// The first engine version that only brokers with qualified names can run.
-const ENGINE_VERSION: i64 = 3;
+/// The lowest engine version under which the operator declares and withdraws.
+const ENGINE_VERSION_MIN: i64 = 5;
 
 /// Whether a pod of a Broker serves, of whatever revision.
 pub(crate) fn serves(broker: &Broker) -> bool {
@@ -79,30 +80,38 @@ pub(crate) fn backup_trouble(broker: &Broker) -> Option<(Reason, &str)> {
     Some((Reason::named(&said.reason).filter(|reason| reason.needs_a_person())?, &said.message))
 }
 
-/// Whether the pods of a Broker can hand over. Otherwise a renamed Subscription is declared beside its predecessor, which drains.
-pub(crate) fn supports_handover(broker: &Broker) -> bool {
-    let version = broker.status.as_ref().and_then(|status| status.version.as_deref());
-    !version.is_some_and(|version| ["0.1.", "0.2."].iter().any(|old| version.starts_with(old)))
-}
-
-/// Whether the pods of a Broker remember which object has left a queue.
-pub(crate) fn supports_take_back(broker: &Broker) -> bool {
-    let version = broker.status.as_ref().and_then(|status| status.engine_version);
-    version >= Some(cmq_admin::NAMESPACE_UIDS_SINCE.into())
-}
-
 /// Whether the spec of a Broker gives each namespace its own names.
 pub(crate) fn is_per_namespace(broker: &Broker) -> bool {
     broker.spec.sharing.naming == Some(Naming::PerNamespace)
 }
 
-/// Why `spec.naming` is not in force under this engine version. A broker of 0.2.0 knows no qualified names: after a rollback, a short
-/// name would lead to the queue of another team.
-pub(crate) fn unfinished_upgrade(broker: &Broker, engine_version: Option<i64>) -> Option<String> {
-    (is_per_namespace(broker) && engine_version < Some(ENGINE_VERSION)).then(|| {
-        let key = Key::of(broker);
-        format!("spec.naming needs engine version {ENGINE_VERSION}, so new Queues and Topics wait until the upgrade of Broker {key} is finished")
+/// Why the operator only enforces grants on a Broker, as far as its status tells.
+pub(crate) fn engine_waits(broker: &Broker) -> Option<Verdict> {
+    let status = broker.status.as_ref()?;
+    // The first release names no engine version.
+    let of_release = || status.version.as_deref().and_then(newest_engine_version);
+    engine_waits_under(broker, status.engine_version.or_else(of_release)?)
+}
+
+/// The same under this engine version.
+pub(crate) fn engine_waits_under(broker: &Broker, version: i64) -> Option<Verdict> {
+    (version < ENGINE_VERSION_MIN).then(|| {
+        let detail = format!(
+            "Broker {} has engine version {version}; before version {ENGINE_VERSION_MIN}, only changes of grants reach its queues and topics",
+            Key::of(broker)
+        );
+        Verdict::waiting(Reason::EngineWaits, detail)
     })
+}
+
+/// Whether a pod of this release cannot be in one cluster with a pod of the operator's.
+pub(crate) fn is_too_old(release: &str) -> bool {
+    newest_engine_version(release).is_some_and(|version| version < ENGINE_VERSION_MIN)
+}
+
+/// Release 0.N brings engine version N.
+fn newest_engine_version(release: &str) -> Option<i64> {
+    release.strip_prefix("0.")?.split('.').next()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -110,6 +119,24 @@ mod tests {
     use serde_json::{from_value, json};
 
     use super::*;
+
+    #[test]
+    fn an_outdated_broker_is_known_by_its_versions_alone() {
+        for (status, waits, too_old) in [
+            (json!({ "version": "0.1.0" }), true, true),
+            (json!({ "version": "0.4.2", "engineVersion": 4 }), true, true),
+            (json!({ "version": "0.5.0", "engineVersion": 4 }), true, false),
+            (json!({ "version": "0.5.0", "engineVersion": 5 }), false, false),
+            (json!({ "version": "0.10.0" }), false, false),
+            (json!({ "version": "1.0.0" }), false, false),
+            (json!({}), false, false),
+        ] {
+            let mut broker = Broker::new("bus", from_value(json!({})).unwrap());
+            broker.status = from_value(status.clone()).unwrap();
+            assert_eq!(engine_waits(&broker).is_some(), waits, "{status}");
+            assert_eq!(status["version"].as_str().is_some_and(is_too_old), too_old, "{status}");
+        }
+    }
 
     #[test]
     fn only_pods_that_all_serve_as_the_spec_says_do_not_lag() {

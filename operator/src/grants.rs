@@ -16,18 +16,13 @@ pub(crate) async fn enforce(context: &Context, broker: &Key, request: &GrantsReq
     if !responds {
         return;
     }
-    let cause = match send(context, broker, request).await {
-        Ok(()) => return,
-        Err(CallError::Refused { status: 404, .. }) => "that needs a broker of 0.3.0 or later".to_owned(),
-        Err(error) => {
-            // A user error is retried too seldom for a revocation.
-            if verdict.kind == Kind::UserError {
-                verdict.kind = Kind::Waiting;
-            }
-            error.to_string()
+    if let Err(error) = send(context, broker, request).await {
+        // A user error is retried too seldom for a revocation.
+        if verdict.kind == Kind::UserError {
+            verdict.kind = Kind::Waiting;
         }
-    };
-    verdict.detail = format!("{}; changes of grants may not be in force: {cause}", verdict.detail);
+        verdict.detail = format!("{}; changes of grants may not be in force: {error}", verdict.detail);
+    }
 }
 
 /// Sends a request to the first pod that takes it.

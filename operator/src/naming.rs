@@ -6,8 +6,7 @@ use kube::Resource;
 
 use crate::broker::render::policy;
 use crate::broker::served;
-use crate::broker_state;
-use crate::broker_state::{is_per_namespace, unfinished_upgrade};
+use crate::broker_state::{is_per_namespace, lags_behind_spec};
 use crate::context::Context;
 use crate::labels::{self, ADOPT};
 use crate::reason::Reason;
@@ -44,16 +43,15 @@ impl Claim<'_> {
     }
 }
 
-/// What a new queue or topic waits for while pods would give it a shared name, which it would keep, or can be rolled back.
+/// What a new queue or topic waits for while pods would give it a shared name, which it would keep.
 pub(crate) async fn pending_rollout(context: &Context, broker: &Broker) -> kube::Result<Option<Verdict>> {
     if is_per_namespace(broker)
-        && broker_state::lags_behind_spec(broker)
+        && lags_behind_spec(broker)
         && !served::last_pod(context, broker).await?.as_ref().is_some_and(policy::qualifies_names)
     {
         let detail =
             format!("it is created when all pods of Broker {} run with spec.naming", Key::of(broker));
         return Ok(Some(Verdict::waiting(Reason::RollingOut, detail)));
     }
-    let engine_version = broker.status.as_ref().and_then(|status| status.engine_version);
-    Ok(unfinished_upgrade(broker, engine_version).map(|detail| Verdict::waiting(Reason::EngineWaits, detail)))
+    Ok(None)
 }

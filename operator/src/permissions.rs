@@ -52,7 +52,7 @@ pub(crate) const PERMISSIONS: &[Permission] = &[
     watched("batch", "jobs", &["list", "watch"]),
     // The Service of the console goes with `spec.people`.
     watched("", "services", WATCHED_CHILD),
-    // The guard against a rollback changes the owner reference, which needs `delete` too.
+    // Becoming the controller of a ConfigMap that 0.5.0 stored changes its owner reference, which needs `delete` too.
     watched("", "configmaps", WATCHED_CHILD),
     watched("", "serviceaccounts", LASTING_CHILD),
     watched("policy", "poddisruptionbudgets", LASTING_CHILD),

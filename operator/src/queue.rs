@@ -25,7 +25,7 @@ use crate::retry::{self, Failures};
 use crate::succession::{Lineage, Renamable};
 use crate::verdict::{ChildError, GRACE, Kind, Verdict};
 use crate::wakes::{Key, Wakes};
-use crate::{broker_state, default_broker, finalizer, labels, naming};
+use crate::{default_broker, finalizer, labels, naming};
 use status::Found;
 
 mod binding;
@@ -300,10 +300,7 @@ async fn advance(
     if !has_data {
         finalizer::put::<Queue>(&api(queue, context), queue).await?;
     }
-    let namespace_uid = match broker_state::supports_take_back(&broker) {
-        true => context.namespace_uids.of(&context.client, queue).await?,
-        false => None,
-    };
+    let namespace_uid = context.namespace_uids.of(&context.client, queue).await?;
     let namespace_uid = namespace_uid.as_deref();
     let stock = match grace::may_shorten(queue) {
         true => stock::find(context, queue, &broker, namespace_uid).await,

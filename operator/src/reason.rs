@@ -141,7 +141,7 @@ reasons! {
     DataDamaged: "A broker has found damaged data on its volume. It still serves, but may exit when it needs that data."
         => "Follow the steps in the message soon.",
     NameConflict: "The operator must create an object whose name is in use."
-        => "Choose another name. If the object in the way is a leftover and no Broker, you can delete it instead. After a rollback to 0.2.0, keep the ConfigMap and apply your manifest again.",
+        => "Choose another name. If the object in the way is a leftover and no Broker, you can delete it instead.",
     Invalid: "The spec is invalid."
         => "Correct the field that the message names.",
     SecretMissing: "A Secret that the spec names does not exist, or does not have the key."
@@ -151,7 +151,7 @@ reasons! {
     CallsNotChecked: "The spec closes the Broker, but pods that started earlier still accept unsigned calls."
         => "This ends when the operator has updated all pods. If it lasts, the Broker's other conditions say why.",
     PolicyNotEnforced: "The pods do not enforce the spec's serviceAccounts, deny, quotas, naming, audit, people or push.paused. They run without these settings, or the operator stops them if anybody could call them."
-        => "The message says why. These fields need a broker of version 0.2.0 or later, naming and push.paused one of 0.3.0, and people one of 0.5.0: change or remove spec.image.",
+        => "The message says why. If the image does not know a setting, change or remove spec.image.",
     IssuerUnavailable: "The operator cannot read the public keys of ServiceAccount tokens, or brokers cannot use one. Pods keep the keys that they have. A pod without any key does not start."
         => "If the message names a key, replace that key of the API server. Otherwise bind the ClusterRole system:service-account-issuer-discovery to the operator. The --service-account-issuer of the API server must be an https URL.",
     KindNotInstalled: "The spec needs a kind of object that is not installed in this cluster."
@@ -215,8 +215,8 @@ reasons! {
         => "Correct spec.deadLetter.queueRef, or create that Queue. If it is being deleted, see docs/recover.md#a-queue-was-deleted-by-mistake.",
     DeadLetterOnOtherBroker: "The dead-letter queue is on another Broker."
         => "Name a dead-letter queue of the same Broker.",
-    DeadLetterChain: "The brokers refuse this chain of dead-letter queues: it closes a cycle, or their upgrade from 0.1 is not finished."
-        => "Finish the upgrade, or remove spec.deadLetter from one of the queues.",
+    DeadLetterChain: "The brokers refuse this chain of dead-letter queues: it closes a cycle."
+        => "Remove spec.deadLetter from one of the queues.",
     DeadLetterCycle: "The chain of dead-letter queues leads back to this queue."
         => "Remove spec.deadLetter from one of the queues.",
     DeadLetterSources: "Too many queues use this dead-letter queue."
@@ -248,8 +248,8 @@ reasons! {
     DriftCorrected: "Somebody changed the queue on the broker, and the operator restored the declared settings."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "Topics and grants need engine version 2, spec.naming and schedules need 3, and the upgrade of the Broker is not finished."
-        => "Run the current version. The upgrade finishes 24 hours after that, or by the annotation cmq.dev/finish-upgrade: see docs/upgrade.md.",
+    EngineWaits: "The engine version of the Broker is below 5. Its queues and topics serve, but the operator changes only their grants, and deletes none."
+        => "Upgrade the Broker, or finish its upgrade: see docs/upgrade.md#from-older-releases.",
     TopicExists: "A client already created a topic with this name, so the operator leaves it alone."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
     OtherTopicDeclares: "Another Topic object declares a topic of this name on the Broker."
@@ -287,8 +287,8 @@ reasons! {
         => "Repair the target if it fails. `cmq redrive TOPIC/SUBSCRIPTION` sends parked messages again, and `cmq purge TOPIC/SUBSCRIPTION` drops them. A backlog refills until the publishers stop. To drop all messages, set spec.deletionPolicy to Delete.",
     MessagesDropped: "A deletion dropped the messages of a queue or subscription, or a shorter retention took effect. The event says how many."
         => "If a deletion was a mistake, `cmq undo` brings them back: see docs/undo.md.",
-    BrokerTooOld: "The broker is too old for a field of the spec. A Queue works without that field, and other kinds keep their earlier spec."
-        => "Upgrade the Broker, or remove the field.",
+    BrokerTooOld: "The pods run a release before 0.5.0, so the operator does not roll them to its own. They serve as before."
+        => "Set spec.image to the image of 0.5.0, finish that upgrade, and remove spec.image. Or, without spec.image, set spec.stopped to true, and to false when the pods are gone. See docs/upgrade.md#from-older-releases.",
     ConsentRequired: "A change would drop messages or copies, remove a protection, or close an open Broker. It waits for consent, or for the grace period that the message names."
         => "If fields were dropped by mistake, restore them: see docs/gitops.md#consent.",
     HandedOver: "The object was renamed. Its successor has taken over the queue, topic or subscription."
@@ -297,8 +297,6 @@ reasons! {
         => "Wait. If both objects are meant to stay, give the new one another queueName or topicName.",
     RenameWaits: "The object was deleted by a rename, which was then taken back. It serves as before."
         => "Finish the rename: create the new object again. See docs/gitops.md#take-a-rename-back.",
-    RenameUnsupported: "The object was renamed, but its broker is older than 0.3.0. It serves as before."
-        => "Upgrade the Broker to 0.3.0 or later.",
     RenameMissed: "A Queue was replaced by one with the same queueName on another Broker, which did not get its messages."
         => "Consume or drop the old messages: see docs/gitops.md#a-missed-rename.",
     OtherSubscriptionDeclares: "Another Subscription of this namespace delivers the same messages to the same target."

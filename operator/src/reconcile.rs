@@ -211,11 +211,8 @@ async fn record_rename<K: Declarable>(
     }
     let mut recorded = object.clone();
     recorded.set_renaming(is_renaming, lineage.predecessor());
-    match apply::write_status(&context.client, &recorded, &recorded.stored_status()).await {
-        // Under the CRDs of an earlier release a rename still works, but cannot be taken back.
-        Err(kube::Error::Api(status)) if status.message.contains(".renaming: field not declared") => {}
-        written => *object = written.map(|()| recorded)?,
-    }
+    apply::write_status(&context.client, &recorded, &recorded.stored_status()).await?;
+    *object = recorded;
     if let Some(predecessor) = lineage.predecessor() {
         context.wake(K::wakes(context), Key::of(predecessor));
     }

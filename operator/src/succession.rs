@@ -15,14 +15,13 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::admin::CallError;
 use crate::consent::{self, InForce};
 use crate::context::Context;
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
 use crate::watch::Watchable;
-use crate::{broker_state, finalizer, naming};
+use crate::{finalizer, naming};
 
 /// How far apart the changes of one sync may be. Some tools prune before they apply, `kubectl delete -f` goes in the order of the
 /// file, and a rollback applies the old objects before it deletes the new ones.
@@ -93,10 +92,8 @@ impl<K: Renamable> Lineage<K> {
 
     /// What `status.renaming` of the object should be.
     pub(crate) fn is_renaming(&self, object: &K, context: &Context) -> bool {
-        let can_hand_over = |holder: &K| {
-            let broker = holder.declared_on().and_then(|broker| context.brokers.get(&broker));
-            broker.is_some_and(|broker| broker_state::supports_handover(&broker))
-        };
+        let can_hand_over =
+            |holder: &K| holder.declared_on().is_some_and(|broker| context.brokers.get(&broker).is_some());
         match (is_deleted(object), object.is_declared()) {
             (false, true) => false,
             (false, false) => {
@@ -223,9 +220,6 @@ pub(crate) async fn hand_over<K: Renamable>(
     for pod in context.pods(broker).await? {
         verdict = match context.connector.hand_over(&pod, &request).await {
             Ok(_) => return Ok(format!("{kind:?} {to} takes over, with all messages")),
-            Err(CallError::Refused { status: 404, .. }) => {
-                Verdict::waiting(Reason::RenameUnsupported, format!("{kind:?} {to} cannot take over yet"))
-            }
             Err(error) => {
                 context.call_failed(broker, &error);
                 error.into()

@@ -14,14 +14,12 @@ use super::render::{self, Children, Model, model};
 use super::served::Served;
 use super::status::Outcome;
 use super::volumes::{ClaimView, Growth};
-use super::{
-    Error, backup, certificates, console, members, open, quorum, rollback_guard, self_service, set, upgrade,
-};
+use super::{Error, backup, certificates, console, members, open, quorum, self_service, set, upgrade};
 use crate::apply::{self, ApplyError};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::reason::Reason;
-use crate::{broker_state, common_metadata, names};
+use crate::{common_metadata, names};
 use decide::Progress;
 
 mod decide;
@@ -79,7 +77,7 @@ pub(super) async fn advance(
     // First, for it may guard the only copy. Its failure holds up neither certificates nor the network policy.
     let budget = apply::child(&context.client, broker, all.disruption_budget.clone()).await;
     outcome.certificates = certificates::ensure(context, broker, &model, &observed.loaded()).await?;
-    children(context, broker, &model, observed, &all, outcome).await?;
+    children(context, broker, &model, &all, outcome).await?;
     budget?;
     restart_pods(context, &model, &restart).await?;
     let done = pods_and_volumes(context, broker, &model, observed, outcome).await;
@@ -172,10 +170,8 @@ async fn pods_and_volumes(
     outcome.given_up = done.given_up;
     outcome.absence = done.absence;
     outcome.notes.extend(done.waits);
-    if outcome.is_rolled_out()
-        && let Some(message) = broker_state::unfinished_upgrade(broker, upgrade::engine_version(outcome))
-    {
-        outcome.notes.push(Refusal::waiting(Reason::EngineWaits, message));
+    if outcome.is_rolled_out() && !outcome.wants_no_pods {
+        outcome.notes.extend(upgrade::outdated(broker, outcome));
     }
     Ok(())
 }
@@ -194,14 +190,12 @@ async fn children(
     context: &Context,
     broker: &Broker,
     model: &Model<'_>,
-    observed: &Observed,
     all: &Children,
     outcome: &mut Outcome<'_>,
 ) -> Result<(), Error> {
     let client = &context.client;
     apply::child(client, broker, all.service_account.clone()).await?;
-    let (present, wanted) = (observed.config_map.as_ref(), all.config_map.clone());
-    rollback_guard::apply_config_map(context, broker, present, wanted, outcome.role_remains).await?;
+    apply::child(client, broker, all.config_map.clone()).await?;
     // Before what a spec can make wrong: nobody is let in because something else is refused.
     match all.network_policy.clone() {
         Some(policy) => _ = apply::child(client, broker, policy).await?,

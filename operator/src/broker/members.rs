@@ -371,8 +371,7 @@ fn change(seen: &Seen<'_>, speaker: i32, cluster: &MembersAnswer) -> Plan {
             members.sort_by_key(|member| member.slot);
         }
     }
-    // A broker that names no factor may be too old to know of one, and would refuse the whole order.
-    let has_another_factor = ![0, seen.replication_factor].contains(&cluster.replication_factor);
+    let has_another_factor = cluster.replication_factor != seen.replication_factor;
     let order = Order {
         pod: speaker,
         members,

@@ -133,12 +133,9 @@ impl Observed {
             self.claims.iter().any(|claim| claim.ordinal == ordinal(seat) && claim.bound && !claim.ending)
                 && self.said.get(&ordinal(seat)).is_some_and(|said| said.node == seat.node)
         };
-        // All that go may be voters of the same shard. Where a broker names no factor, each shard has all voters.
+        // All that go may be voters of the same shard.
         let going = voters().count() - voters().filter(stays).count();
-        let of_a_shard = match cluster.replication_factor {
-            0 => voters().count(),
-            factor => voters().count().min(usize::from(factor)),
-        };
+        let of_a_shard = voters().count().min(usize::from(cluster.replication_factor));
         // While members change, a voter may lack some shards.
         if cluster.settled && 2 * going < of_a_shard {
             return None;

@@ -22,7 +22,7 @@ use crate::reason::Reason;
 /// Survivors that a message names.
 const NAMED_MAX: usize = 3;
 
-/// Whether two pods refuse each other, as an old member and a forced cluster do. Empty pods and release 0.1.0 name no founder.
+/// Whether two pods refuse each other, as an old member and a forced cluster do. Empty pods name no founder.
 pub(super) fn are_fenced(one: &MembersAnswer, other: &MembersAnswer) -> bool {
     !one.founder.is_empty() && !other.founder.is_empty() && one.founder != other.founder
 }
@@ -58,9 +58,6 @@ fn chosen(request: &str, broker: &Broker, observed: &Observed) -> Result<i32, &'
         None => Err("it names no surviving volume"),
         Some((ordinal, _)) if observed.loses_volume(ordinal) => {
             Err("that claim is being deleted, and would go with a restart")
-        }
-        Some((_, said)) if said.founder.is_empty() => {
-            Err("that pod needs the image of version 0.2.0 or later")
         }
         Some((ordinal, _)) => Ok(ordinal),
     }
@@ -125,7 +122,7 @@ mod tests {
     use crate::broker::pods;
     use crate::broker::volumes::ClaimView;
 
-    /// A letter for each pod. With data: `d`, or `q` with a quorum, `f` as sole founder, `o` of release 0.1.0, `x` with a claim that is
+    /// A letter for each pod. With data: `d`, or `q` with a quorum, `f` as sole founder, `x` with a claim that is
     /// being deleted. Without: `e` empty, `c` corrupt, `-` silent.
     fn observed(letters: &str) -> Observed {
         let mut observed = Observed::default();
@@ -137,7 +134,7 @@ mod tests {
                 volume: format!("{ordinal:032x}"),
                 node: (!"ec".contains(letter)).into(),
                 distrusts_data: letter == 'c',
-                founder: if letter == 'o' { "" } else { "7" }.into(),
+                founder: "7".into(),
                 sole_founder: letter == 'f',
                 members: Vec::from_iter((letter == 'q').then(MemberStatus::default)),
                 ..MembersAnswer::default()
@@ -154,7 +151,7 @@ mod tests {
         for pods in ["dee", "de", "dddee"] {
             assert!(request(&broker, &observed(pods)).is_some(), "{pods}");
         }
-        for pods in ["ddd", "dde", "de-", "dec", "qee", "fee", "oee", "xee", "ede", "eee"] {
+        for pods in ["ddd", "dde", "de-", "dec", "qee", "fee", "xee", "ede", "eee"] {
             assert_eq!(request(&broker, &observed(pods)), None, "{pods}");
         }
         broker.spec.replication_factor = 5;

@@ -22,7 +22,7 @@ use super::status::Outcome;
 use crate::context::Context;
 use crate::namespaces::is_admitted;
 use crate::reason::Reason;
-use crate::{apply, broker_state, labels};
+use crate::{apply, labels};
 
 /// How long a reconcile waits for the first lists of the other kinds.
 const LIST_WAIT: Duration = Duration::from_secs(5);
@@ -63,10 +63,6 @@ async fn follow_pods(
     model: &Model<'_>,
     outcome: &Outcome<'_>,
 ) -> Result<Option<Refusal>, Error> {
-    if !broker_state::supports_handover(broker) {
-        revoke(context, broker, model, outcome.pods).await?;
-        return Ok(Some(Refusal::new(Reason::Invalid, "spec.selfService needs a broker of 0.3.0 or later")));
-    }
     let is_granted = match apply::metadata(&context.api::<Role>(model.namespace), &render::name(model)).await
     {
         // The binding could no longer follow who is let in.

@@ -23,6 +23,7 @@ use super::render::Model;
 use super::render::{pod, policy, region, stateful_set};
 use super::roll::{self, Attempt, Memory, Rollback, SetView, Step};
 use super::turns::Turns;
+use super::upgrade::too_old;
 use super::volumes::{Growth, REPLACING_PODS};
 use super::{Error, render::stateful_set::Form, trial};
 use crate::apply::{self, ApplyError, owned, owner_reference};
@@ -128,8 +129,10 @@ pub(super) async fn ensure(
     {
         refused.template.clone_from(&wanted);
     }
-    // Without pods, a template at once becomes the one to go back to. So the image of a new version waits for pods that try it.
-    if pods == 0 && model.spec.image.is_none() && model.restore.is_none() && !view.memory.refuses(&wanted) {
+    // Without pods, a template at once becomes the one to go back to. So the image of a new version waits for pods that try it,
+    // unless they could not try it beside the old ones.
+    let may_keep_image = model.spec.image.is_none() && too_old(broker, &observed.infos).is_none();
+    if pods == 0 && may_keep_image && model.restore.is_none() && !view.memory.refuses(&wanted) {
         let current = revision(context, model.namespace, &view.current).await?.unwrap_or_else(|| live(set));
         // The former image may not know flags that it has never run with.
         if current.spec.as_ref().is_some_and(|pod| policy::is_enforced_by(broker, pod)) {
@@ -207,10 +210,7 @@ impl Roller<'_> {
         // One more that restarts could leave no majority, and nobody asked for it.
         let is_broken = is_upgrade && !(0..self.pods).all(|ordinal| self.serves(ordinal));
         let (mut turn, mut waits) = (None, None);
-        let refusal = match step == Step::Begin && self.may_start {
-            true => trial::refusal(context, model, self.set, &self.template).await?,
-            false => None,
-        };
+        let refusal = if step == Step::Begin { self.refusal().await? } else { None };
         let is_refused = refusal.is_some();
         if is_refused {
             waits = refusal;
@@ -253,6 +253,17 @@ impl Roller<'_> {
         applied?;
         let absence = self.absence.as_ref().map(|absence| absence.cause.clone());
         Ok(RollOutcome { step, given_up: memory.refused.map(|refused| refused.why), waits, absence })
+    }
+
+    /// Why no pod may take the wanted template, until a person does something.
+    async fn refusal(&self) -> Result<Option<Refusal>, Error> {
+        let is_ordered = self.broker.spec.image.is_some() || (self.broker.spec.stopped && self.pods == 0);
+        match too_old(self.broker, &self.observed.infos).filter(|_| !is_ordered) {
+            None if self.may_start => {
+                Ok(trial::refusal(self.context, self.model, self.set, &self.template).await?)
+            }
+            refusal => Ok(refusal),
+        }
     }
 
     async fn apply(&self, form: Form, step: &Step) -> Result<(), ApplyError> {

@@ -1,6 +1,6 @@
-//! The last step of an upgrade, in which the brokers begin a new engine version: its status, and the annotation that takes it early.
+//! The versions of a Broker's pods: those that are too old, and the last step of an upgrade, which begins a new engine version.
 //!
-//! The annotation names a version of the broker. So one that stays in a manifest does not finish the next upgrade too.
+//! The annotation that takes this step early names a version of the broker. So one that stays in a manifest does not finish the next upgrade too.
 
 use cmq_crds::broker::Broker;
 use cmq_crds::broker::status::UpgradeStatus;
@@ -8,13 +8,15 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 
+use super::refusal::Refusal;
 use super::status::{Outcome, bounded};
 use crate::admin::{BrokerInfo, EngineInfo, EngineWait};
 use crate::context::Context;
 use crate::labels::FINISH_UPGRADE;
-use crate::names;
 use crate::pki::IdentityError;
 use crate::reason::Reason;
+use crate::verdict::told;
+use crate::{broker_state, names};
 
 /// By how much the estimate must move before the status follows. Otherwise each reconcile would write another time.
 const ESTIMATE_TOLERANCE: SignedDuration = SignedDuration::from_mins(2);
@@ -106,6 +108,26 @@ pub(super) fn engine_version(outcome: &Outcome<'_>) -> Option<i64> {
     versions.max().filter(|version| *version > 0).map(i64::from)
 }
 
+/// Why no new pod can join these ones. While none of them answers, the status tells what they are.
+pub(super) fn too_old(broker: &Broker, infos: &[(i32, Result<BrokerInfo, String>)]) -> Option<Refusal> {
+    let mut releases =
+        Vec::from_iter(infos.iter().filter_map(|(_, info)| Some(&info.as_ref().ok()?.version)));
+    if releases.is_empty() {
+        releases.extend(broker.status.iter().flat_map(|status| &status.version));
+    }
+    let release = releases.into_iter().find(|release| broker_state::is_too_old(release))?;
+    let detail = bounded(&format!("pods run release {release}, and a cluster rolls only from 0.5.0"));
+    Some(Refusal::new(Reason::BrokerTooOld, told(Reason::BrokerTooOld, &detail)))
+}
+
+/// What keeps the queues and topics of a Broker waiting, though its rollout has ended.
+pub(super) fn outdated(broker: &Broker, outcome: &Outcome<'_>) -> Option<Refusal> {
+    too_old(broker, outcome.infos).or_else(|| {
+        let waits = broker_state::engine_waits_under(broker, engine_version(outcome)?)?;
+        Some(Refusal::waiting(waits.reason, waits.message()))
+    })
+}
+
 /// The upgrade that waits, if there is one.
 pub(super) fn status(broker: &Broker, outcome: &Outcome<'_>, now: Timestamp) -> Option<UpgradeStatus> {
     let pending = Pending::find(outcome.infos)?;
@@ -135,20 +157,20 @@ mod tests {
             (Some(900), 300, 900_000, vec![], Some(1_200)),
             (Some(900), 300, 600_000, vec![2], None),
         ] {
-            let wait = &EngineWait { version: 2, left_ms, nodes };
-            let pending = Pending { ordinal: 0, program: "0.2.0", wait };
+            let wait = &EngineWait { version: 6, left_ms, nodes };
+            let pending = Pending { ordinal: 0, program: "0.6.0", wait };
             assert_eq!(pending.finish_time(shown.map(at), at(now)), expected.map(at), "{wait:?}");
         }
     }
 
     #[test]
     fn only_the_running_version_finishes_an_upgrade() {
-        let pending = Pending { ordinal: 0, program: "0.3.0", wait: &EngineWait::default() };
-        for (value, expected) in [("0.3.0", true), ("v0.3.0", true), ("0.2.0", false), ("true", false)] {
+        let pending = Pending { ordinal: 0, program: "0.6.0", wait: &EngineWait::default() };
+        for (value, expected) in [("0.6.0", true), ("v0.6.0", true), ("0.5.0", false), ("true", false)] {
             let mut broker = Broker::new("bus", serde_json::from_str("{}").unwrap());
             broker.annotations_mut().insert(FINISH_UPGRADE.into(), value.into());
             assert_eq!(pending.is_requested(&broker), expected, "{value}");
-            assert_eq!(pending.message(&broker).contains("set it to 0.3.0"), !expected, "{value}");
+            assert_eq!(pending.message(&broker).contains("set it to 0.6.0"), !expected, "{value}");
         }
     }
 }

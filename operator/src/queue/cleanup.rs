@@ -34,6 +34,8 @@ struct Facts {
     policy: DeletionPolicy,
     own_broker: bool,
     state: BrokerState,
+    /// See [`broker_state::engine_waits`].
+    engine_waits: Option<Verdict>,
     namespace_goes: bool,
     /// Whether another Queue is to take over.
     is_renamed: bool,
@@ -131,24 +133,18 @@ pub(super) async fn clean_up(
     let cleanup = match plan(&facts) {
         Step::Finish(cleanup) => cleanup,
         Step::Withdraw => match lineage {
-            Lineage::HandsOver(next) if facts.is_renamed => match successor::hand_over(context, queue, next)
-                .await
-            {
-                Ok(note) => {
-                    binding::hand_over(context, queue, next).await?;
-                    if facts.own_broker {
-                        inheritance::transfer(context, queue, next).await?;
+            Lineage::HandsOver(next) if facts.is_renamed => {
+                match successor::hand_over(context, queue, next).await {
+                    Ok(note) => {
+                        binding::hand_over(context, queue, next).await?;
+                        if facts.own_broker {
+                            inheritance::transfer(context, queue, next).await?;
+                        }
+                        Cleanup::Done(Reason::HandedOver, note)
                     }
-                    Cleanup::Done(Reason::HandedOver, note)
+                    Err(verdict) => Cleanup::Blocked(verdict),
                 }
-                // On an older broker, the successor can still adopt a queue that is retained.
-                Err(old)
-                    if old.reason == Reason::RenameUnsupported && facts.policy == DeletionPolicy::Retain =>
-                {
-                    withdraw(context, &facts, queue).await
-                }
-                Err(verdict) => Cleanup::Blocked(verdict),
-            },
+            }
             _ => withdraw(context, &facts, queue).await,
         },
     };
@@ -226,6 +222,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         policy: queue.spec.deletion_policy,
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
+        engine_waits: broker.as_ref().and_then(broker_state::engine_waits),
         namespace_goes,
         is_renamed: !namespace_goes && has_successor,
         orphans_broker: own_broker && finalizer::orphans(queue),
@@ -308,6 +305,12 @@ fn plan(facts: &Facts) -> Step {
             return done(Reason::BrokerGone, format!("Broker {broker} {stays}"));
         }
         BrokerState::There => {}
+    }
+    if let Some(verdict) = facts.engine_waits.clone() {
+        return match facts.namespace_goes {
+            true => done(Reason::NamespaceGone, format!("the queue is not withdrawn: {}", verdict.detail)),
+            false => blocked(verdict),
+        };
     }
     if facts.namespace_goes {
         return Step::Withdraw;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cmq_admin::problems::ProblemKind;
 use cmq_admin::{QueueSummary, Realm};
+use cmq_crds::broker::Broker;
 use cmq_crds::queue::schedule::ScheduleStatus;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
@@ -14,7 +15,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::status::late_consumers;
 use super::{orphans, schedules};
 use crate::admin::{CallError, PodAddress};
-use crate::broker_state;
+use crate::broker_state::{engine_waits, is_stopped, serves};
 use crate::coarse::Coarse;
 use crate::condition::{self, ConditionType};
 use crate::context::Context;
@@ -126,11 +127,8 @@ pub(crate) async fn keep(context: Arc<Context>) {
 
 /// Walks over the queues of one Broker, if it serves.
 async fn walk(context: &Context, broker: &Key) {
-    let serves = context
-        .brokers
-        .get(broker)
-        .is_some_and(|broker| !broker_state::is_stopped(&broker) && broker_state::serves(&broker));
-    if !serves {
+    let can_tell = |broker: &Broker| serves(broker) && !is_stopped(broker) && engine_waits(broker).is_none();
+    if !context.brokers.get(broker).is_some_and(|broker| can_tell(&broker)) {
         return;
     }
     let Ok(pods) = context.pods(broker).await else { return };
@@ -155,9 +153,6 @@ async fn walk(context: &Context, broker: &Key) {
 
 /// Reads which queues have outlived their objects, and wakes the Broker if that has changed.
 async fn walk_retained(context: &Context, broker: &Key, pod: &PodAddress) {
-    if !context.brokers.get(broker).is_some_and(|broker| broker_state::supports_take_back(&broker)) {
-        return;
-    }
     let list = match context.connector.problems(pod).await {
         Ok(list) if !list.stale => list,
         _ => return tracing::debug!(%broker, "cannot read the problems"),
@@ -180,9 +175,6 @@ async fn walk_retained(context: &Context, broker: &Key, pod: &PodAddress) {
 
 /// Reads the schedules of a Broker, wakes the Queues whose status shows others, and ends those of orphans.
 async fn walk_schedules(context: &Context, broker: &Key, pod: &PodAddress, known: &HashSet<Key>) {
-    if !context.brokers.get(broker).is_some_and(|broker| broker_state::supports_handover(&broker)) {
-        return;
-    }
     let (found, candidates) = match schedules::read(context, broker, pod, known).await {
         Ok(found) => found,
         Err(error) => return tracing::debug!(%broker, %error, "cannot read the schedules"),

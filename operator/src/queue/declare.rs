@@ -8,8 +8,8 @@ use kube::ResourceExt;
 
 use super::status;
 use super::validate::DeadLetters;
-use crate::admin::{CallError, Change, Declared, PodAddress, Problem, ProblemCode};
-use crate::broker_state::{is_stopped, lacks_shards, serves};
+use crate::admin::{Change, Declared, Problem, ProblemCode};
+use crate::broker_state::{engine_waits, is_stopped, lacks_shards, serves};
 use crate::context::Context;
 use crate::naming::Claim;
 use crate::queue_state::{Home, broker_of, has_schedules, was_declared};
@@ -46,6 +46,9 @@ pub(super) fn gate(queue: &Queue, home: &Home, broker: &Broker) -> Result<(), Ve
     }
     if !serves(broker) {
         return Err(Verdict::down(key, broker));
+    }
+    if let Some(verdict) = engine_waits(broker) {
+        return Err(verdict);
     }
     // Its message groups stay for good on the shards that there are when it is created.
     let has_groups = queue.spec.fifo.is_some() || queue.spec.groups.is_some();
@@ -147,16 +150,13 @@ pub(super) async fn declare(
     };
     let (whole, in_force) = (request(queue, may_adopt), status::dead_letter_queue(queue));
     let first = if missing.is_none() { whole.clone() } else { fallback(&whole, in_force) };
-    let mut waiting = None;
-    let mut answer = declare_supported(context, &pods, queue, namespace_uid, first, &mut waiting).await;
+    let mut answer = context.batcher.declare(&pods, first, namespace_uid).await;
     if missing.is_none()
         && let Ok((Declared::Refused(Problem { code: ProblemCode::DeadLetterMissing, message, .. }), _)) =
             &answer
     {
         missing = Some(message.clone());
-        answer =
-            declare_supported(context, &pods, queue, namespace_uid, fallback(&whole, in_force), &mut waiting)
-                .await;
+        answer = context.batcher.declare(&pods, fallback(&whole, in_force), namespace_uid).await;
     }
     match answer {
         Ok((declared, name)) => {
@@ -166,8 +166,7 @@ pub(super) async fn declare(
             if matches!(declared, Declared::Changed(_)) && has_schedules(queue) {
                 context.counts.hasten(&broker_of(queue));
             }
-            let Outcome { verdict, news } = outcome(queue, may_adopt, missing, &declared);
-            Outcome { verdict: waiting.filter(|_| verdict.kind == Kind::Settled).unwrap_or(verdict), news }
+            outcome(queue, may_adopt, missing, &declared)
         }
         Err(error) => {
             context.call_failed(&broker_of(queue), &error);
@@ -176,35 +175,10 @@ pub(super) async fn declare(
     }
 }
 
-/// Fields that need an upgrade of the broker hold up no other change, such as a revocation. `waiting` says why they were left out.
-async fn declare_supported(
-    context: &Context,
-    pods: &[PodAddress],
-    queue: &Queue,
-    namespace_uid: Option<&str>,
-    mut request: DeclaredQueue,
-    waiting: &mut Option<Verdict>,
-) -> Result<(Declared, Option<String>), CallError> {
-    let answer = context.batcher.declare(pods, request.clone(), namespace_uid).await?;
-    let Declared::Refused(Problem { code, message, .. }) = &answer.0 else { return Ok(answer) };
-    let reason = match code {
-        ProblemCode::Invalid if message.contains(": unknown field") => Reason::BrokerTooOld,
-        ProblemCode::EngineWaits if has_schedules(queue) => Reason::EngineWaits,
-        _ => return Ok(answer),
-    };
-    *waiting = Some(Verdict { reachable: Some(true), ..Verdict::waiting(reason, message) });
-    request.spec.schedules.clear();
-    request.spec.trace &= reason == Reason::EngineWaits;
-    context.batcher.declare(pods, request, namespace_uid).await
-}
-
-/// Whether the broker has taken the spec, at most without the fields that wait for its upgrade or for a grace period.
+/// Whether the broker has taken the spec, at most without the fields that wait for a grace period.
 pub(super) fn is_applied(verdict: &Verdict) -> bool {
-    matches!(
-        (verdict.kind, verdict.reason),
-        (Kind::Settled, _)
-            | (Kind::Waiting, Reason::BrokerTooOld | Reason::EngineWaits | Reason::ConsentRequired)
-    ) && verdict.reachable == Some(true)
+    matches!((verdict.kind, verdict.reason), (Kind::Settled, _) | (Kind::Waiting, Reason::ConsentRequired))
+        && verdict.reachable == Some(true)
 }
 
 /// What the broker's word means. Pure.

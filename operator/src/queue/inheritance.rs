@@ -14,7 +14,7 @@ use crate::queue_state::{Home, broker_of};
 use crate::reason::Reason;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, broker_state, finalizer};
+use crate::{apply, finalizer};
 
 /// Whether a Queue's own Broker can pass to another. Without the chart's admission policies, a foreground deletion reaches the Broker.
 /// That still serves for the handover, and then leaves its volumes to the heir, which creates it again.
@@ -22,7 +22,6 @@ pub(super) fn is_possible(context: &Context, queue: &Queue) -> bool {
     context.brokers.get(&broker_of(queue)).is_some_and(|broker| {
         is_own(queue, &broker)
             && (broker.metadata.deletion_timestamp.is_none() || finalizer::is_set(&*broker))
-            && broker_state::supports_handover(&broker)
     })
 }
 

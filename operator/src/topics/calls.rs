@@ -5,8 +5,7 @@ use cmq_admin::topics::{
     SubscriptionStatus, TopicWithdrawal,
 };
 
-use super::{PubSubKind, deliveries, object_name};
-use crate::admin::CallError;
+use super::{PubSubKind, object_name};
 use crate::coarse::two_digits;
 use crate::consent::InForce;
 use crate::context::Context;
@@ -29,7 +28,7 @@ pub(super) async fn declare<T>(
             Ok(None) => {}
             Err(error) => {
                 context.call_failed(broker, &error);
-                verdict = failed(error);
+                verdict = error.into();
             }
         }
     }
@@ -43,30 +42,9 @@ pub(super) async fn withdraw<K: PubSubKind>(
     object: &InForce<K>,
     policy: SubscriptionDeletion,
 ) -> Result<u64, Verdict> {
-    let request = |deletion_policy| {
-        let ObjectName { namespace, name } = object_name(&Key::of(object));
-        K::withdrawal(TopicWithdrawal { namespace, name, deletion_policy })
-    };
-    match declare(context, broker, &request(Some(policy)), withdrawn).await {
-        // A broker that predates topics has nothing to withdraw.
-        Err(verdict) if verdict.reason == Reason::EngineWaits => Ok(0),
-        // A broker of 0.2.0 always drops the backlog, so the operator applies the policy.
-        Err(verdict) if verdict.reason == Reason::BrokerTooOld => {
-            let known = K::subscriptions(object, context)
-                .into_iter()
-                .map(|found| (Key::of(&*found), found))
-                .collect();
-            let rows = deliveries::poll(context, broker, &known).await?;
-            if policy != SubscriptionDeletion::Delete
-                && let Some(status) = rows.values().find(|status| status.backlog > 0)
-            {
-                return Err(draining(status));
-            }
-            declare(context, broker, &request(None), withdrawn).await??;
-            Ok(rows.values().map(|status| status.backlog).fold(0, u64::saturating_add))
-        }
-        result => result?,
-    }
+    let ObjectName { namespace, name } = object_name(&Key::of(object));
+    let request = K::withdrawal(TopicWithdrawal { namespace, name, deletion_policy: Some(policy) });
+    declare(context, broker, &request, withdrawn).await?
 }
 
 /// The outcome of a withdrawal: how many messages it dropped, or those that it waits for.
@@ -86,17 +64,4 @@ fn draining(status: &SubscriptionStatus) -> Verdict {
     let (topic, name) = (&status.topic, &status.name);
     let detail = format!("undelivered messages: {backlog} waiting, {parked} parked in {topic}/{name}");
     Verdict::waiting(Reason::Draining, detail)
-}
-
-/// What a failed call about topics means. Older brokers lack the call, or some of its fields.
-pub(super) fn failed(error: CallError) -> Verdict {
-    match &error {
-        CallError::Refused { status: 404, pod, .. } => {
-            Verdict::waiting(Reason::EngineWaits, format!("{pod} runs a version without topics"))
-        }
-        CallError::Refused { status: 400, message, .. } if message.contains("unknown field") => {
-            Verdict::waiting(Reason::BrokerTooOld, error.to_string())
-        }
-        _ => error.into(),
-    }
 }

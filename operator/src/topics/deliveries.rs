@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::status::{self, Report};
-use super::{PubSubKind, calls, controller, references};
+use super::{PubSubKind, controller, references};
 use crate::admin::{CallError, PodAddress};
 use crate::consent::InForce;
 use crate::context::Context;
@@ -76,7 +76,7 @@ async fn update(context: &Context, broker: Key, subscriptions: Subscriptions, re
 }
 
 /// The delivery state is replicated, so the first pod that responds will do.
-pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Verdict> {
+async fn poll(context: &Context, broker: &Key, known: &Subscriptions) -> Result<Rows, Verdict> {
     let mut verdict = Verdict::waiting(Reason::BrokerNotFound, format!("Broker {broker} does not exist"));
     let Some(found) = context.brokers.get(broker) else { return Err(verdict) };
     references::check_serving(&found)?;
@@ -86,7 +86,7 @@ pub(super) async fn poll(context: &Context, broker: &Key, known: &Subscriptions)
             Err(error) => {
                 context.call_failed(broker, &error);
                 tracing::debug!(%broker, %error, "cannot list subscriptions");
-                verdict = calls::failed(error);
+                verdict = error.into();
             }
         }
     }

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
 use super::{PubSubKind, is_deleting};
-use crate::broker_state::{is_stopped, serves};
+use crate::broker_state::{engine_waits, is_stopped, serves};
 use crate::consent::InForce;
 use crate::context::Context;
 use crate::default_broker::{self, Placeable};
@@ -110,7 +110,7 @@ pub(super) fn check_serving(broker: &Broker) -> Result<(), Verdict> {
     if !serves(broker) {
         return Err(Verdict::down(&key, broker));
     }
-    Ok(())
+    engine_waits(broker).map_or(Ok(()), Err)
 }
 
 pub(super) fn address(broker: &Broker) -> Option<String> {

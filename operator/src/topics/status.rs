@@ -132,7 +132,7 @@ pub(super) fn with_figures(mut status: SubscriptionStatus, report: &Report) -> S
     status.backlog = reported.map(|it| two_digits(it.backlog));
     status.failing_since = failure.and_then(|failure| whole_seconds(failure.failing_since_ms));
     status.last_error = failure.map(|failure| printable(&failure.last_error));
-    // The CRD of 0.2.0 refuses a status with the newer fields, so they are left out while all is well.
+    // These are left out while all is well.
     status.parked = reported.map(|it| two_digits(it.parked)).filter(|parked| *parked > 0);
     status.suspended_since = reported.and_then(|it| whole_seconds(it.suspended_since_ms?));
     status.abandoned = reported.and_then(|it| it.abandoned.then_some(true));

@@ -27,7 +27,7 @@ use crate::reason::Reason;
 use crate::succession::Lineage;
 use crate::verdict::Verdict;
 use crate::wakes::Key;
-use crate::{apply, broker_state, finalizer, succession};
+use crate::{apply, finalizer, succession};
 
 impl PubSubKind for Subscription {
     const LABEL: &str = "subscription";
@@ -126,9 +126,7 @@ impl PubSubKind for Subscription {
         })?;
         let broker = references::broker(context, &key, &**object).await?;
         let wanted = declaration(context, object, &broker).await?;
-        if broker_state::supports_handover(&broker)
-            && let Lineage::Inherits(twin) = lineage
-        {
+        if let Lineage::Inherits(twin) = lineage {
             let detail = format!("Subscription {} delivers the same messages to this target", Key::of(twin));
             return Err(Verdict::waiting(Reason::OtherSubscriptionDeclares, detail));
         }

@@ -67,8 +67,8 @@ pub(crate) struct Brokers {
     pub(crate) endless: Option<String>,
     /// Ticks that each schedule has missed, because its queue is still full.
     pub(crate) missed_ticks: u64,
-    /// The code and message by which pods refuse a spec with schedules.
-    pub(crate) schedule_refusal: Option<(&'static str, &'static str)>,
+    /// Whether queues are stored without the object that declared them, as they were before engine version 5.
+    pub(crate) records_no_declarer: bool,
 }
 
 /// What a volume knows of its cluster.
@@ -88,6 +88,7 @@ struct Process {
     pod: String,
     volume: String,
     environment: Map<String, Value>,
+    version: String,
     serves: bool,
     /// The cluster that it must be of.
     wanted: Option<String>,
@@ -102,6 +103,8 @@ pub(crate) struct Launch {
     pub(crate) pod: String,
     pub(crate) volume: String,
     pub(crate) environment: Map<String, Value>,
+    /// The release of its program.
+    pub(crate) version: String,
     /// Whether it ever serves; else it only answers the operator.
     pub(crate) serves: bool,
     pub(crate) tls: Option<Value>,
@@ -134,8 +137,9 @@ impl Brokers {
         if volume.number == variable("CMQ_FORCE_NEW_CLUSTER") {
             self.force_new_cluster(&launch.volume);
         }
-        let Launch { uid, namespace, pod, volume, environment, serves, .. } = launch;
-        let process = Process { namespace, pod, volume, environment, serves, wanted, tls, client_tls };
+        let Launch { uid, namespace, pod, volume, environment, version, serves, .. } = launch;
+        let process =
+            Process { namespace, pod, volume, environment, version, serves, wanted, tls, client_tls };
         self.processes.insert(uid, process);
         Ok(())
     }
@@ -262,7 +266,7 @@ impl Brokers {
         let (process, cluster_id) = self.serving(address)?;
         let certificate = |loaded: &Option<Loaded>| loaded.as_ref().map(Loaded::certificate);
         Ok(BrokerInfo {
-            version: "0.3.0".into(),
+            version: process.version.clone(),
             shards: self.clusters[&cluster_id].membership.shards(),
             leads: self.leads.get(&process.pod).copied().unwrap_or(0),
             ready: !self.behind.contains(&process.pod),
@@ -305,15 +309,10 @@ impl Brokers {
         queues.0.queues_max = self.queues_max;
         let mut request: cmq_admin::DeclareRequest<Value> =
             serde_json::from_value(serde_json::json!(request)).unwrap();
-        let mut refused = Vec::new();
-        if let Some((code, message)) = self.schedule_refusal {
-            for it in request.queues.extract_if(.., |it| it.spec["schedules"].is_array()) {
-                let problem = serde_json::json!({ "namespace": it.namespace, "name": it.name, "code": code, "message": message });
-                refused.push(serde_json::from_value(problem).unwrap());
-            }
+        if self.records_no_declarer {
+            request.namespace_uids.clear();
         }
-        let mut answer = queues.declare(&request, process.naming(), &mut self.lost);
-        answer.problems.append(&mut refused);
+        let answer = queues.declare(&request, process.naming(), &mut self.lost);
         self.revision += u64::from(queues.0.catalogue.revision() != before);
         Ok(answer)
     }

@@ -32,7 +32,6 @@ pub(crate) mod refused;
 mod renames;
 mod restores;
 mod retention;
-mod rollback;
 mod rolls;
 mod schedules;
 mod shape;
@@ -55,7 +54,6 @@ pub(crate) fn all() -> Vec<Scenario> {
         specs::SCENARIOS,
         traffic::SCENARIOS,
         rolls::SCENARIOS,
-        rollback::SCENARIOS,
         upgrade::SCENARIOS,
         refused::SCENARIOS,
         members::SCENARIOS,

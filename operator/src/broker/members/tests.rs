@@ -215,9 +215,7 @@ fn the_founder_is_told_its_address() {
 
 #[test]
 fn the_factor_is_ordered_where_the_cluster_names_another() {
-    for (wanted, named, expected) in
-        [(3, 3, None), (5, 3, Some(5)), (3, 5, Some(3)), (3, 0, None), (5, 0, None)]
-    {
+    for (wanted, named, expected) in [(3, 3, None), (5, 3, Some(5)), (3, 5, Some(3))] {
         let (claims, mut said) = (claims("0 1 2"), said("0:a/1", "1:a/1 2:b/2 3:c/3"));
         said.get_mut(&0).unwrap().replication_factor = named;
         match plan(&Seen { replication_factor: wanted, ..seen(3, 3, &claims, &said) }).step {

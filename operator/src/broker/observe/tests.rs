@@ -36,7 +36,7 @@ fn five(replication_factor: u8, ending: i32) -> Observed {
 #[test]
 fn the_factor_says_how_many_volumes_may_go() {
     for (factor, ending, is_at_risk) in
-        [(3, 0, false), (3, 1, false), (3, 2, true), (5, 2, false), (5, 3, true), (0, 2, false), (0, 3, true)]
+        [(3, 0, false), (3, 1, false), (3, 2, true), (5, 2, false), (5, 3, true)]
     {
         assert_eq!(five(factor, ending).irreplaceable().is_some(), is_at_risk, "{ending} of {factor}");
     }

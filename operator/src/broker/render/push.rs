@@ -1,4 +1,4 @@
-//! `spec.push` as environment variables. Unlike unknown flags, they do not stop an image that predates topics.
+//! `spec.push` as environment variables.
 
 use super::Model;
 use super::pod::CONFIG_DIR;

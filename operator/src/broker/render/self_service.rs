@@ -12,7 +12,7 @@ use super::meta;
 use crate::labels::SELF_SERVICE;
 use crate::names;
 
-/// The broker's `--guard-local-metrics`. It is part of the pod, because the operator of 0.2.0 deletes the token policy from the Secret.
+/// The broker's `--guard-local-metrics`. It is part of the pod, so that it lasts as long as the port forwards to that pod do.
 const GUARD_VARIABLE: &str = "CMQ_GUARD_LOCAL_METRICS";
 
 /// Marks the pods of a spec with `selfService`, so that switching it off replaces them, and ends their port forwards.

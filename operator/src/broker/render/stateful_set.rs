@@ -81,7 +81,7 @@ fn strategy(form: &Form) -> StatefulSetUpdateStrategy {
     StatefulSetUpdateStrategy { type_: Some("RollingUpdate".into()), rolling_update: Some(none) }
 }
 
-/// A size without decimals. Brokers before 0.5.0 read none, and Kubernetes would keep the fraction of a byte in `1.1Gi`.
+/// A size without decimals, because Kubernetes would keep the fraction of a byte in `1.1Gi`.
 pub(crate) fn whole_size(size: &str) -> String {
     cmq_admin::byte_size(size)
         .filter(|_| size.contains('.'))

@@ -11,6 +11,7 @@ fn facts() -> Facts {
         policy: DeletionPolicy::DeleteIfEmpty,
         own_broker: false,
         state: BrokerState::There,
+        engine_waits: None,
         namespace_goes: false,
         is_renamed: false,
         orphans_broker: false,

@@ -34,11 +34,6 @@ pub(super) fn admit(store: &Store, kind: &Kind, old: Option<&Value>, new: &Value
         {
             Some("a policy denies it".into())
         }
-        "Broker" if has(OLD_CRDS) && !new["status"]["deadlines"].is_null() => {
-            let message =
-                "failed to create typed patch object: .status.deadlines: field not declared in schema";
-            return Err(Refusal { message: message.into(), ..Refusal::internal() });
-        }
         "Broker" => ours(definition::Kind::Broker, old, new),
         "Queue" => ours(definition::Kind::Queue, old, new),
         "Topic" => ours(definition::Kind::Topic, old, new),
@@ -86,8 +81,6 @@ pub(crate) const QUOTA: &str = "quota";
 pub(crate) const CLASS_QUOTA: &str = "class-quota";
 /// One of this name stands for a policy that demands the label `team` on all that the operator creates.
 pub(crate) const TEAM_POLICY: &str = "team-policy";
-/// One of this name stands for a CRD of Brokers without `status.deadlines`.
-pub(crate) const OLD_CRDS: &str = "old-crds";
 /// One of this name stands for a webhook of cert-manager that does not answer.
 pub(crate) const NO_WEBHOOK: &str = "no-webhook";
 /// One of this name stands for a policy against PodMonitors.

@@ -20,12 +20,8 @@ pub(crate) struct Topics {
     pub(crate) outages: BTreeMap<String, (u64, Failure)>,
     /// What subscriptions report beside their rows, likewise.
     pub(crate) statuses: BTreeMap<String, SubscriptionStatus>,
-    /// Whether the brokers run 0.2.0, which refuses newer fields and drops backlogs.
-    pub(crate) is_old: bool,
     /// The region of the pod that was last called, with a colon.
     arn_prefix: String,
-    /// Whether the upgrade to engine version 2 is unfinished.
-    pub(crate) engine_waits: bool,
 }
 
 impl Brokers {
@@ -39,11 +35,6 @@ impl Brokers {
         let arn_prefix = region.map(|region| format!("{}:", region.as_str().unwrap())).unwrap_or_default();
         let topics = self.topics.entry(address.broker.clone()).or_default();
         topics.arn_prefix = arn_prefix;
-        if topics.is_old && has_newer_fields(request) {
-            let (pod, code, message) =
-                (address.broker.clone(), "invalid_body".into(), "unknown field".into());
-            return Err(CallError::Refused { pod, status: 400, code, message });
-        }
         let before = topics.clone();
         let mut request = request.clone();
         for topic in &mut request.topics {
@@ -126,7 +117,7 @@ impl Topics {
         owner: fn(&DeclaredSubscription) -> &ObjectName,
         response: &mut DeclareTopicsResponse,
     ) -> Outcome<()> {
-        let drops = self.is_old || item.deletion_policy == Some(SubscriptionDeletion::Delete);
+        let drops = item.deletion_policy == Some(SubscriptionDeletion::Delete);
         for status in self
             .subscriptions
             .values()
@@ -138,16 +129,13 @@ impl Topics {
                 response.not_empty.push(status);
                 return problem(ProblemCode::Busy);
             }
-            response.dropped += if self.is_old { 0 } else { copies };
+            response.dropped += copies;
         }
         self.subscriptions.retain(|_, found| *owner(found) != item.object());
         Outcome::Done(())
     }
 
     fn put_topic(&mut self, topic: &DeclaredTopic) -> Outcome<TopicRow> {
-        if self.engine_waits {
-            return problem(ProblemCode::EngineWaits);
-        }
         if self
             .topics
             .values()
@@ -193,16 +181,6 @@ impl Topics {
             ..reported
         }
     }
-}
-
-fn has_newer_fields(request: &DeclareTopicsRequest) -> bool {
-    request.topics.iter().any(|topic| topic.when_backlog_full.is_some() || topic.trace)
-        || request.subscriptions.iter().any(|subscription| subscription.draining)
-        || request
-            .withdraw_topics
-            .iter()
-            .chain(&request.withdraw_subscriptions)
-            .any(|it| it.deletion_policy.is_some())
 }
 
 fn problem<T>(code: ProblemCode) -> Outcome<T> {

@@ -10,7 +10,8 @@ use crate::cluster::api::issuer::ISSUER;
 use crate::cluster::scenario::Scenario;
 use crate::cluster::world::World;
 
-pub(super) const OLD_IMAGE: &str = "registry.test/cmq-broker:0.1.0";
+/// An image that knows none of the flags that a spec can ask for.
+pub(super) const OLD_IMAGE: &str = "registry.test/cmq-broker:flagless";
 
 pub(super) fn publish_issuer(world: &World) {
     let metadata = json!({ "name": ISSUER, "namespace": SHOP });

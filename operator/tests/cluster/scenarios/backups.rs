@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-use super::rollback::is_fenced;
 use super::trust::skip_days;
 use super::{
     SHOP, annotate, condition, delete, get, orders, ready, remember_pods, same_pod, says, secret, set,
@@ -219,14 +218,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             |world| {
                 assert_eq!(condition(world, "Queue", "orders", "Stalled"), "True ConsentRequired");
                 assert!(encrypts(world));
-                assert!(is_fenced(world, "orders-cmq"));
                 super::allow_removal(world, "Queue", "orders", "backup.encryptTo");
             },
         ],
         |world| {
             ready(world, "Queue", &["orders"]);
             assert!(!encrypts(world));
-            assert!(!is_fenced(world, "orders-cmq"));
             assert!(same_pod(world, "orders-cmq-0"));
         },
     )

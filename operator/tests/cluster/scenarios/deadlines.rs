@@ -5,7 +5,6 @@ use serde_json::{Value, json};
 
 use super::trust::{skip_days, with_client_tls};
 use super::{annotate, broker, condition, decoded, events, get, ready, secret, set, text};
-use crate::cluster::api::admission::OLD_CRDS;
 use crate::cluster::api::issuer::ISSUER;
 use crate::cluster::scenario::Scenario;
 use crate::cluster::world::World;
@@ -126,22 +125,3 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[super::access::with_tokens]),
 ];
-
-#[test]
-fn an_older_crd_gets_the_status_without_deadlines() {
-    use crate::cluster::faults::Faults;
-    use crate::cluster::operator::Operator;
-    use crate::cluster::scenario::simulated;
-    use crate::cluster::world::Snapshot;
-
-    simulated(async {
-        let (world, faults) = (World::start(Snapshot::empty(), &[]), Faults::default());
-        let sign = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": OLD_CRDS, "namespace": super::SHOP } });
-        world.server.write(|store| crate::cluster::api::created(store, sign));
-        let _operator = Operator::start(&world, &faults);
-        plain(&world);
-        tokio::time::sleep(std::time::Duration::from_secs(300)).await;
-        ready(&world, "Broker", &["bus"]);
-        assert_eq!(names(&world), "");
-    });
-}

@@ -531,8 +531,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         assert_eq!(messages(world, "orders"), Some(7));
     })
     .after(&[
-        // Such a broker does not record who has left the queue.
-        |world| world.brokers().engine.version = 4,
+        |world| world.brokers().records_no_declarer = true,
         |world| own(world, "Retain", "Retain"),
         orders_are_placed,
         delete_orders,

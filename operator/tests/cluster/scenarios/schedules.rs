@@ -46,29 +46,6 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     )
     .after(&[shared, |world| schedule(world, "0 2 * * *")]),
     Scenario::new(
-        "a schedule that waits for an upgrade holds up nothing else",
-        &[
-            |world| {
-                world.brokers().schedule_refusal = Some(("invalid", "spec.schedules: unknown field"));
-                queue(world, "early", scheduled("early"));
-            },
-            |world| {
-                waits(world, "early", "True BrokerTooOld");
-                world.brokers().schedule_refusal = Some(("engine_waits", "schedules wait for the upgrade"));
-                queue(world, "late", scheduled("late"));
-            },
-            |world| {
-                waits(world, "late", "True EngineWaits");
-                world.brokers().schedule_refusal = None;
-            },
-        ],
-        |world| {
-            ready(world, "Queue", &["early", "late"]);
-            assert!(is_ticking(world, "early") && is_ticking(world, "late"));
-        },
-    )
-    .after(&[shared]),
-    Scenario::new(
         "a schedule ends when its namespace is shut out, or its deletion waits",
         &[|world| {
             assert!(is_ticking(world, "theirs") && is_ticking(world, "dead"));
@@ -155,12 +132,6 @@ fn scheduled(binding: &str) -> Value {
 
 fn is_ticking(world: &World, name: &str) -> bool {
     world.brokers().contents().iter().any(|(_, queues)| queues[name].labels.schedules().is_some())
-}
-
-fn waits(world: &World, name: &str, why: &str) {
-    assert_eq!(condition(world, "Queue", name, "Reconciling"), why);
-    assert!(get(world, "Queue", name)["status"]["attributes"].is_object());
-    assert!(get(world, "Secret", name).is_object() && !is_ticking(world, name));
 }
 
 fn schedule(world: &World, cron: &str) {

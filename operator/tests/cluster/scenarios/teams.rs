@@ -1,10 +1,8 @@
 //! Two teams on one Broker: names, revocation, self-service, the issuer, and the binding of a Topic.
 
-use cmq_admin::{EngineInfo, EngineWait};
 use serde_json::{Value, json};
 
 use super::access::{OLD_IMAGE, file, with_tokens};
-use super::rollback::is_fenced;
 use super::{
     SHOP, annotate, apply, apply_in, broker, condition, decoded, delete, get, messages, queue, ready,
     remember_pods, same_pod, says, set, text,
@@ -33,12 +31,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(BANK_IS_FIRST),
     Scenario::new("teams: nothing gets a shared name from an old image", OLD_PODS, has_qualified_names)
         .after(&[|world| broker(world, "bus", json!({ "image": OLD_IMAGE })), name_per_namespace]),
-    Scenario::new(
-        "teams: nothing gets a qualified name while a rollback is possible",
-        OLD_ENGINE,
-        has_qualified_names,
-    )
-    .after(BANK_IS_FIRST),
+    Scenario::new("teams: only grants change below engine version 5", OLD_ENGINE, |world| {
+        is_ready(world);
+        assert!(world.brokers().contents()[0].1["jobs"].attributes.paused);
+    })
+    .after(&[shared, |world| base(world, SHOP), |world| world.brokers().engine.version = 4]),
     Scenario::new(
         "teams: a new Broker starts with qualified names",
         &[|world| {
@@ -80,7 +77,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     .after(BANK_IS_FIRST),
     Scenario::new("teams: metrics are guarded until the pods of self-service are gone", FORWARDS, |world| {
         assert!(!same_pod(world, "bus-cmq-0"));
-        assert!(!guards_metrics(world) && !is_fenced(world, "bus-cmq"));
+        assert!(!guards_metrics(world));
         ready(world, "Broker", &["bus"]);
     })
     .after(SHOP_ALONE),
@@ -150,16 +147,16 @@ const OLD_PODS: &[Act] = &[
 
 const OLD_ENGINE: &[Act] = &[
     |world| {
-        name_per_namespace(world);
-        let wait = EngineWait { version: 3, left_ms: 0, nodes: vec![1] };
-        world.brokers().engine = EngineInfo { version: 2, waits_for: Some(wait) };
+        revoke(world, SHOP);
+        set(world, "Queue", "jobs", "/spec/paused", json!(true));
     },
-    |world| base(world, SHOP),
     |world| {
-        assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True EngineWaits");
-        NAMED.iter().for_each(|(kind, name)| says(world, kind, name, "needs engine version 3"));
-        assert_eq!(messages(world, "shop__jobs"), None);
-        world.brokers().engine = EngineInfo { version: 3, waits_for: None };
+        assert_eq!(grants(world), [false; 2]);
+        assert!(!world.brokers().contents()[0].1["jobs"].attributes.paused);
+        for (kind, name) in NAMED.into_iter().chain([("Broker", "bus")]) {
+            assert_eq!(condition(world, kind, name, "Reconciling"), "True EngineWaits");
+        }
+        world.brokers().engine.version = 5;
     },
 ];
 
@@ -209,7 +206,6 @@ const FORWARDS: &[Act] = &[
     },
     |world| {
         assert_eq!(subjects(world), ["shop/cmq-console"]);
-        assert!(is_fenced(world, "bus-cmq"));
         remember_pods(world);
         switch_without_rollout(world, false);
     },
@@ -246,7 +242,7 @@ const TOPIC_BINDING: &[Act] = &[
     |world| {
         is_ready(world);
         assert_eq!(get(world, "Secret", "events")["type"], "servicebinding.io/sns");
-        // Blocking would need a right on topics/finalizers, which roles written for 0.2.0 lack.
+        // Blocking would need a right on topics/finalizers, which the roles lack.
         let owner = &get(world, "Secret", "events")["metadata"]["ownerReferences"][0];
         assert!(owner["kind"] == "Topic" && owner["blockOwnerDeletion"] != true, "{owner}");
         super::keys::has_key(world, SHOP, "events", 0);
@@ -291,7 +287,6 @@ fn label_bank(world: &World, value: &str) {
 }
 
 fn name_per_namespace(world: &World) {
-    world.brokers().engine.version = 3;
     set(world, "Broker", "bus", "/spec/naming", json!("PerNamespace"));
 }
 

@@ -224,17 +224,9 @@ const TEAMS: &[Act] = &[
     },
 ];
 
-const REFUSALS: &[Act] = &[
-    |world| {
-        on_bus(world, |bus| bus.engine_waits = true);
-        topic(world);
-    },
-    |world| {
-        assert_eq!(condition(world, "Topic", "events", "Ready"), "False EngineWaits");
-        on_bus(world, |bus| bus.engine_waits = false);
-    },
-    |world| apply(world, "Topic", "rival", json!({ "brokerRef": { "name": "bus" }, "topicName": "events" })),
-];
+const REFUSALS: &[Act] = &[topic, |world| {
+    apply(world, "Topic", "rival", json!({ "brokerRef": { "name": "bus" }, "topicName": "events" }))
+}];
 
 const SIGNING: &[Act] = &[
     |world| {

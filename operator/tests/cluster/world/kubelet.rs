@@ -117,7 +117,7 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
     let mut environment = environment(store, &namespace, container)?;
     for flag in container["args"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         let (flag, value) = flag.split_once('=').unwrap_or((flag, "true"));
-        if image.ends_with(":0.1.0") {
+        if image.ends_with(":flagless") {
             return Err(State::Crashed(format!("error: unexpected argument '{flag}' found")));
         }
         environment.insert(flag.replace("--", "CMQ_").replace('-', "_").to_uppercase(), value.into());
@@ -140,6 +140,7 @@ fn start(store: &Store, brokers: &mut Brokers, timers: &mut Timers, pod: &Value)
         pod: name,
         volume: uid(claim),
         environment,
+        version: image.rsplit(':').next().filter(|tag| tag.starts_with("0.")).unwrap_or("0.6.0").into(),
         serves: !image.contains("mute"),
         tls: secret_of(store, pod, "/etc/cmq/tls"),
         client_tls: secret_of(store, pod, "/etc/cmq/client-tls"),

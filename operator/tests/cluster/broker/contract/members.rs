@@ -130,6 +130,7 @@ impl Both {
             pod: pod.clone(),
             volume,
             environment: Default::default(),
+            version: String::new(),
             serves: true,
             wanted,
             tls: None,

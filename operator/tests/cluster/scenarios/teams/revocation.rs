@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    BANK, BANK_IS_FIRST, ROLE, SHOP_ALONE, base, grants, guards_metrics, is_fenced, of_bank, revoke, shared,
-    shut_out, subjects, subscribe,
+    BANK, BANK_IS_FIRST, ROLE, SHOP_ALONE, base, grants, guards_metrics, of_bank, revoke, shared, shut_out,
+    subjects, subscribe,
 };
 use crate::cluster::operator::NO_ROLES;
 use crate::cluster::scenario::{Act, Scenario};
@@ -153,7 +153,7 @@ fn hold_role(world: &World) {
 
 fn release_role(world: &World) {
     assert!(same_pod(world, "bus-cmq-0"));
-    assert!(guards_metrics(world) && is_fenced(world, "bus-cmq"));
+    assert!(guards_metrics(world));
     assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True Changing");
     for kind in ["Role", "RoleBinding"] {
         set(world, kind, ROLE, "/metadata/finalizers", Value::Null);
@@ -162,7 +162,7 @@ fn release_role(world: &World) {
 
 fn is_switched_off(world: &World) {
     assert!(get(world, "Role", ROLE).is_null() && !same_pod(world, "bus-cmq-0"));
-    assert!(!guards_metrics(world) && !is_fenced(world, "bus-cmq"));
+    assert!(!guards_metrics(world));
     ready(world, "Broker", &["bus"]);
 }
 

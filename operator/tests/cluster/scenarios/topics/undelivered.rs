@@ -29,7 +29,6 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     .after(EVERYTHING),
     Scenario::new("topics: a draining target is changed, then given up", GIVEN_UP, dropped_seven)
         .after(EVERYTHING),
-    Scenario::new("topics: the broker runs 0.2.0", OLD_BROKER, dropped_seven).after(EVERYTHING),
     Scenario::new("topics: a subscriber's namespace leaves its backlog", &[delete_namespace], |world| {
         assert!(world.server.read().get(named("Namespace"), "", SHOP).is_none());
         assert!(is_draining(world));
@@ -134,20 +133,6 @@ const GIVEN_UP: &[Act] = &[
         let target = declared(world, "shipping").unwrap().target;
         assert!(matches!(target, Target::Http(http) if http.url == "http://new.shop.svc/"));
         assert!(is_draining(world));
-        give_up(world);
-    },
-];
-
-const OLD_BROKER: &[Act] = &[
-    |world| {
-        on_bus(world, |bus| bus.is_old = true);
-        set(world, SUBSCRIPTION, "billing", "/spec/deletionPolicy", json!("Delete"));
-        set(world, "Topic", "events", "/spec/whenBacklogFull", json!("Refuse"));
-        delete_with_backlog(world);
-    },
-    |world| {
-        ready(world, SUBSCRIPTION, &["billing"]);
-        assert_eq!(condition(world, "Topic", "events", "Ready"), "False BrokerTooOld");
         give_up(world);
     },
 ];
