@@ -11,6 +11,7 @@ step_upgrade() {
     need_programs
     need_release "$LAST_RELEASE"
     python e2e/upgrade/roll.py "$old/cmq-broker" "$BROKER_PROGRAM"
+    python e2e/upgrade/unfinished.py "$old/cmq-broker" "$BROKER_PROGRAM"
     OLD_BROKER="$old/cmq-broker" run_pytest e2e/cli/test_certificates.py
     crash_loops_on_old_volumes "$old"
     quickstart_on_old_volume "$old"

@@ -1,4 +1,4 @@
-"""Clients for the APIs that brokers of all releases have."""
+"""Clients for the APIs that the last release and this one have."""
 
 import json
 import re

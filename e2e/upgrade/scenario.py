@@ -1,7 +1,6 @@
 """Puts messages of every state into a broker, and describes what a broker holds."""
 
 import json
-import re
 import time
 
 # On two shards, at least one gets a closed chunk of 512 messages.
@@ -127,9 +126,6 @@ def describe(broker):
             queue.pop(field, None)
         for part in (queue, *queue["shards"]):
             part["counts"] = {state: part["counts"][state] for state in ("ready", "inFlight", "delayed", "rewindable")}
-        if isinstance(queue["declaredBy"], str):
-            owner = re.fullmatch(r"Queue (?P<namespace>.*)/(?P<name>.*) \((?P<realm>.*)\)", queue["declaredBy"])
-            queue["declaredBy"] = owner.groupdict()
         queue["messages"] = broker.messages(name)
         for message in queue["messages"]:
             del message["ref"]
