@@ -1,7 +1,7 @@
 //! One broker process from its start to its end.
 //!
 //! `serve` is the order of things: what a person may have got wrong, ports, probes, the other brokers, the volume,
-//! declared queues, clients. It ends in the reverse order.
+//! its engine version, declared queues, clients. It ends in the reverse order.
 
 mod access;
 mod anonymous;

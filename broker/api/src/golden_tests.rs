@@ -60,7 +60,7 @@ fn service_errors() -> Rows<ServiceError> {
     let plain = variants! {
         ServiceError {
             QueueMissing(text()), QueueExists(text()), TooManyQueues(1), QueuesAreDeclared(text()),
-            OutOfScope("act"), AccessDenied(text()), GrantsNeedUpgrade, RecreatedTooSoon(text()),
+            OutOfScope("act"), AccessDenied(text()), RecreatedTooSoon(text()),
             InUseAsDeadLetterQueue(text()), DeadLetterQueueMissing(text()), DeadLetterNesting(text()),
             DeadLetterTooManySources(text()), DeadLetterKind(text()), PurgedTooSoon(text(), 1),
             RewindOff(text()), RewindTime { earliest: 1 }, RewindFifo(text()), RewindAboveRetention(text()),
@@ -69,7 +69,7 @@ fn service_errors() -> Rows<ServiceError> {
             RedriveOfSource(text()), MembersWrong, NoMemberStays, NoMajorityStays, QueueChanged(text()),
             QueueClosed(text()), MessageTooLarge { size: 2, limit: 1 }, HeapFull, TooManyInFlightOrDelayed,
             QueueRate, ManageRate, HandleInvalid, HandleStale, MessageGone, HiddenTooLong, Unknown, DiskFull,
-            Stopping, Internal(text()), BacklogFull(text()), Busy("a bound is reached"), MemoryFull, NeedsUpgrade,
+            Stopping, Internal(text()), BacklogFull(text()), Busy("a bound is reached"), MemoryFull,
         }
         besides DelayTooLong, Quota
     };
@@ -84,7 +84,7 @@ fn service_errors() -> Rows<ServiceError> {
 fn topic_errors() -> Rows<TopicError> {
     let plain = variants! {
         TopicError {
-            EngineWaits, TopicMissing(text()), TopicExists(text()), TopicInUse(text()), SubscriptionMissing,
+            TopicMissing(text()), TopicExists(text()), TopicInUse(text()), SubscriptionMissing,
             TooManyTopics, TooManySubscriptions, Declared(text()), Forbidden("no"), Immutable("fifo"),
             Invalid(text()), Endpoint(text()), TokenInvalid, MessageTooLarge { size: 2, limit: 1 },
             OnlyDeclared, NoCreation, SettingsShareUsed, TextsTooLong,

@@ -56,7 +56,6 @@ pub struct Field {
     depth: usize,
     conditions: Vec<Condition>,
     source: Box<str>,
-    has_new_condition: bool,
 }
 
 impl Policy {
@@ -107,11 +106,6 @@ impl Policy {
             Some(branches) => branches.iter().any(|branch| branch.unmet(document).next().is_none()),
             None => self.failed_fields(Some(document)).is_empty(),
         }
-    }
-
-    /// Whether it has a condition that release 0.3.0 cannot read.
-    pub fn has_new_condition(&self) -> bool {
-        self.failed_fields(None).iter().any(|(field, _)| field.has_new_condition)
     }
 
     /// The fields that fail even on their own, each with whether it is below an `$or`. Without a document, all fail.
@@ -198,16 +192,9 @@ impl Level<'_> {
             }
             Value::Array(conditions) if conditions.is_empty() => Err(invalid("Empty arrays are not allowed")),
             Value::Array(conditions) => {
-                let has_new_condition = conditions.iter().any(Condition::is_new);
                 let conditions = conditions.iter().map(Condition::parse).collect::<Result<_, _>>()?;
                 let source = value.to_string().into();
-                Ok(Node::Field(Arc::new(Field {
-                    path,
-                    depth: self.depth,
-                    conditions,
-                    source,
-                    has_new_condition,
-                })))
+                Ok(Node::Field(Arc::new(Field { path, depth: self.depth, conditions, source })))
             }
             _ => Err(invalid(format!("{key:?} must be an object or an array"))),
         }

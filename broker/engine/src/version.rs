@@ -16,6 +16,12 @@ use crate::codec::{DecodeError, Reader, Writer};
 /// The versions that this program knows.
 pub const ENGINE_VERSIONS: RangeInclusive<u32> = 1..=6;
 
+/// The first version under which a broker serves. It replays older ones, and raises them to this one before it takes a call.
+pub const SERVED_SINCE: u32 = 5;
+
+/// The first release that knows [`SERVED_SINCE`].
+pub const SERVED_SINCE_RELEASE: &str = "0.5.0";
+
 /// The first version that may be sent [`crate::attributes::AttributesPatch::deduplication_scope`].
 pub const SQS_RULES_SINCE: u32 = 2;
 
@@ -74,6 +80,11 @@ pub struct EngineVersion {
 }
 
 impl EngineVersion {
+    /// What older data is raised to. It names the first release that knows it, because the data can still go back to that one.
+    pub fn oldest_served() -> Self {
+        Self { number: SERVED_SINCE, program: SERVED_SINCE_RELEASE.into() }
+    }
+
     pub(crate) fn encode<'a>(&self, out: &'a mut Writer) -> &'a mut Writer {
         out.int(u64::from(self.number)).blob(self.program.as_bytes())
     }

@@ -82,7 +82,7 @@ impl Core {
     /// Captures all groups at a moment at which they fit together.
     async fn capture(&self) -> Result<Vec<GroupCopy>, ServiceError> {
         self.catch_up().await?;
-        if self.has_transfers() && !self.replica.catalogue_supports(CONSISTENT_BACKUPS_SINCE).await? {
+        if self.has_transfers() && !self.replica.catalogue_has_reached(CONSISTENT_BACKUPS_SINCE).await? {
             let capture = async {
                 self.catch_up().await?;
                 Ok(self.node.copy().await?)

@@ -146,7 +146,6 @@ impl Core {
     /// Makes the catalogue keep what the next purge or deletion removes for as long as this broker is set to.
     pub(crate) async fn pass_on_undo_time(&self) -> Result<(), ServiceError> {
         if let Some(command) = self.undo_time.pending(&self.replica).await? {
-            // Only an older engine version refuses it.
             _ = self.apply_command(command.into()).await?;
         }
         Ok(())

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use cmq_admin::access::{GRANTS_TAG, Grant, Right};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, Creator, Labels, QueueEntry};
-use cmq_engine::version::CREATORS_SINCE;
 use parking_lot::Mutex;
 
 use crate::types::ServiceError;
@@ -180,7 +179,6 @@ impl Service {
             _ => None,
         };
         let namespace = namespace.ok_or_else(|| scope.refusal(NO_CREATION))?;
-        self.core.check_engine_has_creators().await?;
         let Some(target) = put.target() else { return Ok(put) };
         self.check_dead_letter_target(Some(namespace), target).await?;
         Ok(CatalogueCommand::IfOwned {
@@ -213,17 +211,6 @@ impl Service {
 }
 
 impl Core {
-    /// Fails while a member may run a release that would take the new queue or topic for the broker's.
-    pub(crate) async fn check_engine_has_creators(&self) -> Result<(), ServiceError> {
-        if self.replica.catalogue_supports(CREATORS_SINCE).await? {
-            return Ok(());
-        }
-        Err(ServiceError::AccessDenied(format!(
-            "mayCreate needs engine version {CREATORS_SINCE}; finish the upgrade: POST /api/v1/upgrade/finish, or the Broker \
-             annotation cmq.dev/finish-upgrade"
-        )))
-    }
-
     /// The creator of a queue or topic, if it is on the deny list. Whoever stole its token could have written the grants.
     pub(crate) fn denied_creator<'a>(&self, entry: &'a QueueEntry) -> Option<Creator<'a>> {
         let is_denied = |creator: &Creator| match creator.service_account {

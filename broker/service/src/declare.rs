@@ -194,10 +194,6 @@ impl Service {
         if steps.stages.iter().any(|stage| !stage.is_empty()) {
             self.core.note_queue_owners().await;
         }
-        let engine_refusal = match steps.stages.iter().flatten().any(Step::has_grants) {
-            true => self.core.check_engine_has_grants().await.err(),
-            false => None,
-        };
         for stage in steps.stages {
             let (hopeless, mut tried): (Vec<_>, Vec<_>) =
                 stage.into_iter().partition(|step| step.lacks(&failed).is_some());
@@ -210,12 +206,8 @@ impl Service {
             let refused = self.refuse_beyond_quota(&mut tried);
             let done = in_parallel(tried, |step: Step| {
                 let service = self.clone();
-                let refusal = engine_refusal.clone().filter(|_| step.has_grants());
                 async move {
-                    let result = match refusal {
-                        Some(refusal) => Err(refusal),
-                        None => service.carry_out(&step).await,
-                    };
+                    let result = service.carry_out(&step).await;
                     (step, result)
                 }
             });
@@ -227,15 +219,6 @@ impl Service {
                 match (step, result, leaving) {
                     (Step::Withdraw { entry: queue, owner, .. }, result, Leaving::Named(_)) => {
                         asked.insert(owner.object, Asked { queue, deletion: owner.deletion, result });
-                    }
-                    // An older engine takes all but trace and schedules, so no revocation and no other queue waits for it.
-                    (ref step @ Step::Put { ref labels, .. }, Ok(()), _)
-                        if self
-                            .core
-                            .any_queue(step.queue())
-                            .is_some_and(|it| labels.awaits_upgrade(&it.labels)) =>
-                    {
-                        declared.problems.push(step.problem(ServiceError::NeedsUpgrade));
                     }
                     (_, Ok(()), _) => {}
                     (step, Err(error), _) => {

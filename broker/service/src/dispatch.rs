@@ -7,7 +7,7 @@ mod forward;
 #[cfg(test)]
 pub(crate) mod testing;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -134,7 +134,7 @@ impl Supervisor {
 }
 
 async fn measure(core: &Core) {
-    let mut holds = BTreeMap::new();
+    let mut holds = BTreeSet::new();
     loop {
         // After a failure the last measurement stays in force.
         _ = core.room.measure(&core.replica).await;

@@ -128,10 +128,6 @@ impl Filter {
         matches!(self.0, Rule::Everything)
     }
 
-    pub(crate) fn has_new_condition(&self) -> bool {
-        matches!(&self.0, Rule::Policy(policy, _) if policy.has_new_condition())
-    }
-
     /// Whether a subscription with this filter receives `message`.
     pub fn matches(&self, message: &Candidate<'_>) -> bool {
         match &self.0 {

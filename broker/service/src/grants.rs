@@ -14,11 +14,9 @@ use std::sync::Arc;
 use cmq_admin::FieldChange;
 use cmq_admin::access::{Grant, Identity, Right};
 use cmq_engine::catalogue::{Creator, QueueEntry};
-use cmq_engine::version::GRANTS_SINCE;
 use memchr::{memchr, memchr_iter};
 
 use crate::trail::Object;
-use crate::types::ServiceError;
 use crate::{Core, Service};
 
 pub(crate) use deny::DenyList;
@@ -163,15 +161,6 @@ impl Core {
         let [before, after] = [before, after].map(|entry| entry.and_then(|entry| entry.labels.grants()));
         if let Some(observer) = self.grant_observer.get().filter(|_| before != after) {
             observer.grants_changed(object, decode(after));
-        }
-    }
-
-    /// Fails while a member may still run a release that would not keep grants up to date.
-    pub(crate) async fn check_engine_has_grants(&self) -> Result<(), ServiceError> {
-        if self.replica.catalogue_supports(GRANTS_SINCE).await? {
-            Ok(())
-        } else {
-            Err(ServiceError::GrantsNeedUpgrade)
         }
     }
 }

@@ -265,9 +265,6 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
             ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
         }
         Refusal::MemoryFull => ServiceError::MemoryFull,
-        Refusal::ShardFull => ServiceError::Busy(
-            "a shard has too many messages in flight (add shards), or it has reached engine version 1's limit on delayed messages, \
-             message groups or deduplication ids (finish the upgrade)",
-        ),
+        Refusal::ShardFull => ServiceError::Busy("a shard has too many messages in flight (add shards)"),
     }
 }

@@ -227,16 +227,6 @@ impl Core {
         self.naming.get().copied().unwrap_or_default()
     }
 
-    /// Refuses a namespace's new queue or topic while the cluster can roll back to a release that would not resolve its short name.
-    pub(crate) fn check_new_name(&self) -> Result<(), &'static str> {
-        if self.naming() == Naming::PerNamespace && !self.node.has_tenants() {
-            return Err(
-                "names for each namespace need engine version 3; finish the upgrade: POST /api/v1/upgrade/finish",
-            );
-        }
-        Ok(())
-    }
-
     /// The queue of a stored name.
     pub(crate) fn any_queue(&self, name: &str) -> Option<Arc<QueueEntry>> {
         self.directory.find(name)

@@ -7,7 +7,6 @@ use cmq_engine::attributes::{AttributesPatch, DEAD_LETTER_SOURCES_MAX, QueueAttr
 use cmq_engine::catalogue::{CatalogueCommand, CatalogueRefusal, LabelChange, Labels, PutMode, QueueEntry};
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::LABELS_BYTES_MAX;
-use cmq_engine::version::SQS_RULES_SINCE;
 use cmq_replication::{Reply, Request};
 
 use super::trail::Object;
@@ -95,12 +94,6 @@ impl Service {
         labels: Vec<LabelChange>,
         revision: Option<u64>,
     ) -> Result<QueueId, ServiceError> {
-        // A member that still runs 0.1 would take the command for corruption.
-        if patch.deduplication_scope.is_some()
-            && !self.core.replica.catalogue_supports(SQS_RULES_SINCE).await?
-        {
-            return Err(ServiceError::KindIsFixed(name.into()));
-        }
         let sources_max = self.sources_max;
         let command = CatalogueCommand::Patch { name: name.into(), patch, labels, sources_max, revision };
         let id = self.change_and_log(command, |queue| tracing::info!(queue, "queue changed")).await?;

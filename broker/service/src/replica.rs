@@ -67,14 +67,19 @@ impl Replica {
         self.node.query(|driver| driver.engine()).await
     }
 
-    /// Whether the catalogue understands the commands of an engine version.
-    pub(crate) async fn catalogue_supports(&self, version: u32) -> Queried<bool> {
+    /// Whether the catalogue is under an engine version, or a newer one.
+    pub(crate) async fn catalogue_has_reached(&self, version: u32) -> Queried<bool> {
         Ok(self.engine().await?.0 >= version)
     }
 
-    /// Whether the shards do too. They follow the catalogue a moment later.
-    pub(crate) async fn all_groups_support(&self, version: u32) -> Queried<bool> {
+    /// Whether the shards are too. They follow the catalogue a moment later.
+    pub(crate) async fn all_groups_have_reached(&self, version: u32) -> Queried<bool> {
         self.node.query(move |driver| driver.has_reached_engine(version)).await
+    }
+
+    /// The members that do not know an engine version, or are not there.
+    pub(crate) async fn members_without_engine(&self, version: u32) -> Queried<Vec<NodeId>> {
+        self.node.query(move |driver| driver.engine_wait(version).members).await
     }
 
     /// Whether this broker does the work that only one of a cluster may do.

@@ -12,7 +12,7 @@ use cmq_engine::attributes::{AttributesPatch, DeadLetterChange};
 use cmq_engine::catalogue::{CatalogueCommand, Creator, QueueEntry};
 use tokio::sync::watch;
 
-use super::grants::redrives::Starter;
+use super::grants::redrives::{self, Starter};
 use super::types::ServiceError;
 use super::{Service, grants};
 
@@ -181,10 +181,7 @@ impl Service {
         if let Some(target) = target {
             owners.push((target.clone(), self.needing(Right::Send).namespace_of(target).await?));
         }
-        let note = match command {
-            C::Redrive { .. } => self.core.redrive_note(&scope.starter()).await?,
-            _ => None,
-        };
+        let note = matches!(command, C::Redrive { .. }).then(|| redrives::note(&scope.starter()));
         Ok(C::IfOwned { owners, note, command: Box::new(command) })
     }
 

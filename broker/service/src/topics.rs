@@ -5,7 +5,7 @@
 //!
 //! Copies cost bytes, but a shared body would change everything that frees, transfers or repairs bodies.
 //!
-//! * **Topics and subscriptions are entries of the catalogue**, from engine version 2 on, each with a hidden queue that no call about queues reaches. So
+//! * **Topics and subscriptions are entries of the catalogue**, each with a hidden queue that no call about queues reaches. So
 //!   snapshots, backups and repair need nothing new. The engine keeps the limits, and that each subscription has its topic. All other settings are
 //!   JSON that only the service reads, and changes by compare-and-set.
 //! * **A publish begins with a round** of the catalogue, so it sees every subscription that any broker has acknowledged. The broker that is asked matches

@@ -13,7 +13,6 @@ use std::time::Duration;
 use cmq_admin::trash::{Erased, Trash, TrashEntry as ListedEntry, TrashKind};
 use cmq_engine::catalogue::{Role, TrashCause, TrashCommand};
 use cmq_engine::ledger::Tally;
-use cmq_engine::version::TRASH_SINCE;
 
 use crate::directory::Directory;
 use crate::replica::TrashUsage;
@@ -57,9 +56,9 @@ impl Service {
         self.core.undo_time.set(time);
     }
 
-    /// For how many seconds a purge or deletion can be undone under this engine version. 0: not at all.
-    pub fn undo_seconds(&self, engine: u32) -> u64 {
-        self.core.undo_time.seconds().filter(|_| engine >= TRASH_SINCE).map_or(0, u64::from)
+    /// For how many seconds a purge or deletion can be undone. 0: not at all.
+    pub fn undo_seconds(&self) -> u64 {
+        self.core.undo_time.seconds().map_or(0, u64::from)
     }
 
     /// What the trash would keep of a purge or deletion now, in bytes. None: all of it, because no member is short of disk space.
@@ -73,9 +72,7 @@ impl Service {
     /// The broker cannot take the call now.
     pub async fn trash(&self) -> Result<Trash, ServiceError> {
         let held = self.own_trash().await?;
-        let header = self.core.replica.trash_header().await?;
-        let undo_seconds = header.and(self.core.undo_time.seconds()).map_or(0, u64::from);
-        let (_, evictions) = header.unwrap_or_default();
+        let (_, evictions) = self.core.replica.trash_header().await?.unwrap_or_default();
         let Tally { messages, latest_ms, .. } =
             if self.directory.scope().is_none() { evictions } else { Tally::default() };
         let mut entries = Vec::new();
@@ -101,7 +98,7 @@ impl Service {
         }
         entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.id));
         let evicted_ms = (messages > 0).then_some(latest_ms);
-        Ok(Trash { undo_seconds, entries, evicted_messages: messages, evicted_ms })
+        Ok(Trash { undo_seconds: self.undo_seconds(), entries, evicted_messages: messages, evicted_ms })
     }
 
     /// Drops an entry of the trash for good. None: all that the caller sees. Messages that are returning belong to their queue, and stay.

@@ -30,7 +30,6 @@ pub use dead_letters::GROUPED_LOOKS_MAX;
 pub use decode::{DECODED_BYTES_MAX, DECODED_DEPTH_MAX};
 pub use newest::SortKey;
 pub use redrive::Redriven;
-pub use replace::ReplaceError;
 pub use sieve::Selection;
 pub(crate) use stored::StoredMessage;
 

@@ -1,11 +1,10 @@
-//! Finishes an upgrade before its timer does.
+//! Finishes an upgrade before its timer does: on request, or because the version in force is too old to serve under.
 
 use std::time::Duration;
 
 use cmq_engine::catalogue::CatalogueCommand;
-use cmq_engine::version::EngineVersion;
+use cmq_engine::version::{EngineVersion, SERVED_SINCE};
 use cmq_replication::NodeId;
-use cmq_replication::membership::upgrade::EngineWait;
 use tokio::time::{Instant, sleep};
 
 use super::types::ServiceError;
@@ -34,32 +33,104 @@ impl Service {
     /// # Errors
     /// A member does not know that version or is unreachable, or the broker cannot take the call now.
     pub async fn finish_upgrade(&self) -> Result<u32, FinishError> {
+        let (ruling, wait) = self.engine().await?;
+        let number = wait.map_or(ruling, |wait| wait.version);
+        if self.raise_engine(EngineVersion { number, program: env!("CARGO_PKG_VERSION").into() }).await? {
+            tracing::info!(engine_version = number, "the upgrade was finished on request");
+        }
+        Ok(number)
+    }
+
+    /// Brings all groups to [`SERVED_SINCE`], unless they have reached it.
+    ///
+    /// No other method asks for an engine version up to that one. So this one must succeed before anything else changes the state.
+    ///
+    /// # Errors
+    /// As [`Service::finish_upgrade`].
+    pub async fn finish_earlier_upgrades(&self) -> Result<(), FinishError> {
+        let is_done = self.core.replica.all_groups_have_reached(SERVED_SINCE).await;
+        if !is_done.map_err(ServiceError::from)? && self.raise_engine(EngineVersion::oldest_served()).await? {
+            tracing::info!(
+                engine_version = SERVED_SINCE,
+                "the data was raised to the oldest engine version under which this broker serves"
+            );
+        }
+        Ok(())
+    }
+
+    /// Ends when all groups have reached the version. Returns whether this call has raised it.
+    async fn raise_engine(&self, next: EngineVersion) -> Result<bool, FinishError> {
         // A stale catalogue could lack a member.
         self.core.refresh().await?;
-        let version = match self.engine().await? {
-            (ruling, None) => ruling,
-            (_, Some(EngineWait { version, members, .. })) if members.is_empty() => {
-                let next = EngineVersion { number: version, program: env!("CARGO_PKG_VERSION").into() };
-                self.change_catalogue(CatalogueCommand::Raise(next)).await?;
-                tracing::info!(engine_version = version, "the upgrade was finished on request");
-                version
+        let version = next.number;
+        let is_new = self.engine().await?.0 < version;
+        if is_new {
+            let unready =
+                self.core.replica.members_without_engine(version).await.map_err(ServiceError::from)?;
+            if !unready.is_empty() {
+                return Err(FinishError::MembersNotReady(unready));
             }
-            (_, Some(wait)) => return Err(FinishError::MembersNotReady(wait.members)),
-        };
+            self.change_catalogue(CatalogueCommand::Raise(next)).await?;
+        }
         self.core.wait_for_engine(version).await?;
-        Ok(version)
+        Ok(is_new)
     }
 }
 
 impl Core {
     async fn wait_for_engine(&self, version: u32) -> Result<(), ServiceError> {
         let deadline = Instant::now() + SHARDS_FOLLOW_WITHIN;
-        while !self.replica.all_groups_support(version).await? {
+        while !self.replica.all_groups_have_reached(version).await? {
             if Instant::now() > deadline {
                 return Err(ServiceError::Busy("the upgrade is final, but some shards have yet to follow"));
             }
             sleep(POLL_PAUSE).await;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use cmq_engine::catalogue::Member;
+    use cmq_engine::version::ENGINE_VERSIONS;
+    use cmq_replication::driver::Config;
+
+    use super::*;
+    use crate::Rules;
+    use crate::testing::TestNode;
+
+    /// This program on a volume of an engine version.
+    async fn start_on(dir: &Path, engine: u32) -> TestNode {
+        let old = Config { engines: 1..=engine, ..Config::standalone(3, (1, [7; 32])) };
+        TestNode::start_as(dir, old, Rules::default()).await.end().await;
+        TestNode::start_in(dir, 3, Rules::default()).await
+    }
+
+    #[tokio::test]
+    async fn earlier_upgrades_end_at_once_and_the_latest_keeps_its_wait() {
+        for engine in ENGINE_VERSIONS {
+            let dir = tempfile::tempdir().unwrap();
+            let TestNode { service, .. } = &start_on(dir.path(), engine).await;
+            service.finish_earlier_upgrades().await.unwrap();
+            assert_eq!(service.engine().await.unwrap().0, engine.max(SERVED_SINCE));
+            assert!(service.core.replica.all_groups_have_reached(SERVED_SINCE).await.unwrap());
+        }
+    }
+
+    #[tokio::test]
+    async fn an_unreachable_member_holds_up_only_a_version_that_is_too_old() {
+        for (engine, expected) in
+            [(SERVED_SINCE - 1, Err(FinishError::MembersNotReady(vec![2]))), (SERVED_SINCE, Ok(()))]
+        {
+            let dir = tempfile::tempdir().unwrap();
+            let TestNode { service, .. } = &start_on(dir.path(), engine).await;
+            let member = |slot: u8| Member { slot, volume: slot.into(), address: "".into(), zone: "".into() };
+            service.order(vec![member(1), member(2)], None, None).await.unwrap();
+            assert_eq!(service.finish_earlier_upgrades().await, expected);
+            assert_eq!(service.engine().await.unwrap().0, engine);
+        }
     }
 }

@@ -27,6 +27,7 @@ use cmq_service::node::{self, Meeting};
 use cmq_service::quotas::QuotaFile;
 use cmq_service::trace::Tracer;
 use cmq_service::types::ServiceError;
+use cmq_service::upgrade::FinishError;
 use cmq_service::{Feed, Service};
 use cmq_storage::Room;
 use cmq_storage::budget::MemoryBudget;
@@ -35,7 +36,7 @@ use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 use super::Inputs;
 use super::access::AccessFiles;
@@ -48,6 +49,9 @@ use crate::declare::{Declarer, Loaded};
 
 /// Pause before a newcomer asks the others again whether it has everything.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
+
+/// Time in which a broker that starts has heard the members that run. Only then it says that it waits for some.
+const MEMBERS_HEARD_AFTER: Duration = Duration::from_secs(3);
 
 /// How long calls wait for a broker with others that has opened its volume. After that they are told to come back.
 ///
@@ -224,7 +228,7 @@ impl Parts {
         Ok((node, store, service, has_recovered))
     }
 
-    /// Opens the admin API when the node has recovered, and declares the queues of the manifests.
+    /// Opens the admin API when the node has recovered and may serve under its engine version, and declares the queues of the manifests.
     pub(super) async fn declare(
         &self,
         manifests: Option<Loaded>,
@@ -245,6 +249,8 @@ impl Parts {
         if let Some(wanted) = self.config.cluster_id {
             check_cluster(service, &self.config.data_dir, wanted).await?;
         }
+        // After that check, so that a volume which is refused stays as it is.
+        finish_earlier_upgrades(service, &self.ready).await?;
         console.open(service.clone(), move || VolumeState {
             takes_sends: store.room() == Room::AboveReserve,
             is_damaged: store.is_damaged(),
@@ -468,6 +474,31 @@ fn default_trace_bytes(
     MemoryBudget { log_index, block_cache, head_cache, pages, inbound }: MemoryBudget,
 ) -> u64 {
     (log_index + block_cache + head_cache + pages + inbound) / 16
+}
+
+/// Ends when the engine version is one that the service can work under. Meanwhile the log and `/readyz` say what it waits for.
+///
+/// The admin API, manifests, clients and dispatchers all begin after this, and a version never goes back.
+async fn finish_earlier_upgrades(service: &Service, ready: &watch::Sender<Readiness>) -> Result<(), Failure> {
+    let (began, mut logged) = (Instant::now(), None);
+    while let Err(error) = service.finish_earlier_upgrades().await {
+        match &error {
+            FinishError::Service(ServiceError::Stopping) => return Err(Failure::NodeEnded),
+            _ if began.elapsed() < MEMBERS_HEARD_AFTER || logged.as_ref() == Some(&error) => {}
+            FinishError::MembersNotReady(nodes) => {
+                tracing::warn!(?nodes, "does not serve yet: {}", NotReady::EngineTooOld);
+                _ = ready.send_replace(Err(NotReady::EngineTooOld));
+                logged = Some(error);
+            }
+            FinishError::Service(cause) => {
+                tracing::warn!(%cause, "does not serve yet: cannot raise the engine version, and tries again");
+                _ = ready.send_replace(Err(NotReady::Starting));
+                logged = Some(error);
+            }
+        }
+        sleep(CATCH_UP_PAUSE).await;
+    }
+    Ok(())
 }
 
 /// Refuses a volume that is not of the wanted cluster.

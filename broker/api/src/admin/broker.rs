@@ -33,7 +33,7 @@ async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
         now_ms: service.clock().0,
         namespace: call.namespace().map(Into::into),
         person: call.principal.person().cloned(),
-        undo_seconds: service.undo_seconds(info.engine.version),
+        undo_seconds: service.undo_seconds(),
         undo_bytes_max: service.trash_bytes_max(),
         info,
     })

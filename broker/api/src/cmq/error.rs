@@ -256,10 +256,6 @@ impl From<TopicError> for Error {
         match error {
             T::Service(error) => error.into(),
             T::Filter(error) => error.into(),
-            // Brokers of the previous release give this code too.
-            T::EngineWaits => {
-                Self::action_unknown("CreateTopic").because(&error).in_api3(Code::FailedOperation)
-            }
             T::TopicMissing(_) => Self::TOPIC_MISSING,
             T::TopicExists(_) => Self::TOPIC_EXISTS,
             T::TopicInUse(_) => Self::TOPIC_IN_USE,

@@ -15,7 +15,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use cmq_admin::names::Naming;
-use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_metrics::Metrics;
 use cmq_replication::driver::Config;
 use cmq_service::testing::TestNode;
@@ -56,13 +55,8 @@ struct Site {
 impl Site {
     /// Names are shared until a test sets the naming.
     async fn start() -> Self {
-        Self::with_engine(*ENGINE_VERSIONS.end()).await
-    }
-
-    async fn with_engine(newest: u32) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let config =
-            Config { state_bytes: STATE_BYTES, engines: 1..=newest, ..Config::standalone(1, (1, [7; 32])) };
+        let config = Config { state_bytes: STATE_BYTES, ..Config::standalone(1, (1, [7; 32])) };
         let node = TestNode::start_as(
             &dir.path().join("data"),
             config,

@@ -156,8 +156,8 @@ impl SetQueueAttributes {
                 }
             }
             Err(ServiceError::KindIsFixed(_)) => {
-                let text = "DeduplicationScope cannot change before the upgrade from 0.1 is finished, or if the message groups of the \
-                            queue are spread over several shards. Finish the upgrade, or create another queue.";
+                let text = "DeduplicationScope cannot change if the message groups of the queue are spread over several shards. Create \
+                            another queue.";
                 Err(Error::new(Kind::UnsupportedOperation, text))
             }
             Err(error) => Err(error.into()),

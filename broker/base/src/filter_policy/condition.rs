@@ -46,17 +46,6 @@ impl Condition {
         }
     }
 
-    /// Whether release 0.3.0 refuses this valid condition.
-    pub(super) fn is_new(condition: &Value) -> bool {
-        match expression(condition) {
-            Ok(("exactly", _) | ("prefix" | "suffix", Value::Object(_))) => true,
-            Ok(("anything-but", excluded)) => {
-                matches!(expression(excluded), Ok(("equals-ignore-case", _) | (_, Value::Array(_))))
-            }
-            _ => false,
-        }
-    }
-
     fn anything_but(excluded: &Value) -> Result<Self, Invalid> {
         let malformed = || invalid("Value of anything-but must be a string, a number, or an array of them");
         if excluded.is_object() {

@@ -13,8 +13,12 @@ const IDLE_TURN_MS: u64 = 1_000;
 impl<T: Token> Driver<T> {
     /// The engine version that rules the catalogue; and what the newest one that this node knows waits for, if that is newer.
     pub fn engine(&self) -> (u32, Option<EngineWait>) {
-        let wait = |version| self.shared.upgrade.wait(version, self.shared.now_ms());
-        (self.ruling_engine(), self.pending_engine().map(wait))
+        (self.ruling_engine(), self.pending_engine().map(|version| self.engine_wait(version)))
+    }
+
+    /// What an engine version that is not in force waits for.
+    pub fn engine_wait(&self, version: u32) -> EngineWait {
+        self.shared.upgrade.wait(version, self.shared.now_ms())
     }
 
     /// Whether the catalogue and all shards on this node have reached an engine version.

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use cmq_engine::faults::{self, Fault};
-use cmq_engine::version::EngineVersion;
+use cmq_engine::version::{EngineVersion, SERVED_SINCE};
 use cmq_storage::StoreError;
 
 use crate::leadership::pulse::PRESENT_MS;
@@ -153,13 +153,13 @@ impl Upgrade {
     }
 
     /// The version that a new cluster begins with: the newest that all founders know. None: one was not heard yet. A founder that stays
-    /// silent is assumed to run the oldest program.
+    /// silent is assumed to run the oldest program that this one serves with.
     pub(crate) fn first_version(&self, now_ms: u64) -> Option<u32> {
         let (oldest, common) = (*self.known.start(), self.common_version());
         if common <= oldest || self.peers.values().all(Option::is_some) {
             return Some(common.max(oldest));
         }
-        (self.started_ms + FOUNDERS_WITHIN_MS <= now_ms).then_some(oldest)
+        (self.started_ms + FOUNDERS_WITHIN_MS <= now_ms).then_some(common.min(SERVED_SINCE))
     }
 }
 

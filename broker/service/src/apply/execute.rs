@@ -74,7 +74,7 @@ struct Run<'a> {
 impl Run<'_> {
     async fn change_topics(&mut self, work: &Work) -> Result<(), ServiceError> {
         let service = self.service;
-        let call = &Declaration::begin(service, REALM).await?;
+        let call = &Declaration::new(service, REALM);
         // Topics close first, so that no publish is acknowledged that reaches nobody.
         self.each(&work.removed_topics, |topic| call.drain_topic(topic)).await;
         let (later, unreplaced) = self.put_replacements(call, work).await;

@@ -27,7 +27,6 @@ pub struct Present {
     pub(super) copies: HashMap<QueueId, u64>,
     /// Why the broker may not push to the new endpoint of a wanted Subscription.
     pub(super) refused_endpoints: HashMap<ObjectName, String>,
-    pub(super) has_topics: bool,
     pub(super) account: AccountId,
 }
 
@@ -66,7 +65,6 @@ impl Service {
             Some((object.clone(), self.core.check_target(target, Some(&owner)).err()?.to_string()))
         });
         let (copies, refused_endpoints) = (copies.collect(), refused_endpoints.collect());
-        let (has_topics, account) = (self.core.has_topics().await?, self.account());
         Ok(Present {
             queues,
             counts,
@@ -75,8 +73,7 @@ impl Service {
             subscriptions,
             copies,
             refused_endpoints,
-            has_topics,
-            account,
+            account: self.account(),
         })
     }
 }

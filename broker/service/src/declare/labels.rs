@@ -58,11 +58,6 @@ impl DeclaredLabels {
         labels.with_schedules(self.schedules.as_deref()).declared_at(self.start_ms)
     }
 
-    /// Whether an older engine version has left the `stored` labels without a part of this.
-    pub(super) fn awaits_upgrade(&self, stored: &Labels) -> bool {
-        self.trace != stored.is_traced() || self.schedules.is_some() && stored.schedules().is_none()
-    }
-
     /// Adds the `fields` that the plan of an apply compares. It shows grants in a form of their own.
     pub(crate) fn show(&self, fields: &mut Value) {
         fields["trace"] = json!(self.trace);

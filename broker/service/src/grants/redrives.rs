@@ -13,14 +13,13 @@ use std::time::Duration;
 use cmq_admin::access::{CONSOLE_ACCOUNT, Identity, Right};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, QueueEntry, Redrive};
-use cmq_engine::version::TENANTS_SINCE;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use super::{allow, is_among, possible_forwarders};
+use crate::Service;
 use crate::triage::TriageError;
 use crate::types::ServiceError;
-use crate::{Core, Service};
 
 /// Pause after a check, in which changes of rights gather.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -123,7 +122,7 @@ impl Watcher {
         Ok(())
     }
 
-    /// Engine version 2 stores no starter. Its redrive ends when anybody who could have started it loses that right while it runs.
+    /// A redrive that began under engine version 2 has no starter. It ends when anybody who could have started it loses that right while it runs.
     fn possible_revocation(&self, task: &Task<'_>, newly_denied: &[&str]) -> Option<Cause> {
         let is_denied = |subject: &str| {
             is_among(subject, newly_denied) || newly_denied.iter().any(|entry| is_among(entry, &[subject]))
@@ -192,7 +191,7 @@ impl<'a> Task<'a> {
         let name = &self.source.name;
         let command = CatalogueCommand::IfOwned {
             owners: vec![(name.clone(), self.namespace.into())],
-            note: service.core.redrive_note(&cause).await?,
+            note: Some(note(&cause)),
             command: Box::new(CatalogueCommand::StopRedrive { name: name.clone(), number: self.number }),
         };
         service.change_catalogue(command).await?;
@@ -216,13 +215,7 @@ impl Service {
     }
 }
 
-impl Core {
-    /// The note for a command that starts or stops a redrive. None: a member may run a release that could not read it.
-    pub(crate) async fn redrive_note(
-        &self,
-        note: &(impl Serialize + Sync),
-    ) -> Result<Option<Box<str>>, ServiceError> {
-        let is_readable = self.replica.catalogue_supports(TENANTS_SINCE).await?;
-        Ok(is_readable.then(|| serde_json::to_string(note).expect("a note has only text keys").into()))
-    }
+/// The note for a command that starts or stops a redrive.
+pub(crate) fn note(note: &impl Serialize) -> Box<str> {
+    serde_json::to_string(note).expect("a note has only text keys").into()
 }

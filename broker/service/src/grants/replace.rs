@@ -55,7 +55,6 @@ impl Service {
         match request.kind {
             HandoverKind::Queue => {
                 let Some((command, grants)) = queue_change(&self.queues(), request) else { return Ok(false) };
-                self.core.check_engine_has_grants().await?;
                 self.change_declared_queue(command, grants.as_deref()).await?;
                 Ok(true)
             }

@@ -72,10 +72,7 @@ impl Findings {
                 "it has used up its share of the memory for delays, message groups and deduplication ids",
                 "Consume its messages, or raise `--state-memory` or the memory limit of the pods.",
             ),
-            Limit::Shard(_) => (
-                "a shard has too many messages in flight or delayed",
-                "Add shards, and finish the upgrade if one is under way.",
-            ),
+            Limit::Shard(_) => ("a shard has too many messages in flight or delayed", "Add shards."),
             Limit::Rate(_) => ("it is called too often", "Use batches, or raise `--queue-rate`."),
             Limit::ManageRate => (
                 "too many calls manage queues",

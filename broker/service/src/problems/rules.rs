@@ -228,15 +228,6 @@ impl Findings {
             let summary = format!("The oldest message of {subject} expires in {}.", duration(left_ms));
             self.add(ProblemKind::Expiring, subject, u64::MAX - left_ms, summary, rescue);
         }
-        if let expired @ 1.. = parts.iter().map(|part| part.expired_uncounted).sum() {
-            let summary = format!(
-                "{subject} has lost {} to expiry since this broker started.",
-                count(expired, "message")
-            );
-            let remedy =
-                "Resend what is still needed. Such counts survive a restart only after `cmq upgrade finish`.";
-            self.add(ProblemKind::Lost, subject, self.now_ms, summary, remedy);
-        }
         let removals = parts.iter().fold(Removals::default(), |sum, part| sum.plus(&part.removals));
         // Somebody asked for the other removals, or they took only what was consumed.
         for (cause, word) in [(RemovalCause::Expired, "expiry"), (RemovalCause::Corrupted, "corruption")] {

@@ -169,17 +169,6 @@ async fn a_paused_subscription_is_a_note_until_its_copies_wait_expire_and_are_lo
 }
 
 #[tokio::test]
-async fn an_expiry_is_a_problem_before_the_upgrade_is_finished() {
-    let dir = TempDir::new().unwrap();
-    let config = Config { is_clock_manual: true, engines: 1..=3, ..Config::standalone(3, (1, [7; 32])) };
-    let stage =
-        Stage { node: TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await, dir };
-    stage.fill("work", 2).await;
-    assert_eq!(stage.after(4 * 24).await, ["work has lost 2 messages to expiry since this broker started."]);
-    stage.node.end().await;
-}
-
-#[tokio::test]
 async fn paused_pushes_and_a_missing_target_are_problems() {
     let stage = Stage::start().await;
     let service = &stage.node.service;

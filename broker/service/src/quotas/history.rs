@@ -21,10 +21,7 @@ impl Core {
     pub(crate) async fn drop_excess_history(&self) -> Result<(), ServiceError> {
         let due = self.quotas.ledger().map(|mut ledger| ledger.take_history_due()).unwrap_or_default();
         for (namespace, hard_limit) in due {
-            if self.is_suspended_at_hard_limit(&namespace)
-                && !Fault::HistorySuspends.is_active()
-                && self.has_ledgers().await?
-            {
+            if self.is_suspended_at_hard_limit(&namespace) && !Fault::HistorySuspends.is_active() {
                 self.drop_history_down_to(&namespace, hard_limit - hard_limit / 10).await?;
             }
         }

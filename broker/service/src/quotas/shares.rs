@@ -41,9 +41,6 @@ impl Core {
             (CatalogueCommand::Patch { labels, .. }, Some(namespace)) => (namespace, kept.with(labels)),
             _ => return Ok(None),
         };
-        if old.is_none() {
-            self.check_new_name().map_err(ServiceError::Busy)?;
-        }
         match self.reserve(tenant, Resource::Queues, labels.bytes(), old.as_deref()) {
             Ok(reservation) => Ok(Some(reservation)),
             Err((Resource::Queues, share)) => Err(QuotaExceeded::Queues(tenant.into(), share as u32).into()),
@@ -61,9 +58,6 @@ impl Core {
         let caller = || put.labels.creator_namespace().or(subscriber_namespace(&put.labels));
         let Some(tenant) = declarer.or_else(caller) else { return Ok(None) };
         let kind = if put.topic.is_some() { Resource::Subscriptions } else { Resource::Topics };
-        if old.is_none() && kind == Resource::Topics {
-            self.check_new_name().map_err(TopicError::Forbidden)?;
-        }
         match self.reserve(tenant, kind, put.labels.bytes() + put.settings.0.len(), old) {
             Ok(reservation) => Ok(Some(reservation)),
             Err((Resource::Topics, _)) => Err(TopicError::TooManyTopics),

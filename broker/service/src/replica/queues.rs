@@ -10,7 +10,6 @@ use cmq_engine::message::{DeliveryId, LaneId};
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::{Counts, Demand, RedriveProgress, Shard};
 use cmq_engine::tick::Progress;
-use cmq_engine::version::LEDGER_SINCE;
 use cmq_replication::GroupId;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::Token;
@@ -23,8 +22,6 @@ use super::{Queried, Replica};
 pub(crate) struct QueueReading {
     pub(crate) counts: Counts,
     pub(crate) removals: Removals,
-    /// What has expired since this broker started, on shards that have no ledgers yet.
-    pub(crate) expired_uncounted: u64,
     /// Of the message that expires first.
     pub(crate) expiry: Option<Expiry>,
 }
@@ -76,11 +73,9 @@ impl Replica {
         let read = |driver: &Driver<Token>, queue| {
             let shards = || driver.shard_machines();
             let ledgers = shards().filter_map(|shard| shard.ledger(queue));
-            let uncounted = shards().filter(|shard| shard.engine().number < LEDGER_SINCE);
             QueueReading {
                 counts: driver.counts(queue),
                 removals: ledgers.fold(Removals::default(), |sum, ledger| sum.plus(&ledger.removals)),
-                expired_uncounted: uncounted.filter_map(|it| Some(it.replica_totals(queue)?.expired)).sum(),
                 expiry: shards().filter_map(|shard| shard.expiry(queue)).min_by_key(|it| it.at_ms),
             }
         };

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{Catalogue, TrashEntry};
 use cmq_engine::ledger::{Removals, Tally};
-use cmq_engine::version::TRASH_SINCE;
 use cmq_replication::driver::Driver;
 use cmq_replication::runtime::Token;
 
@@ -36,11 +35,11 @@ pub(crate) struct DeletedQueue {
 }
 
 impl Replica {
-    /// The undo time in seconds, and the messages that were evicted, from the catalogue's header. None: its engine version has no trash.
+    /// The undo time in seconds, and the messages that were evicted, from the catalogue's header. None: the catalogue is not here.
     pub(crate) async fn trash_header(&self) -> Queried<Option<(u32, Tally)>> {
         let _permit = self.client_queries.acquire().await;
         let read = |driver: &Driver<Token>| {
-            let catalogue = driver.catalogue().filter(|it| it.engine().number >= TRASH_SINCE)?;
+            let catalogue = driver.catalogue()?;
             Some((catalogue.trash_seconds(), catalogue.trash_evictions()))
         };
         self.node.query(read).await

@@ -19,17 +19,13 @@ use crate::{Rules, Scope};
 struct Stage {
     node: TestNode,
     queue: WantedQueue,
-    dir: TempDir,
+    _dir: TempDir,
 }
 
 impl Stage {
     async fn start() -> Self {
-        Self::start_in(TempDir::new().unwrap(), 3).await
-    }
-
-    async fn start_in(dir: TempDir, engine: u32) -> Self {
-        let config =
-            Config { is_clock_manual: true, engines: 1..=engine, ..Config::standalone(3, (1, [7; 32])) };
+        let dir = TempDir::new().unwrap();
+        let config = Config { is_clock_manual: true, ..Config::standalone(3, (1, [7; 32])) };
         let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
         let to_minute_ms = MINUTE_MS - node.service.clock().0 % MINUTE_MS;
         node.service.advance_clock(Duration::from_millis(to_minute_ms + 1_000)).await.unwrap();
@@ -41,7 +37,7 @@ impl Stage {
             takeover: Takeover::Undeclared,
             grants: Vec::new(),
         };
-        Self { node, queue, dir }
+        Self { node, queue, _dir: dir }
     }
 
     async fn declare(&self, change: impl FnOnce(&mut Schedule)) -> Result<(), ServiceError> {
@@ -242,23 +238,6 @@ async fn ticks_obey_the_backlog_quota_and_not_the_rate() {
     quotas.set_policy(Policy::parse("[]").unwrap());
     assert_eq!(stage.after(0).await.len(), 2);
     stage.node.end().await;
-}
-
-#[tokio::test]
-async fn schedules_wait_for_engine_3_and_the_rest_of_the_spec_does_not() {
-    let mut old = Stage::start_in(TempDir::new().unwrap(), 2).await;
-    for max_in_flight in [5, 6] {
-        old.queue.attributes.max_in_flight = max_in_flight;
-        assert_eq!(old.declare(|_| ()).await, Err(ServiceError::NeedsUpgrade));
-        assert_eq!(old.node.service.find("q").await.unwrap().attributes, old.queue.attributes);
-        assert!(old.after(5).await.is_empty());
-    }
-    old.node.end().await;
-    let new = Stage { queue: old.queue, ..Stage::start_in(old.dir, 3).await };
-    new.node.service.finish_upgrade().await.unwrap();
-    new.declare(|_| ()).await.unwrap();
-    assert_eq!(new.after(1).await.len(), 1);
-    new.node.end().await;
 }
 
 #[test]

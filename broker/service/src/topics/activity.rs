@@ -190,10 +190,6 @@ impl Activity {
         self.lock().delivery.local.dead_lettered += messages as u64;
     }
 
-    pub(super) fn dropped(&self, reason: GiveUpReason, messages: usize) {
-        self.lost(reason as usize, messages);
-    }
-
     pub(super) fn missed(&self, messages: usize) {
         self.lost(SUSPENDED, messages);
         self.lock().suspension.local.dropped += messages as u64;

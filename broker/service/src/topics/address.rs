@@ -81,7 +81,7 @@ impl Core {
         format!("{}:{}", self.topic_arn_of(subscription), subscription.uuid)
     }
 
-    /// The tag for [`PushMessage::topic_arn`]. A broker of 0.2.0 can read an outbox with it.
+    /// The tag for [`PushMessage::topic_arn`].
     pub(super) fn arn_tag(&self, subscription: &Subscription, region: &str) -> Option<Box<str>> {
         let arn = self.topic_arn_in_copy(subscription, &subscription.topic_name, Some(region));
         (subscription.settings.dialect == Dialect::Sns && arn != self.topic_arn_of(subscription))

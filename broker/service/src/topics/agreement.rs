@@ -17,15 +17,10 @@ use crate::{Core, grants};
 
 /// Labels with the owner of each queue of the settings. `find` gets its name and its recorded owner, which stays if nothing is found.
 fn record_owners(
-    topic: &Topic,
     labels: &Labels,
     settings: &SubscriptionSettings,
     find: impl Fn(&str, Option<&QueueOwner>) -> Option<Arc<QueueEntry>>,
 ) -> Labels {
-    // Before engine version 3 a member may run 0.2.0, which would let the record go stale.
-    if !topic.entry.attributes.is_relay {
-        return labels.clone();
-    }
     let recorded = QUEUE_OWNERS.read(labels).unwrap_or_default();
     let owners = settings.queues().filter_map(|name| {
         let old = recorded.of(name);
@@ -198,11 +193,10 @@ impl Core {
     /// The labels of a client's subscription that replaces `old`, with the owners of the queues that rightly have its names now.
     pub(super) fn with_queue_owners(
         &self,
-        topic: &Topic,
         draft: &Draft<SubscriptionSettings>,
         old: Option<&Subscription>,
     ) -> Labels {
-        record_owners(topic, &draft.labels, &draft.settings, |name, recorded| {
+        record_owners(&draft.labels, &draft.settings, |name, recorded| {
             let queue = old.and_then(|old| self.agreed_queue(old, name)).or_else(|| self.any_queue(name));
             queue.filter(|queue| recorded.is_none_or(|owner| owner.is_succeeded_by(queue)))
         })
@@ -240,7 +234,7 @@ impl Core {
         for old in self.index().subscriptions().iter().filter(|it| it.owner.is_none()) {
             let Some(topic) = self.index().topic_of(old) else { continue };
             let heir = topic.namespace().or(only.get_or_insert_with(|| self.only_namespace()).as_deref());
-            let labels = record_owners(&topic, &old.labels, &old.settings, |name, _| {
+            let labels = record_owners(&old.labels, &old.settings, |name, _| {
                 self.agreed_queue(old, name).or_else(|| self.inherited_queue(old, heir?, name))
             });
             if labels != old.labels {

@@ -129,7 +129,7 @@ impl Core {
         }
         let leads = self.replica.leads_catalogue().await?;
         let backlogs = self.local_backlogs(&queues_of_all(&subscriptions)).await?;
-        let has_causes = self.replica.catalogue_supports(SUSPENSION_CAUSES_SINCE).await?;
+        let has_causes = self.replica.catalogue_has_reached(SUSPENSION_CAUSES_SINCE).await?;
         let (mut all, mut teams) = (Vec::with_capacity(subscriptions.len()), HashMap::new());
         for subscription in &subscriptions {
             consume_budget().await;

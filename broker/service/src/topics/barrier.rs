@@ -48,7 +48,7 @@ impl BarrierTimer {
 impl Core {
     /// Whether a message may be on its way from one shard to another.
     pub(crate) fn has_transfers(&self) -> bool {
-        self.directory.shards() > 1 && self.index().subscriptions().iter().any(|it| it.has_relays())
+        self.directory.shards() > 1 && !self.index().subscriptions().is_empty()
     }
 
     /// Runs `capture` while no transfer between shards completes.

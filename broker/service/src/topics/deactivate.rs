@@ -30,12 +30,10 @@ impl Subscription {
         !self.settings.is_pending || self.state.activation != Activation::Active
     }
 
-    /// A broker of 0.2.0 would go on delivering the backlog.
     fn can_be_deactivated(&self) -> bool {
         self.is_of_sns_client()
             && matches!(self.settings.target, Target::Http(_))
             && !self.settings.is_pending
-            && self.has_relays()
     }
 }
 

@@ -3,7 +3,6 @@
 //! The catalogue's mark for that is a lease: whoever sends dead copies renews it first, so it does not end while some are on their way.
 
 use cmq_engine::catalogue::{CatalogueCommand, DEAD_COPIES_LEASE_MS, QueueEntry};
-use cmq_engine::version::{BOUNDED_FLOORS_SINCE, LEDGER_SINCE};
 
 use crate::Core;
 use crate::triage::{BodyPart, MessageQuery, PAGE_MESSAGES_MAX, TriageError};
@@ -15,13 +14,7 @@ const PAGES_SEARCHED_MAX: usize = 10;
 impl Core {
     /// Marks a queue before it gets dead copies.
     pub(super) async fn keep_dead_copies(&self, queue: &QueueEntry) -> Result<(), ServiceError> {
-        let since = match self.age_of_mark_ms(queue) {
-            Some(age_ms) if age_ms < DEAD_COPIES_LEASE_MS / 2 => return Ok(()),
-            // The mark of engine version 4 has no end.
-            _ if queue.keeps_dead_copies() => BOUNDED_FLOORS_SINCE,
-            _ => LEDGER_SINCE,
-        };
-        if !self.replica.all_groups_support(since).await? {
+        if self.age_of_mark_ms(queue).is_some_and(|age_ms| age_ms < DEAD_COPIES_LEASE_MS / 2) {
             return Ok(());
         }
         let kept = self.apply_command(CatalogueCommand::KeepDeadCopies(queue.id)).await?;
@@ -38,6 +31,7 @@ impl Core {
         self.catch_up().await?;
         for queue in &marked {
             match self.age_of_mark_ms(queue) {
+                // A mark from engine version 4 has no time, and gets one.
                 None => self.keep_dead_copies(queue).await?,
                 Some(age_ms @ DEAD_COPIES_LEASE_MS..)
                     if self.needs_mark(queue, age_ms).await.is_ok_and(|it| !it) =>

@@ -30,8 +30,6 @@ pub(crate) use spec::topic_settings;
 pub use spec::{check_declared_subscription, check_declared_topic};
 pub(crate) use withdraw::Withdrawn;
 
-/// The first engine version under which a declared subscription names the topic of its own namespace by the short name.
-const SHORT_NAMES_SINCE: u32 = 5;
 /// Items that are worked on at once, so that their commands share log entries.
 pub(crate) const ITEMS_AT_ONCE: usize = 256;
 
@@ -49,7 +47,7 @@ impl Service {
         self.core.refresh().await?;
         let mut request = request.clone();
         self.resolve_declarations(realm, &mut request);
-        let call = Declaration::begin(self, realm).await?;
+        let call = Declaration::new(self, realm);
         let unsubscribed = each(&request.withdraw_subscriptions, TopicWithdrawal::object, |item| {
             call.withdraw_subscription(item)
         })
@@ -79,21 +77,16 @@ impl Service {
 pub(crate) struct Declaration<'a> {
     service: &'a Service,
     realm: Realm,
-    has_topics: bool,
-    /// Whether envelopes can have short names. A member of an older release would drop them when it declares a subscription again.
-    keeps_short_names: bool,
 }
 
 impl<'a> Declaration<'a> {
-    pub(crate) async fn begin(service: &'a Service, realm: Realm) -> Result<Self, ServiceError> {
-        let keeps_short_names = service.naming() == Naming::PerNamespace
-            && service.core.replica.catalogue_supports(SHORT_NAMES_SINCE).await?;
-        Ok(Self { service, realm, has_topics: service.core.has_topics().await?, keeps_short_names })
+    pub(crate) fn new(service: &'a Service, realm: Realm) -> Self {
+        Self { service, realm }
     }
 
     async fn declare_topic(&self, wanted: &DeclaredTopic) -> Result<Arc<Topic>, Problem> {
         let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
-        check_topic(wanted, index.topic_declared_by(&owner).as_deref(), self.has_topics)?;
+        check_topic(wanted, index.topic_declared_by(&owner).as_deref())?;
         let old = index.topic(&wanted.topic_name);
         if let Some(foreign) = old.as_ref().filter(|old| old.owner.as_ref() != Some(&owner)) {
             check_takeover(foreign, foreign.owner.as_ref().filter(|other| self.is_alive(other)), wanted)?;
@@ -167,7 +160,6 @@ impl<'a> Declaration<'a> {
     ) -> Result<Arc<Subscription>, Problem> {
         spec::check_object(&wanted.object)?;
         spec::check_object(&wanted.topic)?;
-        check_engine(self.has_topics)?;
         let (owner, index) = (self.owner(&wanted.object), self.service.core.index());
         let topic = index
             .topic_declared_by(&self.owner(&wanted.topic))
@@ -216,7 +208,7 @@ impl<'a> Declaration<'a> {
     fn short_name(&self, topic: &Topic, namespace: &str) -> Option<Box<str>> {
         let (prefix, short) = names::split(&topic.name)?;
         let is_at_home = prefix == namespace && topic.namespace() == Some(namespace);
-        (is_at_home && self.keeps_short_names).then(|| short.into())
+        (is_at_home && self.service.naming() == Naming::PerNamespace).then(|| short.into())
     }
 
     /// `NAMESPACE.NAME`, unless a renamed object has kept that. The suffix has an underscore, which no name of an object has.
@@ -235,18 +227,9 @@ impl<'a> Declaration<'a> {
     }
 }
 
-fn check_engine(has_topics: bool) -> Result<(), TopicError> {
-    if has_topics { Ok(()) } else { Err(TopicError::EngineWaits) }
-}
-
 /// Checks the declaration of an object that has the topic `owned`.
-pub(crate) fn check_topic(
-    wanted: &DeclaredTopic,
-    owned: Option<&Topic>,
-    has_topics: bool,
-) -> Result<(), Problem> {
+pub(crate) fn check_topic(wanted: &DeclaredTopic, owned: Option<&Topic>) -> Result<(), Problem> {
     check_declared_topic(wanted)?;
-    check_engine(has_topics)?;
     let Some(owned) = owned.filter(|owned| owned.name != wanted.topic_name) else { return Ok(()) };
     Err(match cmq_admin::names::remedy_for_lost_naming(&wanted.topic_name, &owned.name) {
         Some(remedy) => Problem {
@@ -325,7 +308,6 @@ impl From<TopicError> for Problem {
             (TopicError::Service(_), _) | (_, Class::Throttled | Class::Unavailable | Class::Unknown) => {
                 ProblemCode::Busy
             }
-            (TopicError::EngineWaits, _) => ProblemCode::EngineWaits,
             (TopicError::Immutable(_), _) => ProblemCode::Immutable,
             (TopicError::Endpoint(_), _) => ProblemCode::EndpointNotAllowed,
             (TopicError::SettingsShareUsed, _) | (_, Class::OverLimit) => ProblemCode::Limit,

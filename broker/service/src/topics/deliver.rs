@@ -205,19 +205,17 @@ impl CopySender {
                 other => return Err(failure(other)),
             }
         }
-        if crosses_shards && subscription.has_relays() { self.core.pass_barrier().await } else { Ok(()) }
+        if crosses_shards { self.core.pass_barrier().await } else { Ok(()) }
     }
 }
 
 /// Tells the engine where a copy comes from, and how to recognise a repetition: on a FIFO topic, and in a redrive. Two redrives can read
 /// the same copy before either deletes it, and the outbox then takes it once.
 fn mark(message: &mut NewMessage, source: Option<Source>, subscription: &Subscription, to: &QueueEntry) {
-    let once = source.filter(|_| subscription.is_fifo() || to.id == subscription.id);
+    let Some(source) = source else { return message.set_deduplication(None) };
+    let once = (subscription.is_fifo() || to.id == subscription.id).then_some(source);
     let deduplication =
         once.filter(|_| !Fault::CopyWithoutHash.is_active()).map(|source| source.hash(subscription));
-    let Some(source) = source.filter(|_| subscription.has_relays()) else {
-        return message.set_deduplication(deduplication);
-    };
     let kind =
         if Some(source.queue) == subscription.fifo_topic() { Transfer::FanOut } else { Transfer::Move };
     message.origin =

@@ -23,8 +23,7 @@ pub const BACKLOG_MESSAGES_MAX: u64 = 1_000_000;
 /// How long a copy stays parked, and how long it waits in a backlog before it goes to the dead-letter queue. Without that queue, the
 /// outbox keeps it for twice as long.
 pub const BACKLOG_RETENTION: Duration = Duration::from_secs(14 * 86_400);
-/// Copies of an outbox that can always be in delivery or wait for their retry. From engine version 3 on it may have more, within
-/// [`super::RETRYING_MAX`].
+/// Copies of an outbox that can always be in delivery or wait for their retry. It may have more, within [`super::RETRYING_MAX`].
 pub const OUTBOX_IN_FLIGHT_MAX: u32 = 1_000;
 
 // No protocol allows a colon in the name of a queue.
@@ -194,11 +193,6 @@ impl Subscription {
     /// Whether its topic is FIFO.
     pub(super) fn is_fifo(&self) -> bool {
         validate::is_fifo_name(&self.topic_name)
-    }
-
-    /// Whether engine version 3 rules its queues, so that it can park and transfer copies.
-    pub(super) fn has_relays(&self) -> bool {
-        self.entry.attributes.is_relay
     }
 
     /// None: it has not needed one yet.

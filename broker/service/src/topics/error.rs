@@ -14,12 +14,6 @@ pub enum TopicError {
     /// For a reason that calls about queues can have too.
     #[error(transparent)]
     Service(#[from] ServiceError),
-    /// Engine version 1 still rules.
-    #[error(
-        "topics need engine version 2, which begins when all brokers have run this release for 24 hours (--upgrade-wait). To begin now, \
-         and give up the rollback, finish the upgrade: POST /api/v1/upgrade/finish, or the Broker annotation cmq.dev/finish-upgrade"
-    )]
-    EngineWaits,
     /// No topic of this name.
     #[error("topic {0} does not exist")]
     TopicMissing(String),
@@ -110,9 +104,7 @@ impl TopicError {
             Self::OnlyDeclared | Self::NoCreation | Self::SettingsShareUsed | Self::Forbidden(_) => {
                 Class::Denied
             }
-            Self::EngineWaits | Self::TopicInUse(_) | Self::Declared(_) | Self::Immutable(_) => {
-                Class::Conflict
-            }
+            Self::TopicInUse(_) | Self::Declared(_) | Self::Immutable(_) => Class::Conflict,
             Self::TooManyTopics | Self::TooManySubscriptions => Class::OverLimit,
         }
     }

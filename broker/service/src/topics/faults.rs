@@ -12,8 +12,6 @@ pub enum Fault {
     DeleteBeforeSend,
     /// The copy of a FIFO message has no deduplication hash.
     CopyWithoutHash,
-    /// A topic command is proposed under engine version 1.
-    CommandUnderOldEngine,
     /// A declared subscription delivers into the queue of another namespace.
     ForeignQueue,
     /// A copy that should be parked is dropped.

@@ -4,7 +4,6 @@
 //!
 //! The fan-out goes to the outboxes, which never refuse it, so no subscriber holds up another.
 
-mod direct;
 pub(super) mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,10 +22,10 @@ use super::copy::{MessageCopy, Source};
 use super::deliver::retryable;
 use super::faults::Fault;
 use super::publication::{Original, sequence_number};
-use super::publish::{Routed, runs, sends_at_once};
+use super::publish::{Routed, sends_at_once};
 use super::{CopySender, Job, Progress, PublishId, Published, Topic, TopicError};
 use crate::recording::Caller;
-use crate::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
+use crate::types::{MessageId, Outgoing, ServiceError};
 use crate::uuid::Uuids;
 use crate::{Core, send};
 
@@ -49,7 +48,7 @@ impl Core {
             if is_too_large(&body) && is_too_large(&record::encode(&original.message, &[])) {
                 return Err(TopicError::MessageTooLarge { size: body.len(), limit: RECORD_BYTES_MAX });
             }
-            // The sender holds the region, because a broker of 0.2.0 could not read a longer record.
+            // The sender holds the region, for which the format of a record has no place.
             let head = MessageHead { sender: original.region.clone(), ..original.message.head() };
             let record = Outgoing { head: Some(Box::new(head)), ..Outgoing::text(body) };
             let (positions, records) = by_home.entry(send::home(&topic.entry, &record)).or_default();
@@ -82,7 +81,7 @@ fn publish_id(uuids: &Uuids, message: MessageId) -> PublishId {
 #[derive(Clone, Debug)]
 pub(crate) struct FifoTopic(Consumer);
 
-/// The next messages of one lane, which their lease locks: that of a shard, or under engine version 2 that of a message group.
+/// The next messages of one lane, which their lease locks: that of a shard, or that of a message group from engine version 2.
 #[derive(Debug)]
 pub(crate) struct FifoGroup {
     lease: Lease,
@@ -105,17 +104,9 @@ impl FifoTopic {
 
     /// Waits for messages; None: it is closed.
     pub(crate) async fn receive(&self) -> Option<Vec<FifoGroup>> {
-        let is_relay = self.is_relay();
-        let received = self
-            .0
-            .receive(if is_relay { TRANSFER_MESSAGES_MAX } else { BATCH_MESSAGES_MAX }, is_relay)
-            .await?;
+        let received = self.0.receive(TRANSFER_MESSAGES_MAX, true).await?;
         let groups = received.chunk_by(|one, next| one.delivery.id.lane == next.delivery.id.lane);
         Some(groups.filter_map(|group| self.read(group)).collect())
-    }
-
-    fn is_relay(&self) -> bool {
-        self.0.core().index().topic_by_id(self.0.queue()).is_some_and(|topic| topic.entry.attributes.is_relay)
     }
 
     /// None: a message cannot be read. It stays, and holds up its group.
@@ -151,7 +142,6 @@ impl FifoTopic {
         if self.0.core().refresh().await.is_err() {
             return false;
         }
-        group.is_in_doubt |= !self.is_relay();
         let (messages, is_in_doubt) = (&group.messages[..], group.is_in_doubt);
         let resume = |(subscription, done): (QueueId, usize)| async move {
             (subscription, done + self.deliver(subscription, &messages[done..], is_in_doubt).await)
@@ -171,21 +161,10 @@ impl FifoTopic {
             is_in_doubt,
             ..routed.original.copy_for(&topic, &subscription, core)
         };
-        let copies = |run: &[Routed]| {
-            Vec::from_iter(run.iter().filter(|routed| routed.is_for(&subscription)).map(copy))
-        };
-        if subscription.has_relays() {
-            let waits =
-                Fault::FanOutWaitsForTarget.is_active() && core.target_failure(&subscription).is_some();
-            let is_stored = !waits && sender.store_in_outbox(&subscription, &copies(messages)).await.is_ok();
-            return if is_stored { messages.len() } else { 0 };
-        }
-        for run in runs(messages) {
-            if !sender.deliver_directly(&subscription, copies(&messages[run.clone()])).await {
-                return run.start;
-            }
-        }
-        messages.len()
+        let copies = Vec::from_iter(messages.iter().filter(|routed| routed.is_for(&subscription)).map(copy));
+        let waits = Fault::FanOutWaitsForTarget.is_active() && core.target_failure(&subscription).is_some();
+        let is_stored = !waits && sender.store_in_outbox(&subscription, &copies).await.is_ok();
+        if is_stored { messages.len() } else { 0 }
     }
 
     /// Sets the lease to end after `duration`. Returns false if it has ended already.

@@ -25,9 +25,6 @@ impl Core {
         &self,
         subscription: &Subscription,
     ) -> Result<Arc<QueueEntry>, TopicError> {
-        if !subscription.has_relays() {
-            return Err(TopicError::EngineWaits);
-        }
         if subscription.parked_queue().is_none() {
             // In a conflict another dispatcher was faster.
             _ = self.put_entry(subscription.parked_put()).await?;
@@ -37,8 +34,7 @@ impl Core {
 }
 
 impl CopySender {
-    /// Stores copies with their origin, in order. After an error they must stay in the outbox: the dead-letter queue is missing or full,
-    /// or engine version 2 rules, which cannot park.
+    /// Stores copies with their origin, in order. After an error they must stay in the outbox: the dead-letter queue is missing or full.
     pub(super) async fn give_up(
         &self,
         subscription: &Subscription,

@@ -100,11 +100,7 @@ impl Core {
     }
 
     pub(super) fn job_of(&self, subscription: &Subscription) -> Option<Job> {
-        if subscription.is_fifo() && !subscription.has_relays()
-            || self.is_paused(subscription)
-            || subscription.is_deactivated()
-            || self.is_denied(subscription)
-        {
+        if self.is_paused(subscription) || subscription.is_deactivated() || self.is_denied(subscription) {
             return None;
         }
         let topic = self.index().topic_of(subscription)?;

@@ -7,14 +7,13 @@ use std::sync::Arc;
 
 use cmq_admin::access::Right;
 use cmq_engine::catalogue::{
-    CatalogueCommand, CatalogueRefusal, Creator, Labels, ObjectRef, QueueEntry, TOPICS_ENGINE_VERSION,
-    TopicCommand, TopicPut, TopicRefusal,
+    CatalogueCommand, CatalogueRefusal, Creator, Labels, ObjectRef, QueueEntry, TopicCommand, TopicPut,
+    TopicRefusal,
 };
 use cmq_engine::limits::LABELS_BYTES_MAX;
 use cmq_replication::{Reply, Request};
 
 use super::entry::Draft;
-use super::faults::Fault;
 use super::removal::FLUSHING;
 use super::{Topic, TopicError, TopicSettings, validate};
 use crate::trail::Object;
@@ -81,7 +80,7 @@ impl Service {
     /// Creates a topic.
     ///
     /// # Errors
-    /// It exists, is not valid or not allowed, a limit, the upgrade is not finished, or the broker cannot take the call now.
+    /// It exists, is not valid or not allowed, a limit, or the broker cannot take the call now.
     pub async fn create_topic(
         &self,
         name: &str,
@@ -97,13 +96,9 @@ impl Service {
             });
         }
         let creator = self.check_may_create()?;
-        if !self.core.has_topics().await? {
-            return Err(TopicError::EngineWaits);
-        }
         let labels = creator.map_or_else(|| labels.clone(), |creator| creation::created_by(creator, &labels));
         let mut stored = name.to_owned();
         if let Some(namespace) = labels.creator_namespace() {
-            self.core.check_engine_has_creators().await?;
             stored = self.name_to_create(namespace, name, Core::any_topic, |_| false)?;
         }
         match self.core.put_topic(&stored, None, Draft { settings, labels, owner: None }).await? {
@@ -181,12 +176,6 @@ impl Service {
 }
 
 impl Core {
-    /// Whether the engine version that rules has topics. Until then a member may run a release that cannot decode their commands.
-    pub(crate) async fn has_topics(&self) -> Result<bool, ServiceError> {
-        Ok(self.replica.catalogue_supports(TOPICS_ENGINE_VERSION).await?
-            || Fault::CommandUnderOldEngine.is_active())
-    }
-
     pub(super) fn check_calls_may_create(&self) -> Result<(), TopicError> {
         if !self.rules.creates_queues {
             return Err(TopicError::OnlyDeclared);
@@ -288,7 +277,6 @@ pub(super) fn check_undeclared(kind: &str, owner: Option<&ObjectRef>) -> Result<
 
 fn refused(refusal: &CatalogueRefusal, name: &str) -> TopicError {
     match refusal {
-        CatalogueRefusal::Topic(TopicRefusal::EngineTooOld) => TopicError::EngineWaits,
         CatalogueRefusal::Topic(TopicRefusal::TooManyTopics) => TopicError::TooManyTopics,
         CatalogueRefusal::Topic(TopicRefusal::TooManySubscriptions) => TopicError::TooManySubscriptions,
         CatalogueRefusal::Topic(TopicRefusal::HasSubscriptions) => TopicError::TopicInUse(name.into()),

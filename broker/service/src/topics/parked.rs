@@ -247,10 +247,8 @@ impl Subscription {
     }
 
     pub(crate) fn takes_redrive(&self, from: &QueueEntry) -> bool {
-        // Under engine version 2 nobody reads the outboxes of a FIFO topic.
-        let is_read = self.has_relays() || !self.is_fifo();
         // Only its own parked copies keep a draining subscription from being deleted while they move.
         let stays = !self.is_draining() || from.parks_for().is_some();
-        is_read && stays && !self.settings.is_pending
+        stays && !self.settings.is_pending
     }
 }

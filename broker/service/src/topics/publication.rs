@@ -128,7 +128,7 @@ impl Original {
 
     pub(super) fn copy_for(&self, topic: &Topic, subscription: &Subscription, core: &Core) -> MessageCopy {
         let copy = self.render(topic, subscription, core);
-        if copy.is_storable() || !subscription.has_relays() {
+        if copy.is_storable() {
             return copy;
         }
         copy.without_envelope(self.message.body_for(&subscription.settings.target), &self.message.attributes)
@@ -171,7 +171,7 @@ impl Original {
         core: &Core,
     ) -> Result<(), TopicError> {
         // Another team's copy is parked if it is unfit, so its format fails no publish.
-        if subscription.has_relays() && core.is_foreign(topic, subscription) {
+        if core.is_foreign(topic, subscription) {
             return Ok(());
         }
         let settings = &subscription.settings;

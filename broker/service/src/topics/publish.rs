@@ -248,7 +248,7 @@ impl Publisher {
 }
 
 /// Splits messages into runs that go to a queue in one send: of one message group, and not too large.
-pub(super) fn runs(messages: &[Routed]) -> Vec<std::ops::Range<usize>> {
+fn runs(messages: &[Routed]) -> Vec<std::ops::Range<usize>> {
     let mut runs: Vec<std::ops::Range<usize>> = Vec::new();
     let mut bytes = 0;
     for (at, routed) in messages.iter().enumerate() {

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::backlogs::Backlogs;
 use super::labels::DRAINING;
 use super::manage::Commit;
-use super::{FailureCause, IfSubscribed, Subscription, Topic, TopicError};
+use super::{IfSubscribed, Subscription, Topic, TopicError};
 use crate::Core;
 use crate::trail::Object;
 use crate::types::ServiceError;
@@ -145,10 +145,7 @@ impl Core {
                 && !self.is_denied(one)
                 && (cause(one).is_none() || topic.seen.elapsed() < FAILURE_CONFIRMED_AFTER)
         };
-        let blocks_fan_out =
-            |one: &Arc<Subscription>| !one.has_relays() && cause(one) == Some(FailureCause::QueueFull);
-        let is_flushed = (is_fanned_out || subscriptions.iter().any(blocks_fan_out))
-            && !subscriptions.iter().any(is_forwarding);
+        let is_flushed = is_fanned_out && !subscriptions.iter().any(is_forwarding);
         if !is_flushed
             || self.delete_entry(&topic.entry, IfSubscribed::Unsubscribe).await? == Commit::Conflict
         {

@@ -15,11 +15,7 @@ use super::manage::{CONTENDED, Commit, TRIES_MAX, check_undeclared};
 use super::removal::Removal;
 use super::{Subscription, SubscriptionSettings, Target, Topic, TopicError, validate};
 use crate::directory::Directory;
-use crate::types::ServiceError;
 use crate::{Core, Service};
-
-/// The first engine version that only releases with all conditions of filter policies know.
-const FILTER_CONDITIONS_SINCE: u32 = 4;
 
 /// How a caller names a subscription of a topic.
 #[derive(Clone, Copy, Debug)]
@@ -241,29 +237,17 @@ impl Service {
         if draft.owner.is_some() {
             validate::declared_pause(&draft.settings)?;
         }
-        // A broker of 0.2.0 would go on delivering.
         validate::require(
-            !draft.settings.pauses_queue() || old.is_some_and(Subscription::has_relays),
-            "the subscription of a queue can be paused once it exists and engine version 3 rules; finish the upgrade",
+            !draft.settings.pauses_queue() || old.is_some(),
+            "the subscription of a queue can be paused once it exists",
         )?;
-        // A broker of 0.3.0 would take the filter for none, and deliver every message.
-        if validate::compile(&draft.settings.filter)?.has_new_condition() {
-            validate::require(
-                self.core
-                    .replica
-                    .catalogue_supports(FILTER_CONDITIONS_SINCE)
-                    .await
-                    .map_err(ServiceError::from)?,
-                "a condition of the filter policy needs engine version 4; finish the upgrade",
-            )?;
-        }
         let _admission = match old {
             Some(old) => self.authorize_change(topic, old).map(|()| None)?,
             None => self.core.check_share_of_topic(topic, &draft).await?,
         };
         self.authorize_targets(&mut draft, old)?;
         if draft.owner.is_none() {
-            draft.labels = self.core.with_queue_owners(topic, &draft, old);
+            draft.labels = self.core.with_queue_owners(&draft, old);
         }
         let has_new_target = old.is_none_or(|old| old.settings.target != draft.settings.target);
         if has_new_target {

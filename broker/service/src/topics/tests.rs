@@ -17,7 +17,6 @@ use cmq_admin::topics::SubscriptionStatus;
 use cmq_base::testing::{SOON, share, until};
 use cmq_engine::catalogue::{Labels, QueueEntry};
 use cmq_engine::ledger::RemovalCause;
-use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_replication::driver::Config;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
@@ -42,12 +41,8 @@ async fn start(shards: u16, name: &str) -> (Service, TestNode) {
 
 /// The same with one shard and a clock that the test turns.
 async fn start_with_clock(name: &str) -> (Service, (TestNode, tempfile::TempDir)) {
-    start_engine_with_clock(name, *ENGINE_VERSIONS.end()).await
-}
-
-async fn start_engine_with_clock(name: &str, engine: u32) -> (Service, (TestNode, tempfile::TempDir)) {
     let dir = tempfile::tempdir().unwrap();
-    let config = Config { is_clock_manual: true, engines: 1..=engine, ..Config::standalone(1, (1, [7; 32])) };
+    let config = Config { is_clock_manual: true, ..Config::standalone(1, (1, [7; 32])) };
     let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
     topic(&node.service, name).await;
     (node.service.clone(), (node, dir))

@@ -2,7 +2,7 @@
 //!
 //! Such a subscription is judged by the accounts that could make it now. That is an inference, so its copies wait and are not missed.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
@@ -10,16 +10,13 @@ use cmq_engine::catalogue::QueueEntry;
 use super::Subscription;
 use crate::{Core, grants};
 
-const HELD: &str = "its copies are held, because whoever subscribed under 0.2.0 may be denied or lack its rights; to release them, \
+const HELD: &str = "its copies are held, because its subscriber is not recorded, and may be denied or lack its rights; to release them, \
     repeat Subscribe as a ServiceAccount that is allowed, or declare a Subscription";
-const HELD_SOON: &str = "it delivers only until the upgrade is finished, because whoever subscribed under 0.2.0 may be denied or lack its \
-    rights; to keep it, repeat Subscribe as a ServiceAccount that is allowed, or declare a Subscription";
 
 impl Core {
     /// Whether the copies of an unknown subscriber are held. The target's grants decide, or those of `queue` while the target is missing.
     pub(super) fn seems_revoked(&self, subscription: &Subscription, queue: &QueueEntry) -> bool {
-        // Before engine version 3, a FIFO topic has no outbox in which copies could wait.
-        if !(subscription.has_unknown_subscriber() && subscription.has_relays()) {
+        if !subscription.has_unknown_subscriber() {
             return false;
         }
         let target = self.queue_of_agreed_owner(subscription, subscription.settings.target.endpoint());
@@ -35,26 +32,25 @@ impl Core {
         subjects.iter().any(|subject| self.denied.overlaps(subject))
     }
 
-    /// Explains a hold, with the remedy. It is announced from the rollout on, so a rightful subscriber can avoid it.
+    /// Explains a hold, with the remedy.
     pub(super) fn hold_notice(&self, subscription: &Subscription) -> Option<&'static str> {
         if !subscription.has_unknown_subscriber() {
             return None;
         }
         let target = self.queue_of_agreed_owner(subscription, subscription.settings.target.endpoint())?;
-        let notice = if subscription.has_relays() { HELD } else { HELD_SOON };
-        self.may_have_lost_rights(subscription, &target).then_some(notice)
+        self.may_have_lost_rights(subscription, &target).then_some(HELD)
     }
 
-    /// Logs each notice that is not among the `logged` ones, and returns all.
-    pub(crate) fn log_new_holds(&self, logged: &BTreeMap<QueueId, &str>) -> BTreeMap<QueueId, &'static str> {
-        let notices = self.index().subscriptions().into_iter().filter_map(|subscription| {
+    /// Logs each hold that is not among the `logged` ones, and returns all.
+    pub(crate) fn log_new_holds(&self, logged: &BTreeSet<QueueId>) -> BTreeSet<QueueId> {
+        let holds = self.index().subscriptions().into_iter().filter_map(|subscription| {
             let notice = self.hold_notice(&subscription)?;
-            if logged.get(&subscription.id) != Some(&notice) {
+            if !logged.contains(&subscription.id) {
                 let (topic, name) = (&subscription.topic_name, &subscription.name);
                 tracing::warn!(topic, name, notice, "a subscription must be renewed");
             }
-            Some((subscription.id, notice))
+            Some(subscription.id)
         });
-        notices.collect()
+        holds.collect()
     }
 }

@@ -1,10 +1,7 @@
 //! Limits, losses and switches. `broker/tests/clock/trace.rs` follows whole lives.
 
 use cmq_base::testing::{SOON, share};
-use cmq_engine::attributes::QueueAttributes;
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
 use cmq_engine::codec::Writer;
-use cmq_replication::driver;
 use cmq_replication::runtime::Observer;
 use cmq_replication::trace::Report;
 use futures_util::future::join_all;
@@ -14,7 +11,6 @@ use tokio::time::{sleep, timeout};
 
 use super::*;
 use crate::Rules;
-use crate::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
 use crate::recording::consumers::{self, QUEUE_ROWS_MAX};
 use crate::recording::record::{Chunk, records};
 use crate::recording::{Kind, Record, caller, recorder, trace_id};
@@ -133,30 +129,6 @@ async fn a_trace_outlasts_its_switch_and_its_queue_for_a_while() {
         );
         assert_eq!([found, service.core.recorder.is_traced(id)], [is_on; 2]);
     }
-    node.end().await;
-}
-
-#[tokio::test]
-async fn under_engine_2_a_declaration_changes_all_but_the_switch() {
-    let dir = tempfile::tempdir().unwrap();
-    let config = driver::Config { engines: 1..=2, ..driver::Config::standalone(1, (1, [7; 32])) };
-    let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
-    let (service, object) = (&node.service, Realm::Cluster.object("shop", "q"));
-    queue(service, "q", 1_000_000).await;
-    let wanted = WantedQueue {
-        name: "q".into(),
-        owner: Owner { object, deletion: DeletionPolicy::Delete },
-        attributes: QueueAttributes { paused: true, ..QueueAttributes::default() },
-        dead_letter: None,
-        takeover: Takeover::Undeclared,
-        grants: Vec::new(),
-    };
-    let wanted = QueueDeclaration { trace: true, ..wanted.into() };
-    let declared = service.declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
-    assert_eq!(declared.problems[0].error, ServiceError::NeedsUpgrade);
-    assert!(service.find("q").await.unwrap().attributes.paused);
-    let switched = Tracer::new(service, true).switch(Object::Queue("q"), true).await;
-    assert!(matches!(switched, Err(TopicError::Service(ServiceError::Declared(..)))));
     node.end().await;
 }
 

@@ -25,8 +25,6 @@ pub(super) struct View {
     /// With the deleted ones that still have a trace.
     entries: BTreeMap<QueueId, Arc<QueueEntry>>,
     visible: BTreeSet<QueueId>,
-    /// Whether a member may run a release that makes no notes.
-    has_old_peers: bool,
     /// Whether the leaders did not confirm that this broker has all entries.
     pub(super) is_behind: bool,
     pub(super) uuids: Uuids,
@@ -52,16 +50,7 @@ impl View {
                 && scope.is_none_or(|scope| scope.namespaces().iter().any(|own| Some(&**own) == tenant))
         };
         let visible = entries.values().filter(is_visible).map(|entry| entry.id).collect();
-        let has_old_peers = service.directory.wanted() > 1 && !service.core.node.has_tenants();
-        Ok(Self {
-            store,
-            entries,
-            visible,
-            has_old_peers,
-            is_behind: false,
-            uuids: service.uuids()?,
-            shows_bodies,
-        })
+        Ok(Self { store, entries, visible, is_behind: false, uuids: service.uuids()?, shows_bodies })
     }
 
     pub(super) fn entry(&self, id: QueueId) -> Option<&Arc<QueueEntry>> {
@@ -124,9 +113,7 @@ impl View {
         }
         let (mut gaps, behind) = (Vec::new(), self.is_behind.then_some((Cause::Behind, None, None)));
         for root in roots {
-            let is_traced = self.store.subjects().contains_key(&root);
-            let old_peers = (self.has_old_peers && is_traced).then_some((Cause::Peer, None, None));
-            for (cause, from_ms, to_ms) in self.store.gaps(root).into_iter().chain(old_peers).chain(behind) {
+            for (cause, from_ms, to_ms) in self.store.gaps(root).into_iter().chain(behind) {
                 let is_before =
                     |(to_ms, began_ms)| to_ms < began_ms || to_ms == began_ms && cause == Cause::NotStarted;
                 let is_after_deletion = cause == Cause::Off && self.ends_deleted(root);

@@ -3,7 +3,7 @@
 use cmq_base::testing::SOON;
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::{DeletionPolicy, Labels, Owner, Realm};
-use cmq_engine::version::ENGINE_VERSIONS;
+use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
 use cmq_replication::driver::Config;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -120,14 +120,12 @@ async fn a_purge_can_be_undone_after_its_queue_was_adopted() {
 }
 
 #[tokio::test]
-async fn nothing_is_kept_without_a_time_or_before_the_upgrade_is_finished() {
-    for (undo_time, engine) in [(Duration::ZERO, *ENGINE_VERSIONS.end()), (HOUR, TRASH_SINCE - 1)] {
-        let (service, _node) = start(undo_time, engine).await;
-        queue(&service, "q", 100).await;
-        send(&service, "q", &["a"]).await;
-        service.purge_queue("q").await.unwrap();
-        assert_eq!(service.trash().await.unwrap(), Trash::default());
-    }
+async fn nothing_is_kept_without_a_time() {
+    let (service, _node) = start(Duration::ZERO, *ENGINE_VERSIONS.end()).await;
+    queue(&service, "q", 100).await;
+    send(&service, "q", &["a"]).await;
+    service.purge_queue("q").await.unwrap();
+    assert_eq!(service.trash().await.unwrap(), Trash::default());
 }
 
 #[tokio::test]
@@ -371,7 +369,7 @@ async fn undos_at_once_do_not_pass_a_quota() {
 
 #[tokio::test]
 async fn messages_that_are_returning_belong_to_their_queue() {
-    for engine in TRASH_SINCE..=*ENGINE_VERSIONS.end() {
+    for engine in SERVED_SINCE..=*ENGINE_VERSIONS.end() {
         let (service, _node) = start(HOUR, engine).await;
         queue(&service, "q", 100).await;
         service.send("q", vec![Outgoing { delay: Some(HOUR), ..Outgoing::text("a") }]).await.unwrap();
@@ -382,7 +380,7 @@ async fn messages_that_are_returning_belong_to_their_queue() {
         assert_eq!(service.erase_trash(None).await.unwrap().messages, 0);
         assert!(matches!(service.erase_trash(Some(id)).await, Err(UndoError::Obstacle(_))));
         service.advance_clock(HOUR / 2).await.unwrap();
-        assert_eq!(listed(&service).await.len(), usize::from(engine == TRASH_SINCE));
+        assert!(listed(&service).await.is_empty());
         service.advance_clock(HOUR / 2).await.unwrap();
         assert_eq!(bodies(&service, "q", 1).await, ["a"]);
     }

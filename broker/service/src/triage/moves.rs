@@ -6,7 +6,6 @@ use cmq_engine::browse::{MessageState, MessageView, Place, Visited};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::DeliveryId;
 use cmq_engine::outcome::{Deleted, Handled};
-use cmq_engine::version::LEDGER_SINCE;
 use cmq_replication::runtime::browse::{Filter, STEP_LOOKS_MAX, Walk};
 use cmq_replication::{GroupId, Reply, Request};
 use futures_util::future::join_all;
@@ -28,15 +27,9 @@ pub(super) enum IfInFlight {
 impl Core {
     /// Deletes the sources of moves, also those in flight, and returns how many this call deleted.
     pub(crate) async fn finish_moves(&self, sources: &[StoredMessage]) -> Result<usize, TriageError> {
-        let has_ledgers = self.has_ledgers().await?;
-        let finish = |at: usize| self.finish_move(&sources[at].seen, IfInFlight::Delete, has_ledgers);
+        let finish = |at: usize| self.finish_move(&sources[at].seen, IfInFlight::Delete);
         let outcomes = join_all((0..sources.len()).map(finish)).await;
         outcomes.into_iter().map(|handled| Ok(usize::from(handled? == Handled::Done))).sum()
-    }
-
-    /// Whether the engine version in force keeps ledgers.
-    pub(crate) async fn has_ledgers(&self) -> Result<bool, ServiceError> {
-        Ok(self.replica.all_groups_support(LEDGER_SINCE).await?)
     }
 
     /// Deletes the source of one move. [`Handled::Unsuited`]: it is in flight, and stays.
@@ -44,14 +37,8 @@ impl Core {
         &self,
         source: &SeenMessage,
         if_in_flight: IfInFlight,
-        has_ledgers: bool,
     ) -> Result<Handled, TriageError> {
         let (shard, mut view) = (source.reference.shard, source.view.clone());
-        if !has_ledgers {
-            // Engine versions without ledgers delete only what was received.
-            let message = if if_in_flight == IfInFlight::Keep { view.id.if_ready() } else { view.id };
-            return Ok(self.remove(shard, message).await?);
-        }
         for _ in 0..DELETE_ATTEMPTS {
             match self.delete_viewed(shard, &view).await? {
                 Deleted::Done => return Ok(Handled::Done),

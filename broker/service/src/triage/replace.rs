@@ -21,36 +21,12 @@ use crate::{Core, Service, run_to_end, send};
 const ORIGINAL_GONE: &str = "The original was deleted or moved meanwhile, so a consumer may get both.";
 const ORIGINAL_RECEIVED: &str = "A consumer received the original meanwhile, so both may be processed. Delete the original if it comes back.";
 
-/// Earlier engine versions would delete an original that a consumer has received meanwhile.
-const REPLACE_SINCE: u32 = 3;
-
-/// Why a message was not replaced.
-#[derive(Debug, thiserror::Error)]
-pub enum ReplaceError {
-    /// The engine version in force cannot do it safely.
-    #[error(
-        "replacing a message needs engine version {REPLACE_SINCE}. Finish the upgrade, which gives up the rollback \
-         (`cmq upgrade finish`), or send a copy and delete the original. Nothing was changed"
-    )]
-    NeedsUpgrade,
-    /// For a reason that other calls have too.
-    #[error(transparent)]
-    Triage(#[from] TriageError),
-}
-
-impl From<ServiceError> for ReplaceError {
-    fn from(error: ServiceError) -> Self {
-        Self::Triage(error.into())
-    }
-}
-
 impl Service {
     /// Sends a ready message with another body, and perhaps other attributes, and then deletes the original. It goes to `to`, or to the
     /// source of a dead letter, or else to its own queue.
     ///
     /// # Errors
-    /// A queue or the message missing, the message is not ready, its destination refuses it, an upgrade is unfinished, or the broker
-    /// cannot take the call now.
+    /// A queue or the message missing, the message is not ready, its destination refuses it, or the broker cannot take the call now.
     pub async fn replace_message(
         &self,
         queue: &str,
@@ -58,15 +34,11 @@ impl Service {
         body: Bytes,
         attributes: Option<Vec<Attribute>>,
         to: Option<&str>,
-    ) -> Result<Replaced, ReplaceError> {
+    ) -> Result<Replaced, TriageError> {
         let whole = MessageQuery { body: BodyPart::Whole, ..MessageQuery::all(1) };
         let (original, _) = self.read_message(queue, name, whole.into()).await?;
         if original.seen.view.state != MessageState::Ready {
-            return Err(TriageError::CannotGo.into());
-        }
-        let is_safe = self.core.replica.all_groups_support(REPLACE_SINCE);
-        if !is_safe.await.map_err(ServiceError::from)? {
-            return Err(ReplaceError::NeedsUpgrade);
+            return Err(TriageError::CannotGo);
         }
         let queue = self.find(queue).await?;
         let target = match (to, original.seen.view.slot.dead_letter) {
@@ -159,8 +131,7 @@ impl Service {
 impl Core {
     /// Returns a warning unless it deleted the message. One in flight stays: deleting it would unlock its group while a consumer works.
     async fn delete_original(&self, original: &SeenMessage) -> Option<String> {
-        let finish = async { self.finish_move(original, IfInFlight::Keep, self.has_ledgers().await?).await };
-        match finish.await {
+        match self.finish_move(original, IfInFlight::Keep).await {
             Ok(Handled::Done) => None,
             Ok(Handled::Missing) => Some(ORIGINAL_GONE.into()),
             Ok(Handled::Unsuited) => Some(ORIGINAL_RECEIVED.into()),

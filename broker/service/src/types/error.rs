@@ -50,12 +50,6 @@ pub enum ServiceError {
     /// An identity lacks a right, or is denied. The text has the remedy.
     #[error("{0}")]
     AccessDenied(String),
-    /// A declaration has grants while engine version 1 is in force.
-    #[error(
-        "grants need engine version 2, which begins when all brokers have run this release for 24 hours (--upgrade-wait). To begin now, \
-         and give up the rollback, finish the upgrade: POST /api/v1/upgrade/finish, or the Broker annotation cmq.dev/finish-upgrade"
-    )]
-    GrantsNeedUpgrade,
     /// The name was in use until a moment ago (`--recreate-wait`).
     #[error("queue {0} was deleted a moment ago")]
     RecreatedTooSoon(String),
@@ -66,9 +60,7 @@ pub enum ServiceError {
     #[error("dead-letter queue {0} does not exist, or is being deleted")]
     DeadLetterQueueMissing(String),
     /// Dead-letter queues would form a cycle, or a chain where none is allowed.
-    #[error(
-        "dead-letter queue {0} would close a cycle, or form a chain before the upgrade from 0.1 is finished"
-    )]
+    #[error("dead-letter queue {0} would close a cycle, or form a chain where none is allowed")]
     DeadLetterNesting(String),
     /// The dead-letter queue is used by as many queues as allowed.
     #[error("dead-letter queue {0} is used by as many queues as allowed")]
@@ -190,12 +182,6 @@ pub enum ServiceError {
          have for delayed messages, message groups and deduplication ids (raise --state-memory, or the memory limit of the pods); retry"
     )]
     MemoryFull,
-    /// A declaration is in force without its schedules, or without its change of the trace. A retry helps only after the upgrade.
-    #[error(
-        "the broker is busy: schedules and changes of spec.trace wait for the upgrade to engine version 3; finish it: \
-         POST /api/v1/upgrade/finish; retry"
-    )]
-    NeedsUpgrade,
     /// A bound of the broker is reached; the same call may succeed in a moment. A cause that code must recognize gets a variant instead.
     #[error("the broker is busy: {0}; retry")]
     Busy(&'static str),
@@ -244,7 +230,6 @@ impl ServiceError {
             | Self::HiddenTooLong => Class::Invalid,
             Self::OutOfScope(_) | Self::AccessDenied(_) => Class::Denied,
             Self::QueuesAreDeclared(_)
-            | Self::GrantsNeedUpgrade
             | Self::RecreatedTooSoon(_)
             | Self::InUseAsDeadLetterQueue(_)
             | Self::PurgedTooSoon(..)
@@ -258,12 +243,9 @@ impl ServiceError {
             | Self::TooManyInFlightOrDelayed
             | Self::Quota(QuotaExceeded::Queues(..) | QuotaExceeded::Backlog(..)) => Class::OverLimit,
             Self::QueueRate | Self::ManageRate | Self::Quota(QuotaExceeded::Rate(..)) => Class::Throttled,
-            Self::BacklogFull(_)
-            | Self::MemoryFull
-            | Self::NeedsUpgrade
-            | Self::Busy(_)
-            | Self::DiskFull
-            | Self::Stopping => Class::Unavailable,
+            Self::BacklogFull(_) | Self::MemoryFull | Self::Busy(_) | Self::DiskFull | Self::Stopping => {
+                Class::Unavailable
+            }
             Self::Unknown => Class::Unknown,
             Self::Internal(_) => Class::Internal,
         }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cmq_admin::{ErrorAnswer, ErrorDetail};
 use cmq_net::http::{Response, body};
-use cmq_service::triage::{ReplaceError, TriageError};
+use cmq_service::triage::TriageError;
 use cmq_service::types::{Class, ServiceError};
 use http_body_util::Full;
 use hyper::StatusCode;
@@ -149,15 +149,6 @@ impl From<TriageError> for ApiError {
             TriageError::RedriveRunning => (StatusCode::CONFLICT, "redrive_running"),
         };
         Self::new(status, code, message)
-    }
-}
-
-impl From<ReplaceError> for ApiError {
-    fn from(error: ReplaceError) -> Self {
-        match error {
-            ReplaceError::Triage(error) => error.into(),
-            error => Self::new(StatusCode::CONFLICT, "refused", error.to_string()),
-        }
     }
 }
 

@@ -125,8 +125,7 @@ fn only_what_was_surely_not_done_is_retried() {
         (ServiceError::QueueRate.into(), Code::RequestLimitExceeded, "RequestLimitExceeded"),
         (ServiceError::Unknown.into(), Code::InternalError, "6000"),
         (ServiceError::Internal("bug".into()).into(), Code::InternalError, "6000"),
-        (ServiceError::HeapFull.into(), Code::LimitExceeded, "LimitExceeded"),
-        (TopicError::EngineWaits, Code::FailedOperation, "FailedOperation"),
+        (TopicError::from(ServiceError::HeapFull), Code::LimitExceeded, "LimitExceeded"),
     ] {
         let answer = Answer::refusal(1, Error::from(error));
         assert_eq!(answer.error, Some(code));

@@ -101,9 +101,6 @@ async fn a_refused_creation_names_the_setting() {
         assert_refused(site.create(key, "jobs", "").await, "mayCreate");
         assert_refused(site.sns(key, "CreateTopic", "events", "").await, "mayCreate");
     }
-    let old = Site::with_engine(4).await;
-    assert_refused(old.create("tofu", "jobs", "").await, "finish the upgrade");
-    assert_refused(old.sns("tofu", "CreateTopic", "events", "").await, "finish the upgrade");
 }
 
 #[tokio::test]
@@ -413,16 +410,14 @@ async fn frameworks_start_without_manage_and_store_nothing() {
 
 #[tokio::test]
 async fn a_new_declared_subscription_names_the_topic_as_its_namespace_does() {
-    for (engine, own) in [(4, ":prod__events\""), (5, ":events\"")] {
-        let site = Site::with_engine(engine).await;
-        site.service.set_naming(Naming::PerNamespace);
-        site.topic("prod", "events", json!({"subscribers": ["staging"]})).await;
-        for team in ["prod", "staging", "prod"] {
-            site.queue(team, "jobs", json!({})).await;
-            site.subscription(team, "jobs", ("prod", "events"), json!({"format": "Sns"})).await;
-        }
-        site.sns("prodkey", "Publish", "events", "Message=m").await.unwrap();
-        assert!(site.next_body("prod__jobs").await.contains(own), "{engine}");
-        assert!(site.next_body("staging__jobs").await.contains(":prod__events\""));
+    let site = Site::start().await;
+    site.service.set_naming(Naming::PerNamespace);
+    site.topic("prod", "events", json!({"subscribers": ["staging"]})).await;
+    for team in ["prod", "staging", "prod"] {
+        site.queue(team, "jobs", json!({})).await;
+        site.subscription(team, "jobs", ("prod", "events"), json!({"format": "Sns"})).await;
     }
+    site.sns("prodkey", "Publish", "events", "Message=m").await.unwrap();
+    assert!(site.next_body("prod__jobs").await.contains(":events\""));
+    assert!(site.next_body("staging__jobs").await.contains(":prod__events\""));
 }

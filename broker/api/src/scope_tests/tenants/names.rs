@@ -212,22 +212,6 @@ async fn a_retained_queue_with_a_short_name_stays_with_its_namespace() {
 }
 
 #[tokio::test]
-async fn no_name_is_qualified_while_a_rollback_is_possible() {
-    let site = Site::with_engine(2).await;
-    site.declare_base("staging", ALL).await;
-    site.service.set_naming(Naming::PerNamespace);
-    let spec = json!({"grants": [grant("prod", "send")]});
-    for (team, is_refused) in [("staging", false), ("prod", true)] {
-        for outcome in
-            [site.queue(team, "jobs", spec.clone()).await, site.topic(team, "events", spec.clone()).await]
-        {
-            assert_eq!(outcome.to_string().contains("finish the upgrade"), is_refused, "{outcome}");
-        }
-    }
-    assert_eq!((site.service.queue_count(), site.service.topics().await.unwrap().len()), (2, 1));
-}
-
-#[tokio::test]
 async fn manifests_adopt_a_subscription_to_the_short_name() {
     let site = Site::start().await;
     site.service.set_naming(Naming::PerNamespace);

@@ -77,19 +77,17 @@ async fn a_full_catalogue_still_revokes() {
 }
 
 #[tokio::test]
-async fn shares_need_quotas_and_a_finished_upgrade() {
+async fn shares_need_quotas() {
     let some = "[{namespace: other, queues: 1}]";
     let mut delayed = Vec::new();
-    for (engine, quotas, has_shares) in
-        [(3, None, false), (3, Some("[]"), false), (2, Some(some), false), (3, Some(some), true)]
-    {
-        let site = Site::with_engine(engine).await;
+    for (quotas, has_shares) in [(None, false), (Some("[]"), false), (Some(some), true)] {
+        let site = Site::start().await;
         if let Some(quotas) = quotas {
             site.limit(some);
             site.limit(quotas);
         }
         site.queue("prod", "jobs", json!({})).await;
-        assert_eq!(site.teams.broker.node.handle.has_shares(), has_shares, "{engine}, {quotas:?}");
+        assert_eq!(site.teams.broker.node.handle.has_shares(), has_shares, "{quotas:?}");
         let mut sent = 0;
         for name in ["a", "b", "c"] {
             site.queue("staging", name, json!({})).await;
@@ -98,16 +96,5 @@ async fn shares_need_quotas_and_a_finished_upgrade() {
         delayed.push(sent);
         site.end().await;
     }
-    assert!(delayed[..3].iter().all(|sent| *sent > delayed[3]), "{delayed:?}");
-}
-
-#[tokio::test]
-async fn completing_has_no_cap_until_the_upgrade_is_finished() {
-    let site = Site::with_engine(2).await;
-    site.declare_base("prod", ALL).await;
-    let handle = site.teams.fill("jobs", 5).await;
-    site.limit("[{namespace: '*', backlog: 1}]");
-    site.service.refresh_quota_usage().await;
-    assert_refused(site.send("prod", "jobs", "m").await, "backlog quota");
-    site.service.complete_and_send("dead", &handle, Outgoing::text("larger")).await.unwrap();
+    assert!(delayed[..2].iter().all(|sent| *sent > delayed[2]), "{delayed:?}");
 }

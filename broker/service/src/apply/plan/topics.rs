@@ -30,7 +30,7 @@ impl<'a> Planner<'a> {
             let owner = owner_of(&item.object);
             let (step, owned) = (self.add_step("Topic", &owner), homes.get(&owner).copied().flatten());
             let named = by_name.get(&item.topic_name).copied();
-            let found = check_topic(item, owned.map(|it| &**it), self.present.has_topics)
+            let found = check_topic(item, owned.map(|it| &**it))
                 .and_then(|()| named.map_or(Ok(None), |named| self.inherit(named, item, &objects)));
             let old = found.clone().unwrap_or(owned);
             self.claimed.extend(old.map(|old| old.id));

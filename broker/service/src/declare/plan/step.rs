@@ -40,10 +40,6 @@ impl Step {
         }
     }
 
-    pub(in super::super) fn has_grants(&self) -> bool {
-        self.grants().is_some()
-    }
-
     pub(in super::super) fn grants(&self) -> Option<&str> {
         if let Self::Put { labels, .. } = self { labels.grants() } else { None }
     }

@@ -1,10 +1,7 @@
-use std::path::Path;
-
 use cmq_base::testing::until;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
 use cmq_engine::limits::REDRIVES_MAX;
-use cmq_replication::driver::Config;
 use serde_json::json;
 
 use super::*;
@@ -14,11 +11,6 @@ use crate::types::Outgoing;
 use crate::{Rules, Scope, dispatch};
 
 const BOTH: [&str; 2] = ["manage", "send"];
-
-async fn open(dir: &Path, engine: u32) -> TestNode {
-    let config = Config { engines: 1..=engine, ..Config::standalone(1, (1, [7; 32])) };
-    TestNode::start_as(dir, config, Rules::default()).await
-}
 
 /// Declares `dead` and its source `jobs`, each with one right for all of `shop`.
 async fn grant(service: &Service, [on_dead, on_jobs]: [&str; 2]) {
@@ -54,6 +46,18 @@ async fn start(service: &Service, scope: Scope) {
     caller.redrive("dead", Some("jobs"), Some(1)).await.unwrap();
 }
 
+/// Starts a redrive of `shop/web`. Engine version 2 left its starter unrecorded.
+async fn start_by_web(service: &Service, is_recorded: bool) {
+    if is_recorded {
+        return start(service, web()).await;
+    }
+    let ended = Some(service.redrive_progress("dead").await.unwrap().progress).filter(|it| it.number > 0);
+    let (name, target) = ("dead".into(), Some("jobs".into()));
+    let command = Box::new(CatalogueCommand::Redrive { name, target, rate: Some(1), shards: 1, ended });
+    let owners = ["dead", "jobs"].map(|name| (name.into(), "shop".into())).into();
+    service.change_catalogue(CatalogueCommand::IfOwned { owners, note: None, command }).await.unwrap();
+}
+
 fn deny(service: &Service, subjects: &[&str]) {
     service.deny(&Vec::from_iter(subjects.iter().map(|subject| subject.parse().unwrap())));
 }
@@ -65,9 +69,8 @@ async fn runs_on(watcher: &mut Watcher, service: &Service) -> bool {
 
 #[tokio::test]
 async fn a_redrive_stops_with_each_right_of_its_starter_and_survives_an_earlier_denial() {
-    for engine in [2, 3] {
-        let dir = tempfile::tempdir().unwrap();
-        let (node, mut watcher) = (open(dir.path(), engine).await, Watcher::default());
+    for is_recorded in [false, true] {
+        let (node, mut watcher) = (TestNode::start(1, Rules::default()).await, Watcher::default());
         let service = &node.service;
         fill(service).await;
         let cases = [
@@ -80,28 +83,30 @@ async fn a_redrive_stops_with_each_right_of_its_starter_and_survives_an_earlier_
             grant(service, BOTH).await;
             deny(service, &["shop/old"]);
             watcher.check(service).await.unwrap();
-            start(service, web()).await;
+            start_by_web(service, is_recorded).await;
             deny(service, &["shop/old", "shopping/web"]);
-            assert!(runs_on(&mut watcher, service).await, "{engine}, {number}");
+            assert!(runs_on(&mut watcher, service).await, "{is_recorded}, {number}");
             grant(service, rights).await;
             deny(service, &[denied]);
-            assert!(!runs_on(&mut watcher, service).await, "{engine}, {number}");
-            assert_eq!(service.redrive_stop_reason("dead", number), (engine == 3).then(|| cause.text()));
+            assert!(!runs_on(&mut watcher, service).await, "{is_recorded}, {number}");
+            assert_eq!(service.redrive_stop_reason("dead", number), Some(cause.text()));
         }
     }
 }
 
 #[tokio::test]
 async fn a_denial_during_a_restart_stops_a_redrive() {
-    for (engine, denied, runs) in [(2, "shop/web", false), (3, "shop/web", false), (3, "shop/other", true)] {
+    for (is_recorded, denied, runs) in
+        [(false, "shop/web", false), (true, "shop/web", false), (true, "shop/other", true)]
+    {
         let dir = tempfile::tempdir().unwrap();
-        let node = open(dir.path(), engine).await;
+        let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
         fill(&node.service).await;
-        start(&node.service, web()).await;
+        start_by_web(&node.service, is_recorded).await;
         node.end().await;
-        let node = open(dir.path(), engine).await;
+        let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
         deny(&node.service, &[denied]);
-        assert_eq!(runs_on(&mut Watcher::default(), &node.service).await, runs, "{engine}, {denied}");
+        assert_eq!(runs_on(&mut Watcher::default(), &node.service).await, runs, "{is_recorded}, {denied}");
     }
 }
 

@@ -95,7 +95,7 @@ pub(super) fn outcomes(
     results.into_iter().map(outcome).collect()
 }
 
-/// `Busy` makes a client of 0.2.0 show the message, and ask again.
+/// `Busy` makes a client show the message, and ask again.
 fn not_empty(SubscriptionStatus { topic, name, backlog, parked, .. }: &SubscriptionStatus) -> Problem {
     let path = format!("{topic}/{name}");
     let message = format!(

@@ -177,12 +177,10 @@ fn dropped_in_metrics(service: &Service) -> u64 {
 
 #[tokio::test]
 async fn no_bound_takes_out_a_parked_copy() {
-    for engine in [3, 4] {
-        let (service, _node) = start_engine_with_clock("t", engine).await;
-        let _dispatchers = park_beyond_the_bounds(&service).await;
-        let shown = status(&service, "t", "hook").await;
-        assert_eq!((shown.parked, shown.dropped, shown.suspended_since_ms), (3, 0, None));
-    }
+    let (service, _node) = start_with_clock("t").await;
+    let _dispatchers = park_beyond_the_bounds(&service).await;
+    let shown = status(&service, "t", "hook").await;
+    assert_eq!((shown.parked, shown.dropped, shown.suspended_since_ms), (3, 0, None));
 }
 
 #[tokio::test]

@@ -269,7 +269,7 @@ async fn a_subscription_is_found_by_its_owner_and_not_overwritten_for_its_name()
 #[tokio::test]
 async fn a_draining_topic_takes_nothing_new_and_goes_with_its_last_subscription() {
     let (service, node) = start_declared("billing").await;
-    let call = declare::Declaration::begin(&service, Realm::Cluster).await.unwrap();
+    let call = declare::Declaration::new(&service, Realm::Cluster);
     call.drain_topic(&service.topic("orders").await.unwrap()).await.unwrap();
     service.core.finish_removals().await.unwrap();
     let settings = SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), endpoint(""));

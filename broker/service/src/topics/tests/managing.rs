@@ -6,26 +6,6 @@ use super::*;
 use crate::types::{IfInUse, Outgoing};
 
 #[tokio::test]
-async fn engine_version_1_gets_no_topic_command() {
-    holds_unless(Fault::CommandUnderOldEngine, async || {
-        let dir = tempfile::tempdir().unwrap();
-        let config = Config { engines: 1..=1, ..Config::standalone(1, (1, [7; 32])) };
-        let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
-        queue(&node.service, "q", ROOMY).await;
-        // The hash covers every command in the log, refused ones too.
-        let hash = async || node.handle.query(|driver| driver.catalogue().unwrap().hash()).await.unwrap();
-        let before = hash().await;
-        let refused = node.service.create_topic("t", TopicSettings::default(), Labels::default()).await;
-        assert_eq!(refused.unwrap_err(), TopicError::EngineWaits);
-        assert!(node.service.topics().await.unwrap().is_empty());
-        let is_untouched = hash().await == before;
-        node.end().await;
-        is_untouched
-    })
-    .await;
-}
-
-#[tokio::test]
 async fn no_call_about_queues_reaches_a_hidden_one() {
     let (service, node) = start(1, "t").await;
     subscribe(&service, "t", "s", |_| ()).await;
@@ -116,31 +96,4 @@ async fn a_client_subscription_that_is_deleted_if_empty_delivers_its_backlog_fir
     let _dispatchers = dispatch::testing::start(&service);
     until("the subscription is gone", || service.core.index().subscriptions().is_empty()).await;
     assert_eq!(bodies(&service, "q", 1).await, ["before"]);
-}
-
-#[tokio::test]
-async fn a_filter_that_an_older_broker_cannot_read_waits_for_the_upgrade() {
-    for engine in [3, 4] {
-        let (service, _node) = start_engine_with_clock("t", engine).await;
-        for (number, (condition, is_new)) in [
-            (json!({"anything-but": {"prefix": "a"}}), false),
-            (json!({"anything-but": ["a"]}), false),
-            (json!({"anything-but": {"prefix": ["a"]}}), true),
-            (json!({"anything-but": {"equals-ignore-case": "a"}}), true),
-            (json!({"suffix": {"equals-ignore-case": "a"}}), true),
-            (json!({"exactly": "a"}), true),
-        ]
-        .into_iter()
-        .enumerate()
-        {
-            let name = format!("s{number}");
-            let mut settings =
-                SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), endpoint(&name));
-            settings.filter =
-                MessageFilter::BodyPolicy(json!({"$or": [{"a": [1]}, {"b": [condition]}]}).to_string());
-            let refusal = service.subscribe("t", Some(&name), settings, Labels::default()).await.err();
-            let waits = refusal.map(|error| error.to_string().contains("finish the upgrade"));
-            assert_eq!(waits, (is_new && engine == 3).then_some(true), "{engine} {condition}");
-        }
-    }
 }

@@ -26,19 +26,23 @@ async fn targets_agree_in_order_whichever_broker_is_asked() {
 }
 
 #[tokio::test]
-async fn under_engine_2_a_repeated_publish_or_fan_out_makes_no_duplicate() {
+async fn a_repeated_fan_out_of_what_engine_2_has_stored_makes_no_duplicate() {
     holds_unless(Fault::CopyWithoutHash, async || {
         let dir = tempfile::tempdir().unwrap();
         let config = Config { engines: 1..=2, ..Config::standalone(3, (1, [7; 32])) };
-        let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
-        let service = node.service.clone();
-        topic(&service, "t.fifo").await;
+        let old = TestNode::start_as(dir.path(), config, Rules::default()).await;
+        topic(&old.service, "t.fifo").await;
         for name in ["q.fifo", "standard"] {
-            queue(&service, name, ROOMY).await;
-            subscribe(&service, "t.fifo", name, |_| ()).await;
+            queue(&old.service, name, ROOMY).await;
+            subscribe(&old.service, "t.fifo", name, |_| ()).await;
         }
-        let first = publish(&service, "t.fifo", message("m")).await.unwrap();
-        assert_eq!(publish(&service, "t.fifo", message("m")).await, Ok(first));
+        let first = publish(&old.service, "t.fifo", message("m")).await.unwrap();
+        assert_eq!(publish(&old.service, "t.fifo", message("m")).await, Ok(first));
+        old.end().await;
+
+        let node = TestNode::start_in(dir.path(), 3, Rules::default()).await;
+        let service = node.service.clone();
+        service.finish_earlier_upgrades().await.unwrap();
         let (_keep_open, open) = watch::channel(());
         let topic =
             FifoTopic::new(service.core.copy_sender(), service.topic("t.fifo").await.unwrap().id, open);
@@ -47,10 +51,13 @@ async fn under_engine_2_a_repeated_publish_or_fan_out_makes_no_duplicate() {
             assert!(topic.fan_out(&mut group).await);
             topic.hold(&group, Duration::ZERO).await;
         }
-        let (fifo, standard) = (take(&service, "q.fifo", 0).await, take(&service, "standard", 0).await);
+        topic.finish(topic.receive().await.unwrap().remove(0)).await;
+        let backlog = async |name| status(&service, "t.fifo", name).await.backlog;
+        let is_single = backlog("q.fifo").await == 1 && backlog("standard").await == 1;
+        let _dispatchers = dispatch::testing::start(&service);
+        let (fifo, standard) = (take(&service, "q.fifo", 1).await, take(&service, "standard", 1).await);
         assert_eq!((fifo[0].head.group.as_deref(), standard[0].head.group.as_deref()), (Some("group"), None));
-        node.end().await;
-        fifo.len() == 1 && standard.len() == 1
+        is_single
     })
     .await;
 }

@@ -34,7 +34,7 @@ async fn every_broker_shows_the_status_that_one_has_observed() {
             Some(error) => activity.failed(FailureCause::EndpointFailing, error, service.clock().0),
             None => activity.delivered(1, service.clock().0),
         }
-        activity.dropped(GiveUpReason::Expired, 1);
+        activity.unsubscribed(1);
         service.core.report_health().await;
         status(third, "t", "hook").await
     };

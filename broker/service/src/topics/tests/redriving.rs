@@ -74,8 +74,8 @@ async fn two_redrives_through_two_brokers_deliver_each_copy_once() {
 
 #[tokio::test]
 async fn a_redrive_waits_for_a_delayed_dead_letter_and_deletes_one_that_was_received_meanwhile() {
-    for (engine, delay_seconds) in [(3, 0), (4, 0), (4, 900)] {
-        let (service, _node) = start_engine_with_clock("t", engine).await;
+    for delay_seconds in [0, 900] {
+        let (service, _node) = start_with_clock("t").await;
         let attributes = QueueAttributes { delay_seconds, ..QueueAttributes::default() };
         service.create_queue("dead", attributes, Labels::default(), None).await.unwrap();
         subscribe_small_queue(&service, "t", |it| it.dead_letter_queue = Some("dead".into())).await;

@@ -16,9 +16,9 @@ use crate::topics::entry::Draft;
 use crate::topics::testing::set_bounds;
 use crate::types::IfInUse;
 
-async fn start_engine(engine: u32) -> (Service, (TestNode, tempfile::TempDir)) {
+async fn start_shared() -> (Service, (TestNode, tempfile::TempDir)) {
     let dir = tempfile::tempdir().unwrap();
-    let config = Config { engines: 1..=engine, ..Config::standalone(1, (1, [7; 32])) };
+    let config = Config::standalone(1, (1, [7; 32]));
     let node =
         TestNode::start_as(dir.path(), config, Rules { has_manifests: false, ..Rules::default() }).await;
     (node.service.clone(), (node, dir))
@@ -96,26 +96,8 @@ async fn reaches(service: &Service, queue: &str) -> bool {
 }
 
 #[tokio::test]
-async fn engine_version_2_delivers_what_was_acknowledged_to_a_revoked_subscriber() {
-    let (service, _node) = start_engine(2).await;
-    topic(&service, "t.fifo").await;
-    set_queues(&service, &[("bank", "q")]).await;
-    subscribe(&service, "t.fifo", "q", |_| ()).await;
-    assert_eq!(subscription(&service, "t.fifo", "q").await.labels, Labels::default(), "no marks yet");
-    for body in ["1", "2"] {
-        publish(&service, "t.fifo", Publication { group: Some(body.into()), ..message(body) }).await.unwrap();
-    }
-    service.deny(&["bank/*".parse().unwrap()]);
-    let _dispatchers = dispatch::testing::start(&service);
-    until_status(&service, "t.fifo", "q", |it| it.backlog == 1).await;
-    let mut arrived = bodies(&service, "q", 2).await;
-    arrived.sort();
-    assert_eq!(arrived, ["1", "2"]);
-}
-
-#[tokio::test]
 async fn a_repeated_subscribe_records_an_unknown_subscriber_and_denial_counts_what_it_misses() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({})).await;
     set_queues(&service, &[("bank", "q")]).await;
     let app = caller(&service, "bank/app");
@@ -136,7 +118,7 @@ async fn a_repeated_subscribe_records_an_unknown_subscriber_and_denial_counts_wh
 
 #[tokio::test]
 async fn copies_for_an_unknown_subscriber_wait_while_it_may_be_revoked() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     let grant_manage = async |accounts: &[&str]| {
         let grant = |name| json!({"namespace": "bank", "serviceAccount": name, "rights": ["manage"]});
         let grants = Value::from_iter(accounts.iter().map(grant));
@@ -165,21 +147,18 @@ async fn copies_for_an_unknown_subscriber_wait_while_it_may_be_revoked() {
 }
 
 #[tokio::test]
-async fn a_hold_is_announced_during_the_upgrade_and_ends_with_any_rightful_renewal() {
-    for (engine, by) in [(2, "identity"), (2, "object"), (3, "identity"), (3, "object"), (3, "key")] {
-        let (service, _node) = start_engine(engine).await;
+async fn a_hold_is_explained_and_ends_with_any_rightful_renewal() {
+    for by in ["identity", "object", "key"] {
+        let (service, _node) = start_shared().await;
         service.deny(&["bank/earlier".parse().unwrap()]);
         declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
         set_queues(&service, &[("bank", "q")]).await;
         subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
         store_as_released(&service).await;
-        assert_eq!(reaches(&service, "q").await, engine == 2);
+        assert!(!reaches(&service, "q").await);
         let notice = status(&service, "t", "q").await.failure.unwrap().last_error;
-        assert!(
-            notice.contains("repeat Subscribe") && notice.contains("are held") == (engine == 3),
-            "{notice}"
-        );
-        assert_eq!(Vec::from_iter(service.core.log_new_holds(&Default::default()).into_values()), [notice]);
+        assert!(notice.contains("repeat Subscribe") && notice.contains("are held"), "{notice}");
+        assert_eq!(service.core.log_new_holds(&Default::default()).len(), 1);
         match by {
             "identity" => repeat_subscribe(&caller(&service, "bank/app"), "q").await,
             "key" => repeat_subscribe(&service, "q").await,
@@ -193,15 +172,15 @@ async fn a_hold_is_announced_during_the_upgrade_and_ends_with_any_rightful_renew
                 .await
             }
         }
-        assert_eq!(cause(&service, "t", "q").await, None, "{engine}, {by}");
-        let (_dispatchers, held) = (dispatch::testing::start(&service), usize::from(engine == 3));
-        assert_eq!(bodies(&service, "q", held).await, vec!["m"; held]);
+        assert_eq!(cause(&service, "t", "q").await, None, "{by}");
+        let _dispatchers = dispatch::testing::start(&service);
+        assert_eq!(bodies(&service, "q", 1).await, ["m"]);
     }
 }
 
 #[tokio::test]
 async fn the_grants_of_its_target_revoke_an_unknown_subscriber_for_its_dead_letter_queue_too() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({})).await;
     let only_app = json!([{"namespace": "bank", "serviceAccount": "app", "rights": ["send"]}]);
     let target = WantedQueue { grants: serde_json::from_value(only_app).unwrap(), ..wanted("bank", "q") };
@@ -221,7 +200,7 @@ async fn the_grants_of_its_target_revoke_an_unknown_subscriber_for_its_dead_lett
 #[tokio::test]
 async fn another_teams_envelope_that_is_too_large_is_parked_and_fails_no_publish() {
     for name in ["t", "t.fifo"] {
-        let (service, _node) = start_engine(3).await;
+        let (service, _node) = start_shared().await;
         topic(&service, name).await;
         set_queues(&service, &[("bank", "q")]).await;
         subscribe(&service, name, "q", |it| it.format = Format::Sns).await;
@@ -244,7 +223,7 @@ async fn another_teams_envelope_that_is_too_large_is_parked_and_fails_no_publish
 #[tokio::test]
 async fn a_subscription_follows_its_queue_to_the_qualified_name() {
     for is_identity in [true, false] {
-        let (service, _node) = start_engine(3).await;
+        let (service, _node) = start_shared().await;
         declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
         set_queues(&service, &[("bank", "q")]).await;
         let client = if is_identity { caller(&service, "bank/app") } else { service.clone() };
@@ -279,7 +258,7 @@ async fn the_backlog_for_an_undeclared_queue_passes_to_the_namespace_of_the_topi
         (false, &[("bank", "q")], true),
         (false, &[("bank", "q"), ("shop", "other")], false),
     ] {
-        let (service, _node) = start_engine(3).await;
+        let (service, _node) = start_shared().await;
         if is_topic_declared {
             declare_topic(&service, Realm::Cluster, json!({})).await;
         } else {
@@ -302,7 +281,7 @@ async fn the_backlog_for_an_undeclared_queue_passes_to_the_namespace_of_the_topi
 
 #[tokio::test]
 async fn an_applied_subscription_of_the_last_release_keeps_its_reach_until_its_target_changes() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Manifests, json!({})).await;
     set_queues(&service, &[("shop", "old"), ("shop", "new")]).await;
     let reach_after_apply = async |target: &str| {
@@ -325,7 +304,7 @@ async fn an_applied_subscription_of_the_last_release_keeps_its_reach_until_its_t
 
 #[tokio::test]
 async fn only_shares_limit_the_subscriptions_of_a_team_to_a_topic() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"], "maxMessageBytes": 1 << 20}))
         .await;
     let refusals = async |count: usize| {
@@ -340,7 +319,7 @@ async fn only_shares_limit_the_subscriptions_of_a_team_to_a_topic() {
 
 #[tokio::test]
 async fn with_names_per_namespace_only_the_owner_of_a_topic_lets_a_foreign_backlog_fail_a_publish() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     set_bounds(&service, 1, u64::MAX);
     declare_topic(&service, Realm::Cluster, json!({"maxMessageBytes": 1 << 20})).await;
     set_queues(&service, &[("bank", "q")]).await;
@@ -362,7 +341,7 @@ async fn with_names_per_namespace_only_the_owner_of_a_topic_lets_a_foreign_backl
 
 #[tokio::test]
 async fn a_team_sees_what_its_service_accounts_subscribed_and_cannot_redirect_it() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({})).await;
     set_queues(&service, &[("bank", "q"), ("shop", "foreign")]).await;
     subscribe(&caller(&service, "bank/app"), "t", "q", |_| ()).await;
@@ -378,7 +357,7 @@ async fn a_team_sees_what_its_service_accounts_subscribed_and_cannot_redirect_it
 
 #[tokio::test]
 async fn a_short_topic_name_outlives_adoption_and_is_never_signed() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     service.set_naming(Naming::PerNamespace);
     set_queues(&service, &[("bank", "bank__q")]).await;
     let item = json!({"object": object("bank", "t"), "topicName": "t", "grants": grants()});
@@ -406,7 +385,7 @@ async fn a_short_topic_name_outlives_adoption_and_is_never_signed() {
 
 #[tokio::test]
 async fn a_declared_topic_keeps_the_tags_of_those_who_manage_it() {
-    let (service, _node) = start_engine(3).await;
+    let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({"publishers": ["bank"]})).await;
     let set = async |by: &Service, name: &str, text: &str| {
         let edit = |_: &mut TopicSettings, labels: &mut Labels| {

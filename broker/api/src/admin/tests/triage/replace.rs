@@ -5,9 +5,8 @@ use std::pin::pin;
 use std::task::Poll;
 
 use cmq_admin::triage::Replaced;
-use cmq_replication::driver::Config;
 use cmq_service::topics::testing::bodies;
-use cmq_service::triage::{MessageName, ReplaceError, TriageError};
+use cmq_service::triage::{MessageName, TriageError};
 use cmq_service::types::{IfInUse, MessageId};
 use futures_util::future::maybe_done;
 
@@ -18,7 +17,7 @@ async fn edit(
     queue: &str,
     message: &Value,
     body: &'static str,
-) -> Result<Replaced, ReplaceError> {
+) -> Result<Replaced, TriageError> {
     let name = MessageName::Id(MessageId(message["id"].as_str().unwrap().parse().unwrap()));
     broker.service.replace_message(queue, name, body.into(), None, None).await
 }
@@ -60,7 +59,7 @@ async fn a_consumer_keeps_an_original_that_it_receives_during_the_edit() {
         editing.as_mut().await;
         match editing.take_output().unwrap() {
             Err(error) => {
-                assert!(matches!(error, ReplaceError::Triage(TriageError::CannotGo)), "{error}")
+                assert!(matches!(error, TriageError::CannotGo), "{error}")
             }
             Ok(replaced) if original["id"] != received => assert_eq!(replaced.warning, None),
             Ok(replaced) => {
@@ -110,24 +109,6 @@ async fn an_edited_copy_must_fit_its_target_and_has_no_origin_in_another_queue()
     let moved = broker.messages("other.fifo", "body=full").await.remove(0);
     assert!(moved["origin"].is_null(), "{moved}");
     assert_eq!(edit(&broker, "other.fifo", &moved, "y").await.unwrap().to, "other.fifo");
-    broker.end().await;
-}
-
-#[tokio::test]
-async fn an_edit_is_refused_until_the_upgrade_is_finished() {
-    let dir = tempfile::tempdir().unwrap();
-    let old = Config { engines: 1..=2, ..Config::standalone(1, (1, [7; 32])) };
-    TestNode::start_as(dir.path(), old, Rules::default()).await.end().await;
-    let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
-    let broker = Broker::on(node, Console::new(Settings::default())).await;
-    act(&broker, "PUT queues/q").await;
-    send(&broker, "q", &[in_group("g", "original")]).await;
-    let before = broker.messages("q", "").await;
-    let line = format!("POST {}/replace", path_of("q", &before[0]));
-    broker.assert_fails(&line, json!({"body": {"text": "edit"}}), 409, "Finish the upgrade").await;
-    assert_eq!(broker.messages("q", "").await, before);
-    broker.service.finish_upgrade().await.unwrap();
-    assert_eq!(edit(&broker, "q", &before[0], "edit").await.unwrap().warning, None);
     broker.end().await;
 }
 

@@ -136,7 +136,7 @@ async fn the_backlogs_of_other_teams_neither_lower_the_bound_nor_block_the_topic
 
 #[tokio::test]
 async fn a_refusal_names_only_the_namespace_of_another_teams_subscription() {
-    let (service, _node) = start_engine(6).await;
+    let (service, _node) = start_shared().await;
     set_bounds(&service, 1, u64::MAX);
     declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"], "whenBacklogFull": "Refuse"}))
         .await;

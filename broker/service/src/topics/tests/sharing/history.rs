@@ -9,8 +9,8 @@ use crate::topics::testing::set_quotas;
 const QUOTAS: &str = "[{namespace: bank, backlog: 5000}]";
 
 /// The queues `q`, `old` and `new` of `bank` keep history, and `q` subscribes.
-async fn start_with_history(engine: u32) -> (Service, (TestNode, tempfile::TempDir)) {
-    let (service, node) = start_engine(engine).await;
+async fn start_with_history() -> (Service, (TestNode, tempfile::TempDir)) {
+    let (service, node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
     let attributes = QueueAttributes { rewind_seconds: 86_400, ..QueueAttributes::default() };
     let queues = ["q", "old", "new"]
@@ -53,7 +53,7 @@ async fn history(service: &Service, queue: &str) -> u64 {
 #[tokio::test]
 async fn history_gives_way_oldest_first_and_suspends_nobody() {
     holds_unless(Fault::HistorySuspends, async || {
-        let (service, _node) = start_with_history(4).await;
+        let (service, _node) = start_with_history().await;
         add_history(&service, "old", 6_000).await;
         add_history(&service, "new", 6_000).await;
         measure(&service, 1).await;
@@ -66,17 +66,8 @@ async fn history_gives_way_oldest_first_and_suspends_nobody() {
 }
 
 #[tokio::test]
-async fn history_stays_and_suspends_nobody_until_the_upgrade_is_finished() {
-    let (service, _node) = start_with_history(3).await;
-    add_history(&service, "old", 12_000).await;
-    measure(&service, ESTIMATE_TRUSTED_AFTER).await;
-    assert!(is_subscribed(&service).await);
-    assert_eq!(history(&service, "old").await, 1);
-}
-
-#[tokio::test]
 async fn a_lowered_quota_drops_history_only_after_a_grace_period() {
-    let (service, _node) = start_with_history(4).await;
+    let (service, _node) = start_with_history().await;
     add_history(&service, "old", 6_000).await;
     measure(&service, 1).await;
     set_quotas(&service, "[{namespace: bank, backlog: 5}]");
@@ -88,7 +79,7 @@ async fn a_lowered_quota_drops_history_only_after_a_grace_period() {
 
 #[tokio::test]
 async fn history_stays_if_no_subscription_is_at_risk() {
-    let (service, _node) = start_with_history(4).await;
+    let (service, _node) = start_with_history().await;
     add_history(&service, "old", 12_000).await;
     service.unsubscribe("t", SubscriptionKey::Name("q")).await.unwrap();
     measure(&service, HISTORY_DROPPED_AFTER).await;
@@ -97,7 +88,7 @@ async fn history_stays_if_no_subscription_is_at_risk() {
 
 #[tokio::test]
 async fn only_undeleted_messages_suspend_even_if_their_estimate_is_wrong() {
-    let (service, _node) = start_with_history(4).await;
+    let (service, _node) = start_with_history().await;
     add_history(&service, "q", 20_000).await;
     for _ in 0..9 {
         assert!(is_subscribed(&service).await);

@@ -15,7 +15,7 @@ const MIB: usize = 1 << 20;
 
 /// A topic with shared names, and the queues `q` and `dead` of `bank`.
 async fn start_teams(name: &str) -> (Service, (TestNode, tempfile::TempDir)) {
-    let (service, node) = start_engine(3).await;
+    let (service, node) = start_shared().await;
     let mut item = json!({"object": object("shop", "t"), "topicName": name, "subscribers": ["bank"], "maxMessageBytes": MIB});
     if name == "t.fifo" {
         (item["fifo"], item["contentBasedDeduplication"]) = (json!(DeduplicationScope::Queue), true.into());

@@ -7,7 +7,7 @@ use crate::topics::copy::MessageCopy;
 
 #[tokio::test]
 async fn a_redrive_signs_a_new_envelope_only_for_the_team_of_the_topic() {
-    let (service, (_node, dir)) = start_engine(4).await;
+    let (service, (_node, dir)) = start_shared().await;
     let key = SigningKey::read(&generate(dir.path(), "sns", "rsa:2048")).unwrap();
     drop(service.signer().watch(key, watch::channel(false).1));
     declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
