@@ -1,5 +1,6 @@
 """`cmq export` and `cmq load`."""
 
+import base64
 import json
 import time
 import urllib.request
@@ -86,7 +87,7 @@ def test_a_malformed_file_loads_nothing(broker):
     broker.declare("work.fifo", fifo={})
     good = record("good", group="a") * 40 + "\n"
     remedies = {"plain": "send --lines", '{"body": {"te': "jq -c", '{"id": "1"}': "no body", record("b"): "--group"}
-    for line, remedy in {**remedies, "[{}]": "array"}.items():
+    for line, remedy in {**remedies, "[{}]": "no body"}.items():
         error = broker.error("load", "work.fifo", stdin=good + line)
         assert "line 42" in error and remedy in error
     broker.cmq("load", "work.fifo", code=NEGATIVE)
@@ -103,6 +104,22 @@ def test_a_load_continues_at_the_line_that_was_refused(broker):
     broker.declare("work", maxMessageBytes=4096)
     broker.cmq("load", "work", "saved", "--from-line=21")
     assert broker.bodies("work") == bodies
+
+
+def test_what_sqs_delivered_is_loaded_and_continued_within_a_line(broker):
+    broker.declare("work.fifo", fifo={"contentBasedDeduplication": True})
+    broker.declare("copy.fifo", fifo={}, maxMessageBytes=1024)
+    for body in ["first", "." * 2000, "last"]:
+        broker.cmq("send", "work.fifo", body, "-g", "a", "-a", "n:Number.int=7", "-a", "raw:Binary=/wA=")
+    original = contents(broker, "work.fifo")
+    received = aws_client("sqs", broker.client_url).receive_message(
+        QueueUrl="work.fifo", MaxNumberOfMessages=10, MessageAttributeNames=["All"], MessageSystemAttributeNames=["All"]
+    )
+    Path("saved").write_text(json.dumps(received, default=lambda raw: base64.b64encode(raw).decode()))
+    assert "repeat with --from-line 1 --skip 1" in broker.error("load", "copy.fifo", "saved")
+    broker.declare("copy.fifo", fifo={}, maxMessageBytes=4096)
+    assert "warning" not in broker.cmq("load", "copy.fifo", "saved", "--from-line=1", "--skip=1").stderr
+    assert contents(broker, "copy.fifo") == original
 
 
 def test_a_batch_that_exceeds_one_request_is_split(broker):

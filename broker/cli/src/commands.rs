@@ -82,7 +82,7 @@ pub(crate) enum Command {
     Edit(edit::Edit),
     /// Save messages as JSON Lines, without receiving them
     Export(export::Export),
-    /// Send exported messages to a queue, with their attributes and groups
+    /// Send the messages of an export or an SQS dump to a queue, with their attributes and groups
     Load(load::Load),
     /// Delete one message
     Delete(remove::Delete),

@@ -1,6 +1,7 @@
 //! What users give to a command: files, standard input and variables.
 
 mod lines;
+mod pieces;
 
 use std::fs::File;
 use std::io::{Read, stdin};
@@ -10,6 +11,7 @@ use anyhow::{Context, Result, ensure};
 use cmq_base::text;
 
 pub(crate) use lines::Lines;
+pub(crate) use pieces::Pieces;
 
 /// The limit of the request that carries manifests. No other file is larger.
 const FILE_BYTES_MAX: u64 = 16 << 20;

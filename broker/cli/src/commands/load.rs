@@ -1,7 +1,15 @@
-//! `cmq load`: sends the messages of an export to a queue, in the order of the file.
+//! `cmq load`: sends the messages of a file to a queue, in the order of the file.
 
+mod entry;
+mod exported;
+mod objects;
 mod records;
+mod sqs;
+#[cfg(test)]
+mod tests;
 
+use std::fs::File;
+use std::io::Read;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, anyhow};
@@ -11,29 +19,32 @@ use serde_json::json;
 use tokio::signal::ctrl_c;
 
 use super::Outcome;
-use super::send::BATCH_MAX;
+use super::send::{BATCH_MAX, announced_stdin};
 use crate::client::{ApiError, Path};
 use crate::destination::Destination;
 use crate::input;
 use crate::retry::{self, Retry};
 use crate::target::Target;
 use crate::terminal::format::count;
-use crate::terminal::{Terminal, progress};
+use crate::terminal::{Terminal, note, progress};
 use records::{Record, Records};
 
 #[derive(Args)]
 pub(crate) struct Load {
     /// Name of the queue
     queue: String,
-    /// A file from `cmq export` or from the console; - for standard input
+    /// JSON from `cmq export` or the console, received SQS messages, Lambda events, or entries of send-message-batch; - for standard input
     #[arg(default_value = "-")]
     file: PathBuf,
     /// Put messages that have no group into this one
     #[arg(short, long)]
     group: Option<String>,
-    /// Skip the lines before this one, to continue a load that has stopped
+    /// Skip the messages that begin before this line, to continue a load that has stopped
     #[arg(long, value_name = "N", default_value_t = 1)]
     from_line: u64,
+    /// Then skip this many messages, to continue within a line
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    skip: u64,
 }
 
 impl Load {
@@ -41,8 +52,12 @@ impl Load {
         let client = target.connect_to_queue(&mut self.queue).await?;
         let queue: QueueDetails = client.get(&Path::new(["queues", &self.queue])).await?;
         let is_fifo = queue.kind == QueueKind::Fifo;
-        let records = Records::read(&self, is_fifo, client.broker().await?.now_ms)
+        let now_ms = client.broker().await?.now_ms;
+        let records = self
+            .open()
+            .and_then(|file| Records::read(file, &self, is_fifo, now_ms))
             .with_context(|| format!("nothing was loaded from {}", input::name(&self.file)))?;
+        records.warnings().for_each(note);
         let destination = Destination::new(client, &self.queue, is_fifo, Retry::new(retry::BRIEF));
         let loaded = send(&destination, records).await?;
         terminal.show(
@@ -50,6 +65,10 @@ impl Load {
             [format!("Loaded {} into {}.", count(loaded, "message"), self.queue)],
         )?;
         Ok(Outcome::success_if(loaded > 0))
+    }
+
+    fn open(&self) -> Result<Box<dyn Read>> {
+        Ok(if self.file == *"-" { Box::new(announced_stdin()) } else { Box::new(File::open(&self.file)?) })
     }
 }
 
@@ -69,9 +88,9 @@ async fn send(destination: &Destination<'_>, mut records: Records) -> Result<u64
         };
         progress.inc((batch.len() - pending.len()) as u64);
         result.map_err(|error| {
-            let line = pending.first().map_or(0, |record| record.line());
+            let place = pending.first().map(|record| record.place()).unwrap_or_default();
             let loaded = count(progress.position(), "message");
-            anyhow!("line {line}: {error:#}\nLoaded {loaded}. For the rest, repeat with --from-line {line}.")
+            anyhow!("{place}: {error:#}\nLoaded {loaded}. For the rest, repeat with {}.", place.flags())
         })?;
     }
 }

@@ -1,33 +1,23 @@
 //! The lines of a pipe, decoded as they arrive.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::Read;
 
 use anyhow::{Context, Result, ensure};
-use encoding_rs::{Decoder, DecoderResult, UTF_8};
 
-/// Reads what [`cmq_base::text::decode`] takes. Line ends belong to no line.
+use super::Pieces;
+
+/// Line ends belong to no line.
 pub(crate) struct Lines<R> {
-    reader: BufReader<R>,
-    decoder: Decoder,
+    pieces: Pieces<R>,
     /// What has arrived of the next lines.
     text: String,
-    rest: Rest,
     line_bytes_max: usize,
     number: u64,
 }
 
-/// What follows the text that has arrived.
-#[derive(PartialEq)]
-enum Rest {
-    Unread,
-    Nothing,
-    Malformed,
-}
-
 impl<R: Read> Lines<R> {
     pub(crate) fn new(reader: R, line_bytes_max: usize) -> Self {
-        let (reader, decoder) = (BufReader::new(reader), UTF_8.new_decoder());
-        Self { reader, decoder, text: String::new(), rest: Rest::Unread, line_bytes_max, number: 0 }
+        Self { pieces: Pieces::new(reader), text: String::new(), line_bytes_max, number: 0 }
     }
 
     /// Waits for one line that is not empty, and adds those that have already arrived, so that a slow pipe is not held back. Empty at the end.
@@ -45,46 +35,26 @@ impl<R: Read> Lines<R> {
         Ok(lines)
     }
 
-    /// The number of the last line that was read, from 1.
-    pub(crate) fn number(&self) -> u64 {
-        self.number
-    }
-
     fn read_line(&mut self) -> Result<Option<String>> {
         let mut searched = 0;
-        while self.rest == Rest::Unread && !self.text[searched..].contains('\n') {
+        while !self.text[searched..].contains('\n') {
             searched = self.text.len();
             // The last byte may be a carriage return.
             self.check_length(searched.saturating_sub(1))?;
-            self.decode_more()?;
+            self.text += &self.pieces.next_piece()?;
+            if self.text.len() == searched {
+                break;
+            }
         }
         let end = self.text.find('\n').map(|at| at + 1);
         let line = self.text.lines().next().map(String::from);
         self.text.drain(..end.unwrap_or(self.text.len()));
-        let has_nul = line.as_ref().is_some_and(|line| line.contains('\0'));
-        ensure!(!has_nul && (end.is_some() || self.rest == Rest::Nothing), super::NOT_TEXT);
         self.check_length(line.as_ref().map_or(0, String::len))?;
         Ok(line)
     }
 
     fn check_length(&self, bytes: usize) -> Result<()> {
         ensure!(bytes <= self.line_bytes_max, "a message has at most {} bytes", self.line_bytes_max);
-        Ok(())
-    }
-
-    fn decode_more(&mut self) -> Result<()> {
-        let bytes = self.reader.fill_buf()?;
-        let is_last = bytes.is_empty();
-        let room = self.decoder.max_utf8_buffer_length_without_replacement(bytes.len());
-        self.text.reserve(room.expect("a buffer is far smaller than the address space"));
-        let (result, read) =
-            self.decoder.decode_to_string_without_replacement(bytes, &mut self.text, is_last);
-        self.reader.consume(read);
-        self.rest = match result {
-            DecoderResult::Malformed(..) => Rest::Malformed,
-            _ if is_last => Rest::Nothing,
-            _ => Rest::Unread,
-        };
         Ok(())
     }
 }

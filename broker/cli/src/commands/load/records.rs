@@ -1,79 +1,61 @@
-//! Reads a whole export before anything is sent, so that a truncated or foreign file loads nothing.
+//! Reads a whole file before anything is sent, so that a truncated or foreign one loads nothing.
 
+use std::fmt::{self, Display};
 use std::fs::File;
 use std::io::{BufRead, BufReader, BufWriter, Read, Seek, Write};
 
-use anyhow::{Context, Result, anyhow, bail, ensure};
-use cmq_admin::{Attribute, Body, NewMessage};
+use anyhow::{Context, Result};
+use cmq_admin::NewMessage;
 use serde::{Deserialize, Serialize};
 
 use super::Load;
-use crate::commands::send::announced_stdin;
+use super::entry::{Entry, unknown};
+use super::objects::{self, Object};
 use crate::destination::Storable;
-use crate::input::Lines;
 
-/// The limit of the request that carries a message.
-const LINE_BYTES_MAX: usize = 16 << 20;
-const FORM: &str = r#"Each line must be one object like {"body":{"text":"…"}}, as `cmq export` and `jq -c` write it. For plain bodies, use `cmq send --lines`."#;
+/// Fields that get a warning of their own. One more warning stands for all others.
+const WARNINGS_MAX: usize = 20;
 const NO_SPOOL: &str = "cannot write a temporary copy (set TMPDIR to a directory with room for the file)";
 
-/// The fields of a listed message that a load uses.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase", expecting = "an object")]
-struct Exported {
-    body: Option<Body>,
-    attributes: Option<Vec<Attribute>>,
-    group: Option<String>,
-    trace_header: Option<String>,
-    priority: Option<u8>,
-    tags: Option<Vec<String>>,
-    due_ms: Option<u64>,
+/// Where a message begins in its file.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct Place {
+    line: u64,
+    /// Messages that begin before it in the same line.
+    earlier: u64,
 }
 
-impl Exported {
-    fn parse(line: &str) -> Result<Self> {
-        ensure!(!line.trim_start().starts_with('['), "it is a JSON array; convert it with `jq -c '.[]'`");
-        serde_json::from_str(line).map_err(|error| {
-            anyhow!("{}\n{FORM}", error.to_string().replace(" at line 1 column ", " at column "))
-        })
+impl Place {
+    /// Those that make a load begin here.
+    pub(super) fn flags(self) -> String {
+        match self {
+            Self { line, earlier: 0 } => format!("--from-line {line}"),
+            Self { line, earlier } => format!("--from-line {line} --skip {earlier}"),
+        }
     }
+}
 
-    fn into_message(self, default_group: Option<&String>, is_fifo: bool, now_ms: u64) -> Result<NewMessage> {
-        let body = match self.body {
-            None => bail!("it has no body, like the export of a broker that hides them\n{FORM}"),
-            Some(Body::Damaged(_)) => bail!("its body was corrupt at the export; remove the line"),
-            Some(body) => body,
-        };
-        let group = self.group.or_else(|| default_group.cloned());
-        ensure!(group.is_some() || !is_fifo, "a FIFO queue needs a message group; name one with --group");
-        let priority = self.priority.filter(|_| group.is_none());
-        let delay_seconds = self.due_ms.unwrap_or(0).saturating_sub(now_ms).div_ceil(1_000);
-        Ok(NewMessage {
-            body,
-            attributes: self.attributes.unwrap_or_default(),
-            group,
-            // With the exported id or with none, the queue could drop the message as a duplicate of another.
-            deduplication_id: is_fifo.then(|| format!("{:032x}", fastrand::u128(..))),
-            // FIFO messages cannot override the delay of their queue.
-            delay_seconds: (!is_fifo).then(|| delay_seconds.try_into().unwrap_or(u32::MAX)),
-            trace_header: self.trace_header,
-            priority,
-            tags: self.tags.unwrap_or_default(),
-        })
+impl Display for Place {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self { line, earlier: 0 } => write!(formatter, "line {line}"),
+            Self { line, earlier } => write!(formatter, "line {line}, message {}", earlier + 1),
+        }
     }
 }
 
 /// A message with its place in the file.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Record {
-    line: u64,
-    bytes: usize,
+    place: Place,
     message: NewMessage,
+    #[serde(skip)]
+    bytes: usize,
 }
 
 impl Record {
-    pub(super) fn line(&self) -> u64 {
-        self.line
+    pub(super) fn place(&self) -> Place {
+        self.place
     }
 }
 
@@ -91,30 +73,44 @@ impl Storable for Record {
 pub(super) struct Records {
     spool: BufReader<File>,
     total: u64,
+    left_out: LeftOut,
 }
 
 impl Records {
-    pub(super) fn read(load: &Load, is_fifo: bool, now_ms: u64) -> Result<Self> {
-        let reader: Box<dyn Read> =
-            if load.file == *"-" { Box::new(announced_stdin()) } else { Box::new(File::open(&load.file)?) };
-        let mut lines = Lines::new(reader, LINE_BYTES_MAX);
+    pub(super) fn read(file: impl Read, load: &Load, is_fifo: bool, now_ms: u64) -> Result<Self> {
         let mut spool = BufWriter::new(tempfile::tempfile().context(NO_SPOOL)?);
-        let mut total = 0;
-        while let Some(text) = lines.next_batch(1)?.pop() {
-            let line = lines.number();
-            if line < load.from_line || text.trim().is_empty() {
-                continue;
+        let (mut total, mut left_out) = (0, LeftOut::default());
+        let (mut place, mut to_skip) = (Place::default(), load.skip);
+        objects::read(file, |line, object| {
+            let fields = match object {
+                Object::Message(fields) => fields,
+                Object::Wrapper(others) => {
+                    left_out.add(line, unknown(others, &[]));
+                    return Ok(());
+                }
+            };
+            place = Place { line, earlier: if line == place.line { place.earlier + 1 } else { 0 } };
+            if line < load.from_line {
+                return Ok(());
             }
-            let place = || format!("line {line}");
-            let exported = Exported::parse(&text).with_context(place)?;
-            let message = exported.into_message(load.group.as_ref(), is_fifo, now_ms).with_context(place)?;
-            let record = serde_json::to_string(&Record { line, bytes: text.len(), message })?;
-            writeln!(spool, "{record}").context(NO_SPOOL)?;
+            if to_skip > 0 {
+                to_skip -= 1;
+                return Ok(());
+            }
+            let mut entry = Entry::parse(fields, now_ms).context(place)?;
+            entry.fit(load.group.as_deref(), is_fifo).context(place)?;
+            left_out.add(line, entry.left_out);
+            let record = serde_json::to_string(&Record { place, message: entry.message, bytes: 0 })?;
             total += 1;
-        }
+            writeln!(spool, "{record}").context(NO_SPOOL)
+        })?;
         let mut spool = spool.into_inner().context(NO_SPOOL)?;
         spool.rewind()?;
-        Ok(Self { spool: BufReader::new(spool), total })
+        Ok(Self { spool: BufReader::new(spool), total, left_out })
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.left_out.0.iter().map(|(what, line)| format!("warning: left out, first in line {line}: {what}"))
     }
 
     pub(super) fn total(&self) -> u64 {
@@ -123,6 +119,21 @@ impl Records {
 
     /// Empty at the end.
     pub(super) fn next_batch(&mut self, records_max: usize) -> Result<Vec<Record>> {
-        (&mut self.spool).lines().take(records_max).map(|line| Ok(serde_json::from_str(&line?)?)).collect()
+        let parse = |line: String| Ok(Record { bytes: line.len(), ..serde_json::from_str(&line)? });
+        (&mut self.spool).lines().take(records_max).map(|line| parse(line?)).collect()
+    }
+}
+
+/// What the file has and the loaded messages lack, each with its first line.
+#[derive(Default)]
+struct LeftOut(Vec<(String, u64)>);
+
+impl LeftOut {
+    fn add(&mut self, line: u64, all: impl IntoIterator<Item = String>) {
+        for what in all {
+            if self.0.len() <= WARNINGS_MAX && self.0.iter().all(|(known, _)| *known != what) {
+                self.0.push((if self.0.len() < WARNINGS_MAX { what } else { "further fields".into() }, line));
+            }
+        }
     }
 }
