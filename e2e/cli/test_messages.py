@@ -118,6 +118,8 @@ def test_files_from_windows_are_read(broker, encoding):
     warning = broker.cmq("send", "work", stdin=("\ufeff" + text).encode(encoding)).stderr
     assert ("pass --text" in warning) == (encoding == "utf-8")
     assert broker.bodies("work") == [*lines, text, "\ufeff" + text if warning else text]
+    for flag in ["--lines", "--text"]:
+        assert "joined files" in broker.cmq("send", "work", flag, stdin="\ufeffa\n".encode(encoding) * 2).stderr
     assert "line 2" in broker.error("send", "work", "--lines", stdin="\ufeffa\n🚚".encode(encoding)[:-2])
     assert "at most" in broker.error("send", "work", "--lines", stdin=("\ufeff" + "a" * (3 << 20)).encode(encoding))
     if encoding != "utf-8":

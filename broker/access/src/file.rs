@@ -152,6 +152,14 @@ mod tests {
             check(&format!("- id: a\n  secret: {secret}\n"), Err("quote it if it begins with !, & or #"));
         }
         check("- id: a\n  secret: *abc", Err("begins with ! or * at line 2; allowed: such text in quotes"));
+        check(
+            "- id: a\n  secret: b\u{feff}---\n- {id: c, secret: d}",
+            Err("key 1: secret has a byte order mark"),
+        );
+        check(
+            "- {id: a, secret: b}\n\u{feff}- {id: c, secret: d}",
+            Err("remove the byte order mark in line 2"),
+        );
         check("- id: a", Err("missing field `secret`"));
         check(
             "- id: a\n  secret: b\n  region: c",

@@ -100,6 +100,12 @@ impl KeyEntry {
                     ));
                 }
             }
+            // Appended to a last line without an end, another file becomes part of the secret, and nobody sees why that fails.
+            if secret.contains('\u{feff}') {
+                return Err(format!(
+                    "key {number}: secret has a byte order mark, as from joined files; remove it"
+                ));
+            }
             // The header of an SQS signature could not name it.
             if !id.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
                 return Err(format!("key {number}: id must be ASCII, without spaces and commas"));

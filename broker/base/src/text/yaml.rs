@@ -146,7 +146,10 @@ pub fn explain(error: &Error, text: &str) -> (String, Option<&'static str>) {
 
 /// Mistakes that the parser reads as plain text, so that it fails later and for another reason.
 fn likely_cause(text: &str, error_line: u64) -> Option<String> {
-    (1..=error_line).zip(text.lines()).find_map(|(number, line)| {
+    (1..=error_line).zip(text.trim_start_matches('\u{feff}').lines()).find_map(|(number, line)| {
+        if line.contains('\u{feff}') {
+            return Some(format!(" (remove the byte order mark in line {number}, or save the files without one before you join them)"));
+        }
         let line = line.trim_start_matches(' ');
         if line.starts_with('\u{a0}') || [":\u{a0}", "-\u{a0}"].iter().any(|pair| line.contains(pair)) {
             return Some(format!(" (replace the non-breaking space in line {number})"));

@@ -19,6 +19,7 @@ use crate::terminal::{Terminal, note};
 
 const BODY_BYTES_MAX: usize = cmq_crds::bounds::MAX_MESSAGE_BYTES.max as usize;
 pub(super) const BATCH_MAX: usize = 16;
+const INNER_MARK: &str = "warning: a byte order mark within the input is sent as part of a body; if you joined files, send them singly";
 
 /// What messages for queues and for topics have in common.
 #[derive(Args)]
@@ -61,6 +62,7 @@ impl SendMessages {
             return Ok(Outcome::Success);
         }
         let (mut lines, mut sent) = (Lines::new(announced_stdin(), BODY_BYTES_MAX), 0);
+        let mut has_warned_of_mark = false;
         loop {
             let stopped = move || format!("stopped after {}", count(sent, "message"));
             let batch = lines.next_batch(BATCH_MAX).with_context(stopped)?;
@@ -68,6 +70,10 @@ impl SendMessages {
                 note(
                     "warning: each record of this export becomes a body; `cmq load` sends the messages in them",
                 );
+            }
+            if !has_warned_of_mark && batch.iter().any(|line| line.contains('\u{feff}')) {
+                has_warned_of_mark = true;
+                note(INNER_MARK);
             }
             let bodies = batch.into_iter().map(to_body).collect::<Result<Vec<_>>>().with_context(stopped)?;
             if bodies.is_empty() {
@@ -181,7 +187,11 @@ impl Content {
             return Ok(Body::Text(text.clone()));
         }
         if self.text {
-            return to_body(input::text("-".as_ref())?);
+            let text = input::text("-".as_ref())?;
+            if text.contains('\u{feff}') {
+                note(INNER_MARK);
+            }
+            return to_body(text);
         }
         let body = input::body(announced_stdin(), BODY_BYTES_MAX)?;
         if body.starts_with('\u{feff}') || body.contains('\0') {
