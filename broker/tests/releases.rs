@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use cmq_base::testing::SOON;
-use cmq_engine::version::{ENGINE_VERSIONS, LEDGER_SINCE};
+use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
 use cmq_harness::blocking::Broker;
 use cmq_harness::{cmq, sqs};
 use fixture::{Fixture, drain, get, run, start};
@@ -62,7 +62,7 @@ fn a_killed_volume_of_0_1_0_opens_whole() {
     let dir = fixture.path("killed");
     assert!(run(&dir, &["repair"]).unwrap().contains("nothing is wrong"));
     let broker = start(&dir, &["--clock=manual", "--cluster-id", fixture.expected("clusterId")]);
-    assert_eq!(get(&broker, "/broker")["engine"]["version"], 1, "a rollback is still possible");
+    assert_eq!(engine_version(&broker), SERVED_SINCE);
     fixture.assert_served_by(&broker);
     assert_sqs_state(&broker);
 
@@ -81,6 +81,7 @@ fn a_backup_of_0_1_0_restores_whole() {
     let dir = fixture.path("restored");
     run(&dir, &["restore", "--from", fixture.path("backup").to_str().unwrap()]).unwrap();
     let broker = start(&dir, &["--clock=manual"]);
+    assert_eq!(engine_version(&broker), SERVED_SINCE);
     fixture.assert_served_by(&broker);
     assert_sqs_state(&broker);
 }
@@ -89,10 +90,10 @@ fn engine_version(broker: &Broker) -> Value {
     get(broker, "/broker")["engine"]["version"].take()
 }
 
-/// Starts a broker on data of the engine version `stored`, and finishes its upgrade unless that is `wanted`.
+/// Starts a broker on data of the engine version `stored`, and finishes its upgrade unless it serves under the `wanted` one.
 fn start_at(dir: &Path, flags: &[&str], stored: u32, wanted: u32) -> Broker {
     let broker = start(dir, flags);
-    assert_eq!(engine_version(&broker), stored, "a rollback is still possible");
+    assert_eq!(engine_version(&broker), stored.max(SERVED_SINCE), "it can go back to the last release");
     let deadline = Instant::now() + SOON;
     while engine_version(&broker) != wanted {
         let (_, response) = broker.order("/api/v1/upgrade/finish");
@@ -106,7 +107,7 @@ fn start_at(dir: &Path, flags: &[&str], stored: u32, wanted: u32) -> Broker {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Source {
     KilledVolume,
-    /// With `--drop-expired`, which leaves the engine version and every deadline as the release stored them.
+    /// With `--drop-expired`, which leaves every deadline as the release stored it.
     Backup,
     EncryptedBackup,
     /// As a restore does by default: retentions and the time of the trash begin anew.
@@ -143,7 +144,7 @@ fn assert_whole(release: u32, source: Source, engine: u32) {
     let flags: &[&str] = if release >= 3 { &["--clock=manual", names::FLAG] } else { &["--clock=manual"] };
 
     let is_renewed = source == Source::RenewedBackup;
-    let broker = start_at(&dir, flags, if is_renewed { release.max(LEDGER_SINCE) } else { release }, engine);
+    let broker = start_at(&dir, flags, release, engine);
     if release >= 5 {
         undos::assert_long_undo_ends(&broker);
     }
@@ -198,25 +199,25 @@ macro_rules! archives {
 }
 
 archives! {
-    a_killed_volume_of_0_2_0_opens_whole: 2, KilledVolume, 2;
+    a_killed_volume_of_0_2_0_opens_whole: 2, KilledVolume, 5;
     a_killed_volume_of_0_2_0_is_whole_after_the_upgrade: 2, KilledVolume, NEWEST;
-    a_backup_of_0_2_0_restores_whole: 2, Backup, 2;
+    a_backup_of_0_2_0_restores_whole: 2, Backup, 5;
     a_backup_of_0_2_0_is_whole_after_the_upgrade: 2, Backup, NEWEST;
-    a_backup_of_0_2_0_is_whole_with_new_retentions: 2, RenewedBackup, 4;
+    a_backup_of_0_2_0_is_whole_with_new_retentions: 2, RenewedBackup, 5;
 
-    a_killed_volume_of_0_3_0_opens_whole: 3, KilledVolume, 3;
+    a_killed_volume_of_0_3_0_opens_whole: 3, KilledVolume, 5;
     a_killed_volume_of_0_3_0_is_whole_after_the_upgrade: 3, KilledVolume, NEWEST;
-    a_backup_of_0_3_0_restores_whole: 3, Backup, 3;
+    a_backup_of_0_3_0_restores_whole: 3, Backup, 5;
     a_backup_of_0_3_0_is_whole_after_the_upgrade: 3, Backup, NEWEST;
-    a_backup_of_0_3_0_is_whole_with_new_retentions: 3, RenewedBackup, 4;
-    an_encrypted_backup_of_0_3_0_restores_whole: 3, EncryptedBackup, 3;
+    a_backup_of_0_3_0_is_whole_with_new_retentions: 3, RenewedBackup, 5;
+    an_encrypted_backup_of_0_3_0_restores_whole: 3, EncryptedBackup, 5;
 
-    a_killed_volume_of_0_4_0_opens_whole: 4, KilledVolume, 4;
+    a_killed_volume_of_0_4_0_opens_whole: 4, KilledVolume, 5;
     a_killed_volume_of_0_4_0_is_whole_after_the_upgrade: 4, KilledVolume, NEWEST;
-    a_backup_of_0_4_0_restores_whole: 4, Backup, 4;
+    a_backup_of_0_4_0_restores_whole: 4, Backup, 5;
     a_backup_of_0_4_0_is_whole_after_the_upgrade: 4, Backup, NEWEST;
     a_backup_of_0_4_0_is_whole_with_new_retentions: 4, RenewedBackup, NEWEST;
-    an_encrypted_backup_of_0_4_0_restores_whole: 4, EncryptedBackup, 4;
+    an_encrypted_backup_of_0_4_0_restores_whole: 4, EncryptedBackup, 5;
 
     a_killed_volume_of_0_5_0_opens_whole: 5, KilledVolume, 5;
     a_killed_volume_of_0_5_0_is_whole_after_the_upgrade: 5, KilledVolume, NEWEST;

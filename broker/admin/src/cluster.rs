@@ -65,8 +65,8 @@ pub struct MemberHealth {
     pub lags: bool,
     /// The median time of its recent disk syncs.
     pub sync_ms: u64,
-    /// Free space on its volume; null if it runs release 0.1.
+    /// Free space on its volume; null if it does not report it.
     pub free_bytes: Option<u64>,
-    /// The size of its volume; null if it runs release 0.1.
+    /// The size of its volume; null if it does not report it.
     pub volume_bytes: Option<u64>,
 }

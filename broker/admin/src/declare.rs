@@ -5,9 +5,6 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The first engine version whose brokers read [`DeclareRequest::namespace_uids`].
-pub const NAMESPACE_UIDS_SINCE: u32 = 5;
-
 /// Queues to declare and to withdraw; `S` is the spec of a Queue object, as a type or as text.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", bound(deserialize = "S: Deserialize<'de>"))]
@@ -169,7 +166,7 @@ pub enum ProblemCode {
     Exists,
     /// The dead-letter queue does not exist.
     DeadLetterMissing,
-    /// Dead-letter queues would form a cycle, or a chain before the upgrade from 0.1 is finished.
+    /// Dead-letter queues would form a cycle.
     DeadLetterChain,
     /// The dead-letter queue serves as many sources as it can.
     DeadLetterSources,
@@ -181,7 +178,7 @@ pub enum ProblemCode {
     Wait,
     /// The broker holds as many queues as it may.
     TooManyQueues,
-    /// It has grants, and the upgrade to engine version 2 is not finished.
+    /// It needs a newer engine version, and the upgrade is not finished.
     EngineWaits,
     /// The namespace has as many queues as its quota allows.
     QuotaExceeded,

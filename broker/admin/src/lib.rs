@@ -41,8 +41,7 @@ pub use broker::{
 pub use cluster::{Cluster, ClusterMember, MemberHealth};
 pub use declare::{
     Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeduplicationScope, DeletionPolicy,
-    NAMESPACE_UIDS_SINCE, Problem, ProblemCode, StoredName, WaitReason, Withdrawal, Withdrawn,
-    WithdrawnState,
+    Problem, ProblemCode, StoredName, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
 };
 pub use declare_grants::GrantsRequest;
 pub use force::ForceNewCluster;

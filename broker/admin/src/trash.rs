@@ -14,7 +14,7 @@ pub const UNDO_SECONDS_MAX: u32 = 1_296_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Trash {
-    /// For how long a purge or deletion can be undone. 0: not at all, because of `--undo-seconds`, or until an upgrade is finished.
+    /// For how long a purge or deletion can be undone. 0: not at all, because of `--undo-seconds`.
     pub undo_seconds: u64,
     /// The entries that hold messages, newest first.
     pub entries: Vec<TrashEntry>,

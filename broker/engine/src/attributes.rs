@@ -26,7 +26,7 @@ pub const MAX_MESSAGES: RangeInclusive<u64> = 1_000_000..=1_000_000_000;
 pub const MAX_IN_FLIGHT: RangeInclusive<u32> = 1..=120_000;
 /// Messages that are hidden by a delay at once. The default is the upper end, so that only memory limits them.
 pub const MAX_DELAYED: RangeInclusive<u32> = 1..=1_000_000_000;
-/// The highest `max_delayed` of release 0.1.0, which gave it to every queue of an SQS client. From engine version 2 on it means no limit.
+/// The highest `max_delayed` of engine version 1, under which every queue of an SQS client got it. Since then it means no limit.
 pub const FORMER_MAX_DELAYED: u32 = 120_000;
 /// Receives after which a message moves to the dead-letter queue.
 pub const MAX_RECEIVE_COUNT: RangeInclusive<u32> = 1..=1_000;

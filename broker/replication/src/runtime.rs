@@ -12,10 +12,10 @@ mod inbox;
 mod large_sends;
 mod observer;
 mod readers;
+mod shares;
 #[cfg(feature = "test-support")]
 #[doc(hidden)]
 pub mod simulated;
-mod tenants;
 mod volume;
 
 use std::sync::Arc;

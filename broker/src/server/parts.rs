@@ -545,6 +545,9 @@ async fn force_new_cluster(config: &Config) -> Result<(), Failure> {
 mod tests {
     use clap::Parser;
     use cmq_base::testing::until;
+    use cmq_engine::catalogue::Member;
+    use cmq_engine::version::SERVED_SINCE;
+    use cmq_replication::driver;
     use cmq_service::Rules;
     use cmq_service::testing::{TestNode, hold_driver};
     use cmq_storage::options::Options;
@@ -567,6 +570,27 @@ mod tests {
         drop(held);
         until("being ready again", || ready.borrow().is_ok()).await;
         node.service.catch_up().await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn nothing_is_served_while_a_member_holds_up_an_engine_version_that_is_too_old() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().join("data");
+        let old =
+            driver::Config { engines: 1..=SERVED_SINCE - 1, ..driver::Config::standalone(1, (1, [7; 32])) };
+        TestNode::start_as(&data, old, Rules::default()).await.end().await;
+        let node = TestNode::start_in(&data, 1, Rules::default()).await;
+        let member = |slot: u8| Member { slot, volume: slot.into(), address: "".into(), zone: "".into() };
+        node.service.order(vec![member(1), member(2)], None, None).await.unwrap();
+
+        let options = Options::new(dir.path().join("other"), MemoryBudget::split(64 << 20).unwrap());
+        let (store, console) = (DiskStore::open(&options).unwrap(), Console::new(Settings::default()));
+        let parts = Parts::new(Cli::parse_from(["cmq-broker"]).serve, 65_536, Metrics::new());
+        tokio::select! {
+            _ = parts.declare(None, &node.service, store, watch::channel(true).1, &console) => panic!("the start went on"),
+            _ = until("the cause", || *parts.ready.borrow() == Err(NotReady::EngineTooOld)) => {}
+        }
+        assert_eq!(node.service.engine().await.unwrap().0, SERVED_SINCE - 1);
     }
 
     #[tokio::test]

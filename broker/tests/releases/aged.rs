@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cmq_engine::version::LEDGER_SINCE;
+use cmq_engine::version::SERVED_SINCE;
 use cmq_harness::blocking::Broker;
 
 use crate::backup::aged::age;
@@ -16,7 +16,7 @@ fn restore(fixture: &Fixture, release: u32, name: &str, flags: &[&str]) -> Broke
     let broker =
         start(&dir, if release >= 3 { &["--clock=manual", names::FLAG] } else { &["--clock=manual"] });
     assert_eq!(broker.order("/api/v1/clock?advance=1ms").0, 200);
-    assert_eq!(engine_version(&broker), release.max(LEDGER_SINCE));
+    assert_eq!(engine_version(&broker), release.max(SERVED_SINCE));
     broker
 }
 

@@ -188,7 +188,7 @@ pub struct Problem {
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "TopicProblemCode")]
 pub enum ProblemCode {
-    /// The upgrade to engine version 2 is not finished.
+    /// It needs a newer engine version, and the upgrade is not finished.
     EngineWaits,
     /// A name, a filter or another setting is not valid.
     Invalid,

@@ -35,7 +35,7 @@ mod tests {
     use std::path::Path;
 
     use cmq_engine::catalogue::Member;
-    use cmq_engine::version::ENGINE_VERSIONS;
+    use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
     use cmq_replication::driver::Config;
     use cmq_service::Rules;
     use cmq_service::testing::TestNode;
@@ -44,9 +44,9 @@ mod tests {
     use super::*;
     use crate::admin::testing::{BY, Broker};
 
-    /// This program on a volume of engine version 1.
+    /// This program on a volume of the oldest engine version that it serves under.
     async fn upgraded(dir: &Path) -> TestNode {
-        let old = Config { engines: 1..=1, ..Config::standalone(3, (1, [7; 32])) };
+        let old = Config { engines: 1..=SERVED_SINCE, ..Config::standalone(3, (1, [7; 32])) };
         TestNode::start_as(dir, old, Rules::default()).await.end().await;
         TestNode::start_in(dir, 3, Rules::default()).await
     }
@@ -55,9 +55,9 @@ mod tests {
     async fn all_shards_have_the_new_version_when_the_call_returns() {
         let dir = tempfile::tempdir().unwrap();
         let node = upgraded(dir.path()).await;
-        assert_eq!(node.service.engine().await.unwrap().0, 1);
+        assert_eq!(node.service.engine().await.unwrap().0, SERVED_SINCE);
         finish(&node.service).await.unwrap();
-        assert!(node.handle.query(|driver| driver.has_reached_engine(2)).await.unwrap());
+        assert!(node.handle.query(|driver| driver.has_reached_engine(*ENGINE_VERSIONS.end())).await.unwrap());
         node.end().await;
     }
 
@@ -70,7 +70,7 @@ mod tests {
         let refused = finish(&node.service).await.unwrap_err();
         assert_eq!((refused.status, refused.code), (StatusCode::CONFLICT, "members_not_ready"));
         assert!(refused.message.starts_with("nodes [2] "), "{}", refused.message);
-        assert_eq!(node.service.engine().await.unwrap().0, 1);
+        assert_eq!(node.service.engine().await.unwrap().0, SERVED_SINCE);
         node.end().await;
     }
 

@@ -128,7 +128,7 @@ impl SetQueueAttributes {
         check_claims(context.service, &given, |name| queue.labels.get(name))?;
         let throughput = given.get(THROUGHPUT).map(String::as_str).or(queue.labels.get(THROUGHPUT));
         if changes.applied_to(&queue.attributes, throughput)?.kind == queue.attributes.kind {
-            // Engine version 1 cannot be sent a scope, not even the present one.
+            // The present scope is no change, so it does not go into the command.
             changes.patch.deduplication_scope = None;
         }
         changes.check_dead_letter_queue(context, &queue.name).await?;

@@ -1,7 +1,7 @@
 //! The rows of a fresh volume from a backup. It is of a new cluster with one broker, whatever the backup was of.
 //!
-//! Each message gets a full retention, which raises older data to [`LEDGER_SINCE`]. Messages that go on ageing keep the engine version of
-//! the backup, unless some are about to expire: that version also keeps dead letters, and counts what expires.
+//! Older data is raised to [`LEDGER_SINCE`], so that it can get a full retention, and whatever expires is counted. The first start raises
+//! it further: that changes rows which a restore hands out as they come.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -135,30 +135,17 @@ fn damaged(detail: &str) -> StoreError {
     StoreError::Damaged { place: "the backup".to_owned(), detail: detail.to_owned() }
 }
 
-/// Whether the oldest message of the queue `id` is past the retention of the queue `judge`.
-fn is_past_retention(shard: &Shard, id: QueueId, judge: QueueId, now_ms: u64) -> bool {
+/// Whether the oldest message of a queue is past its retention.
+fn is_past_retention(shard: &Shard, id: QueueId, now_ms: u64) -> bool {
     let oldest_ms = shard.counts(id).and_then(|counts| counts.oldest_ms);
-    oldest_ms.zip(shard.attributes(judge)).is_some_and(|(oldest_ms, attributes)| {
+    oldest_ms.zip(shard.attributes(id)).is_some_and(|(oldest_ms, attributes)| {
         shard.retention_floor(id).expires_ms(attributes.retention_seconds, oldest_ms) <= now_ms
     })
 }
 
 /// The queues of a shard whose oldest message is past its retention.
 fn expired_in(shard: &Shard, now_ms: u64) -> impl Iterator<Item = QueueId> {
-    shard.queues().filter(move |id| is_past_retention(shard, *id, *id, now_ms))
-}
-
-/// Whether an engine version without ledgers could drop a message at once: in its queue, or as it becomes a dead letter.
-fn may_lose_uncounted(shard: &Shard, now_ms: u64) -> bool {
-    let expires_on_arrival = |id| {
-        let policy = shard.attributes(id).and_then(|attributes| attributes.dead_letter);
-        policy.is_some_and(|policy| is_past_retention(shard, id, policy.queue, now_ms))
-    };
-    expired_in(shard, now_ms).next().is_some() || shard.queues().any(expires_on_arrival)
-}
-
-fn version_with_ledgers() -> EngineVersion {
-    EngineVersion { number: LEDGER_SINCE, program: env!("CARGO_PKG_VERSION").into() }
+    shard.queues().filter(move |id| is_past_retention(shard, *id, now_ms))
 }
 
 /// Whether a row of a shard may change when its ledgers begin, or its retention starts anew.
@@ -225,9 +212,7 @@ impl Restored {
         let prefix = self.prefix();
         let shard = self.machine.shard_mut().expect("only the last group is the catalogue");
         shard.finish_restore();
-        if ageing == Ageing::FromRestore || may_lose_uncounted(shard, now_ms) {
-            shard.raise(&version_with_ledgers());
-        }
+        shard.raise(&EngineVersion { number: LEDGER_SINCE, program: env!("CARGO_PKG_VERSION").into() });
         if ageing == Ageing::FromRestore {
             shard.restart_retention(now_ms);
         }

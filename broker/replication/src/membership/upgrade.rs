@@ -6,7 +6,8 @@
 //!
 //! The engine version defines what commands mean, so it is part of each group's state, and a newer program behaves like the older ones
 //! until a log entry raises it. The wait is a day by default (`--upgrade-wait`), and an admin request ends it at once. After that an
-//! older program refuses the data, and names the one to use.
+//! older program refuses the data, and names the one to use. A version below [`SERVED_SINCE`] gets no wait: the broker
+//! makes that request itself when it starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, fence};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, fence};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -134,10 +134,8 @@ pub(super) struct Inbox {
     pub(super) emptied: Notify,
     /// As the driver said last, for those who ask with every call.
     pub(super) sends_clients_away: AtomicBool,
-    /// The catalogue's engine version after the last turn.
-    pub(super) engine: AtomicU32,
     /// Whether the broker's settings ask for shares.
-    pub(super) wants_shares: AtomicBool,
+    pub(super) has_shares: AtomicBool,
     /// What the driver does between two waits.
     pub(super) turn: Step,
     /// The way of a batch to the disk.
@@ -175,8 +173,7 @@ impl Inbox {
             next_ticket: AtomicU64::new(0),
             emptied: Notify::new(),
             sends_clients_away: AtomicBool::new(false),
-            engine: AtomicU32::new(0),
-            wants_shares: AtomicBool::new(false),
+            has_shares: AtomicBool::new(false),
             turn: Step::default(),
             commit: Step::default(),
             read: Step::default(),

@@ -17,7 +17,7 @@ impl Core {
     /// Follows a change of the two settings that ask for shares.
     pub(crate) fn update_shares(&self) {
         let has_quotas = self.quotas.ledger().is_some_and(|ledger| ledger.policy().entry_count() > 0);
-        self.node.want_shares(has_quotas || self.naming() == Naming::PerNamespace);
+        self.node.set_shares(has_quotas || self.naming() == Naming::PerNamespace);
     }
 
     /// Reserves what a command adds to a queue of a namespace. None: it can add nothing.

@@ -335,7 +335,7 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
         subscribed["done"].is_object(),
         "a topic frees the share of its subscriptions: {withdrawn} {subscribed}"
     );
-    site.teams.broker.node.handle.want_shares(false);
+    site.teams.broker.node.handle.set_shares(false);
     assert_eq!(
         service
             .declare_queues(Realm::Cluster, &queues[QUEUES_MAX - 1_100..], Leaving::Named(&[]))

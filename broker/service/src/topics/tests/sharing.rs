@@ -329,7 +329,7 @@ async fn with_names_per_namespace_only_the_owner_of_a_topic_lets_a_foreign_backl
         publish(&service, "t", message(body)).await.is_ok()
     };
     assert_eq!([is_taken("queue").await, is_taken("outbox").await, is_taken("m").await], [true, true, false]);
-    service.core.node.want_shares(true);
+    service.core.node.set_shares(true);
     assert!(!is_taken("m").await, "quotas alone suspend nobody");
     service.set_naming(Naming::PerNamespace);
     assert!(is_taken("m").await);

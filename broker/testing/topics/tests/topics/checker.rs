@@ -6,7 +6,7 @@ use std::time::Duration;
 use cmq_sim::finding::{Finding, Verdict};
 
 use crate::history::{Event, Events, Message, Phase};
-use crate::plan::{Engine, Kind, Plan, RECEIVES_MAX, Subscriber, Topic};
+use crate::plan::{Kind, Plan, RECEIVES_MAX, Subscriber, Topic};
 
 pub(crate) const NOTHING_IS_LOST: &str = "every acknowledged message reaches every subscriber";
 pub(crate) const TROUBLE_IS_ISOLATED: &str = "a subscriber's trouble is its own";
@@ -15,12 +15,9 @@ const CHAINS_KEEP_LIMITS: &str = "each queue of a chain gives a message up at it
 
 /// The time in which a healthy subscriber gets a message from healthy brokers.
 pub(crate) const PROMPTLY: Duration = Duration::from_secs(4);
-/// For how long a target recognizes a repeated copy under engine version 2, less the skew of the clocks.
-const WINDOW_MS: u64 = 299_000;
 
 pub(crate) fn check(plan: &Plan, events: &Events) -> Verdict {
     let checker = Checker {
-        engine: plan.engine,
         events,
         published: first_times(
             events,
@@ -55,7 +52,6 @@ fn first_times(events: &Events, select: impl Fn(&Event) -> Option<Message>) -> T
 }
 
 struct Checker<'a> {
-    engine: Engine,
     events: &'a Events,
     published: Times,
     acknowledged: Times,
@@ -95,10 +91,6 @@ impl Checker<'_> {
         if let Some((message, _)) = in_calm.find(|(message, _)| !self.acknowledged.contains_key(message)) {
             return broken(format!("{message:?} was not acknowledged"));
         }
-        // Under engine version 2, a full queue holds up its FIFO topic.
-        if subscriber.topic == Topic::Fifo && self.engine == Engine::Old {
-            return Ok(());
-        }
         let accepted = self.accepted(subscriber);
         for (message, _) in self.owed(subscriber) {
             let due_ms = calm_ms.max(self.published[message]) + PROMPTLY.as_millis() as u64;
@@ -115,18 +107,15 @@ impl Checker<'_> {
             return Ok(());
         }
         let broken = |detail| Err(Finding::new(ONCE_AND_IN_ORDER, format!("{} {detail}", subscriber.name)));
-        let raised_ms = if self.engine == Engine::New { 0 } else { self.time_of(&Event::Raised) };
         let (mut ids, mut newest) = (BTreeMap::new(), BTreeMap::new());
-        for (at_ms, event) in self.events {
+        for (_, event) in self.events {
             match event {
                 // Redriven copies come behind newer ones, and so do those that the deleted queue had taken unnoticed.
                 Event::Began(Phase::Redrive) => newest.clear(),
                 Event::Recreated(of) if *of == subscriber.name => (ids, newest) = Default::default(),
                 Event::Received { by, depth: 0, message, id } if *by == subscriber.name => {
-                    let published_ms = self.published[message];
-                    let may_repeat = published_ms <= raised_ms && published_ms + WINDOW_MS < *at_ms;
                     match ids.insert(message, id) {
-                        Some(first) if first != id && !may_repeat => {
+                        Some(first) if first != id => {
                             return broken(format!("got {message:?} twice"));
                         }
                         // A publish without an answer may take effect after later ones.

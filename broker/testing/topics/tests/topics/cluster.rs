@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cmq_engine::catalogue::Member;
-use cmq_engine::version::{ENGINE_VERSIONS, RELAYS_SINCE};
+use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
 use cmq_replication::NodeId;
 use cmq_replication::driver::Config;
 use cmq_replication::runtime::{NodeHandle, Outgoing};
@@ -44,7 +44,7 @@ impl Cluster {
     pub(crate) fn new(plan: Plan, mut rng: Rng) -> Arc<Self> {
         let history = History::new();
         let machine = |id| (id, Arc::new(Machine::new(&plan)));
-        let engine = if plan.engine == Engine::New { *ENGINE_VERSIONS.end() } else { RELAYS_SINCE - 1 };
+        let engine = if plan.engine == Engine::New { *ENGINE_VERSIONS.end() } else { SERVED_SINCE };
         Arc::new(Self {
             endpoints: Endpoints::new(history.clone()),
             network: Network::new(plan.link, rng.fork()).into(),

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::cluster::{Cluster, SECOND};
 use crate::history::{Event, Message, Phase, SMALL_BYTES};
-use crate::plan::{Kind, Subscriber, Topic};
+use crate::plan::{Kind, Subscriber};
 use crate::queue::{AMPLE, Queue};
 
 /// The consumer and owner of one queue.
@@ -46,7 +46,7 @@ impl Consumer {
     }
 
     async fn trouble(&self) {
-        match self.cluster.rng().u8(..if keeps_all_copies(&self.cluster, self.subscriber) { 6 } else { 3 }) {
+        match self.cluster.rng().u8(..6) {
             0 => {
                 self.queue.limit(4, AMPLE).await;
                 self.endure("is full", None).await;
@@ -116,11 +116,6 @@ impl Consumer {
     fn note(&self, what: &'static str) {
         self.cluster.history.note(self.subscriber.name, what);
     }
-}
-
-/// Under engine version 2, a FIFO topic drops the copies for a queue that is missing or too small.
-fn keeps_all_copies(cluster: &Cluster, subscriber: Subscriber) -> bool {
-    subscriber.topic == Topic::Standard || cluster.history.is_raised()
 }
 
 /// Lets the dead-letter queue of a subscription be missing, then soon full, and then well. Nobody consumes it.

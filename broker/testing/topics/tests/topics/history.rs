@@ -52,7 +52,7 @@ pub(crate) enum Phase {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
     Began(Phase),
-    /// All groups of all nodes have engine version 3.
+    /// All groups of all nodes have the newest engine version.
     Raised,
     Published(Message),
     Acknowledged(Message),

@@ -13,9 +13,9 @@ pub(crate) const CHAIN_LENGTH: usize = 3;
 pub(crate) enum Engine {
     /// The newest version.
     New,
-    /// Version 2, until everything is delivered or dead-lettered.
+    /// The oldest version that is served.
     Old,
-    /// Version 2, until a rolling upgrade in the storm.
+    /// That one, until a rolling upgrade in the storm.
     Raised,
 }
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use cmq_engine::catalogue::Labels;
-use cmq_engine::version::RELAYS_SINCE;
+use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_service::Service;
 use cmq_service::topics::faults::{self, Fault};
 use cmq_service::topics::{
@@ -109,11 +109,6 @@ async fn phases(cluster: Arc<Cluster>) -> Verdict {
     for subscriber in &cluster.plan.subscribers {
         drain(&cluster, subscriber).await?;
     }
-    if cluster.plan.engine == Engine::Old {
-        // Engine version 2 cannot redrive to the subscriptions of a FIFO topic.
-        storm::upgrade(&cluster).await;
-        sleep(5 * SECOND).await;
-    }
     begin(Phase::Redrive);
     for subscriber in &cluster.plan.subscribers {
         redrive(&cluster, subscriber).await;
@@ -124,8 +119,9 @@ async fn phases(cluster: Arc<Cluster>) -> Verdict {
 
 async fn await_raise(cluster: Arc<Cluster>) {
     for id in cluster.machines.keys() {
-        let ask =
-            async || cluster.handle(*id)?.query(|driver| driver.has_reached_engine(RELAYS_SINCE)).await.ok();
+        let ask = async || {
+            cluster.handle(*id)?.query(|driver| driver.has_reached_engine(*ENGINE_VERSIONS.end())).await.ok()
+        };
         while ask().await != Some(true) {
             sleep(SECOND).await;
         }

@@ -96,9 +96,9 @@ fn mixed_founders_begin_and_add_shards_with_the_old_version() {
 }
 
 #[test]
-fn a_late_founder_is_waited_for_and_a_silent_one_is_taken_for_old() {
-    for (newest, late_ms, expected) in [(2, 10_000, 2), (1, 10_000, 1), (2, 40_000, 1)] {
-        let mut cluster = Cluster::of_programs([2, 2, newest]);
+fn a_late_founder_is_waited_for_and_a_silent_one_is_taken_for_the_oldest_that_is_served() {
+    for (newest, late_ms, expected) in [(6, 10_000, 6), (5, 10_000, 5), (6, 40_000, 5)] {
+        let mut cluster = Cluster::of_programs([6, 6, newest]);
         cluster.unheard = Some(3);
         cluster.pass(late_ms);
         cluster.unheard = None;
