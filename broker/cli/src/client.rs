@@ -280,10 +280,7 @@ impl Client {
 
     async fn decode<T: DeserializeOwned>(&self, body: Incoming) -> Result<T> {
         serde_json::from_slice(&read_to_end(body).await?).with_context(|| {
-            format!(
-                "{} does not respond like the admin API of CMQ 0.2 or later (port 9326)",
-                self.endpoint.name
-            )
+            format!("{} does not respond like the admin API of CMQ (port 9326)", self.endpoint.name)
         })
     }
 }
@@ -321,12 +318,12 @@ impl Path {
 /// The broker does not have a call.
 #[derive(Debug, thiserror::Error)]
 #[error("the broker has no such call; check the names and the URL, or upgrade it to {}", env!("CARGO_PKG_VERSION"))]
-pub(crate) struct UnknownCall;
+struct UnknownCall;
 
 /// The broker has refused a call because of a parameter, which has the name of its option.
 #[derive(Debug, thiserror::Error)]
 #[error("the broker is too old for --{0}; upgrade it to {version}", version = env!("CARGO_PKG_VERSION"))]
-pub(crate) struct UnknownParameter(String);
+struct UnknownParameter(String);
 
 /// A broker's refusal of a call, or of one message in it.
 #[derive(Debug, thiserror::Error)]

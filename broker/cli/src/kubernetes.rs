@@ -103,14 +103,13 @@ pub(crate) async fn forward(options: &Options, subject: Subject<'_>, port: u16) 
     {
         Err(kube::Error::Api(status)) if status.is_forbidden() => {
             let Login { token, client } = Login::start(client, config, &broker).await?;
-            let remedy =
-                "The pods must run CMQ 0.3 or later. spec.selfService takes up to two minutes to reach them.";
+            let remedy = "spec.selfService takes up to two minutes to reach them.";
             (tunnel::listen(Rights::Team(client), &broker, port, PORT).await?, token, remedy, Role::Member)
         }
         secret => {
             let address = tunnel::listen(Rights::User(client), &broker, port, PORT).await?;
             let key = console_key(secret.map_err(explain)?, &broker.namespace)?;
-            let remedy = "The pods must run CMQ 0.2 or later. A new console key takes up to two minutes to reach them.";
+            let remedy = "A new console key takes up to two minutes to reach them.";
             (address, watch::channel(key).1, remedy, if runs_broker { Role::Platform } else { Role::OnCall })
         }
     };
@@ -137,7 +136,7 @@ async fn connect(options: &Options) -> Result<(kube::Client, Config)> {
 
 fn console_key(secret: Option<Secret>, namespace: &str) -> Result<String> {
     let key = secret.and_then(|secret| secret.data?.remove(KEY)).with_context(|| {
-        format!("there is no Secret {namespace}/{SECRET} with the entry `{KEY}`; the operator creates it from version 0.2")
+        format!("there is no Secret {namespace}/{SECRET} with the entry `{KEY}`; the operator creates it")
     })?;
     let key = cmq_base::text::decode(&key.0).with_context(|| format!("Secret {namespace}/{SECRET}"))?;
     Ok(key.trim().to_owned())

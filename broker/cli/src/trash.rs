@@ -8,17 +8,14 @@ use cmq_admin::{BrokerStatus, QueueDetails};
 use http::Method;
 use indicatif::HumanBytes;
 
-use crate::client::{ApiError, Client, Path, UnknownCall};
+use crate::client::{ApiError, Client, Path};
 use crate::kubernetes::Namespace;
 use crate::terminal::format::{age, count, namespace_of};
 use crate::terminal::note;
 
-/// The trash, with the entries that belong to the user's namespace. A broker from before the trash has an empty one.
+/// The trash, with the entries that belong to the user's namespace.
 pub(crate) async fn read(client: &Client) -> Result<Trash> {
-    let mut trash: Trash = match client.get(&Path::new(["trash"])).await {
-        Err(error) if error.is::<UnknownCall>() => Trash::default(),
-        response => response?,
-    };
+    let mut trash: Trash = client.get(&Path::new(["trash"])).await?;
     if let Some(own) = client.namespace().and_then(Namespace::confinement) {
         trash.entries.retain(|entry| entry.namespace.as_deref() == Some(own));
     }

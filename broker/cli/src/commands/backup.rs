@@ -110,8 +110,6 @@ async fn begin(target: &Target, client: &Client) -> Result<(Incoming, bool)> {
     };
     let request = async |client: &Client| client.stream(Method::POST, &path, Bytes::new()).await;
     let cause = match (ApiError::code_of(&refusal), client.namespace()) {
-        // A broker of 0.2 lacks the parameter, and omits nothing.
-        (Some("invalid_parameter"), _) => return Ok((request(client).await?, false)),
         (Some("backup_has_secrets"), Some(namespace)) => {
             let endpoint = kubernetes::forward_for_backup(&target.kubernetes, namespace).await;
             match async { request(&Client::new(endpoint?)?).await }.await {

@@ -9,10 +9,9 @@ use cmq_admin::triage::{BlockedGroup, BlockedGroups};
 use cmq_admin::{QueueKind, QueueSummary};
 
 use super::Outcome;
-use crate::client::{ApiError, Client, Path, UnknownCall};
+use crate::client::{ApiError, Client, Path};
 use crate::target::Target;
 use crate::terminal::format::count;
-use crate::terminal::message::known_id;
 use crate::terminal::{Terminal, note};
 
 /// Each queue of a survey takes one call.
@@ -46,7 +45,7 @@ impl Blocked {
 
     fn describe(&self, group: &BlockedGroup, target: &Target, client: &Client) -> Vec<String> {
         let (cmq_id, state) = (&group.blocker.id, if group.stuck { "stuck" } else { "blocked" });
-        let id = known_id(cmq_id, &group.blocker.sqs_id);
+        let id = group.blocker.sqs_id.as_str();
         let rest = if group.waiting > 0 {
             count(group.waiting, "message")
         } else {
@@ -72,7 +71,7 @@ impl Blocked {
     }
 }
 
-/// The queues that have blocked groups, by name, each with the worst of them. A broker of 0.2 reports none.
+/// The queues that have blocked groups, by name, each with the worst of them.
 pub(super) async fn survey(
     client: &Client,
     queues: &[QueueSummary],
@@ -85,7 +84,6 @@ pub(super) async fn survey(
     let mut found = BTreeMap::new();
     for queue in candidates.iter().take(SURVEYED_QUEUES_MAX) {
         match fetch(client, &queue.name, 1).await {
-            Err(error) if error.is::<UnknownCall>() => return Ok(found),
             Err(error) if ApiError::code_of(&error) == Some("queue_not_found") => {}
             Ok(blocked) if blocked.blocked_groups == 0 => {}
             result => _ = found.insert(queue.name.clone(), result?),

@@ -26,7 +26,7 @@ use manifests::Manifests;
 use names::Names;
 use source::Source;
 
-const RENAMED: &str = "cmq 0.2 gave other names to the objects with `--`. If you applied such an import, pass it with --keep-names.";
+const RENAMED: &str = "an earlier cmq gave other names to the objects with `--`. If you applied such an import, pass it with --keep-names.";
 const DEFAULT_BROKER: &str = "main";
 
 #[derive(Args)]

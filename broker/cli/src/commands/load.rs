@@ -100,20 +100,11 @@ async fn store(destination: &Destination<'_>, pending: &mut Vec<&Record>) -> Res
     match destination.store(pending).await {
         Err(error) if ApiError::code_of(&error) == Some("invalid_body") => {
             while let Some(&first) = pending.first() {
-                destination.store(&mut vec![first]).await.map_err(explain_old_broker)?;
+                destination.store(&mut vec![first]).await?;
                 pending.remove(0);
             }
             Ok(())
         }
         result => result,
     }
-}
-
-fn explain_old_broker(error: anyhow::Error) -> anyhow::Error {
-    if !error.to_string().starts_with("unknown field") {
-        return error;
-    }
-    anyhow!(
-        "the broker is too old for priorities and tags; upgrade it, or drop them with `jq -c 'del(.priority, .tags)'`"
-    )
 }

@@ -7,7 +7,7 @@ use anyhow::Result;
 use clap::Args;
 
 use super::Outcome;
-use crate::client::{Client, Path, UnknownParameter};
+use crate::client::{Client, Path};
 use crate::listing::{Listing, Pages};
 use crate::target::Target;
 use crate::terminal::{Terminal, message, note, progress};
@@ -42,12 +42,7 @@ impl Peek {
         let path = path.with("body", "full");
         // Scripts that pipe the output rely on the stored body.
         let decodes = !self.raw && (stdout().is_terminal() || self.listing.is_search());
-        let decoding = path.clone().with_optional("decode", decodes.then_some(true));
-        match self.show(&client, decoding, terminal).await {
-            // A broker of 0.2 cannot decode. If it lacks an option of the selection too, it refuses again.
-            Err(error) if error.is::<UnknownParameter>() => self.show(&client, path, terminal).await,
-            result => result,
-        }
+        self.show(&client, path.with_optional("decode", decodes.then_some(true)), terminal).await
     }
 
     async fn show(&self, client: &Client, path: Path, terminal: &Terminal) -> Result<Outcome> {

@@ -7,14 +7,14 @@ mod live;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, value_parser};
 use cmq_admin::{Redrive as Task, RedriveRequest, RedriveState};
 use http::Method;
 use serde_json::json;
 
 use super::Outcome;
-use crate::client::{Client, Path, UnknownCall};
+use crate::client::{Client, Path};
 use crate::listing::find_reference;
 use crate::selection::{Selection, Tally};
 use crate::subscription::{self, Subscription};
@@ -149,16 +149,8 @@ impl Redrive {
 
     async fn redrive_selection(&self, client: &Client, terminal: &Terminal) -> Result<Outcome> {
         let path = Path::new(["queues", &self.queue, "dead-letters", "redrive"]);
-        let Tally { done: moved, kept } = match self
-            .in_steps(client, path.with_optional("to", self.to.as_ref()))
-            .await
-        {
-            Err(error) if error.is::<UnknownCall>() => bail!(
-                "the broker is too old to redrive a selection; upgrade it to {}, or use --id or --ids alone",
-                env!("CARGO_PKG_VERSION")
-            ),
-            result => result?,
-        };
+        let Tally { done: moved, kept } =
+            self.in_steps(client, path.with_optional("to", self.to.as_ref())).await?;
         let (queue, to) = (self.queue.clone(), self.to.clone());
         let task = Task {
             queue,
@@ -200,10 +192,7 @@ impl Redrive {
         // The broker's own redrive keeps the dead letters of subscriptions.
         if task.state == RedriveState::Done && task.kept > 0 && request.to.is_none() {
             let path = Path::new(["queues", &self.queue, "copies", "redrive"]);
-            let moved = match self.in_steps(client, path).await {
-                Err(error) if error.is::<UnknownCall>() => 0,
-                result => result?.done,
-            };
+            let moved = self.in_steps(client, path).await?.done;
             (task.moved, task.kept) = (task.moved + moved, task.kept.saturating_sub(moved));
         }
         terminal.show(&task, summary(&task).into_iter().chain(task.stop_reason.clone()))?;

@@ -39,14 +39,14 @@ impl Schedules {
     }
 }
 
-pub(super) async fn list(client: &Client) -> Result<Vec<QueueSchedules>> {
+async fn list(client: &Client) -> Result<Vec<QueueSchedules>> {
     let mut queues =
         client.list(Path::new(["schedules"]), |page: SchedulePage| (page.queues, page.cursor)).await?;
     queues.retain(|queue| client.lists(queue.declared_by.as_ref(), None));
     Ok(queues)
 }
 
-pub(super) fn each(queues: &[QueueSchedules]) -> impl Iterator<Item = (&str, &ScheduleStatus)> {
+fn each(queues: &[QueueSchedules]) -> impl Iterator<Item = (&str, &ScheduleStatus)> {
     queues.iter().flat_map(|it| it.schedules.iter().map(|status| (it.queue.as_str(), status)))
 }
 

@@ -1,20 +1,16 @@
 //! `cmq status`.
 
-mod old_broker;
-
 use std::fmt::Display;
 
 use anyhow::Result;
 use clap::Args;
-use cmq_admin::problems::{
-    CertificateLife, ListedProblem, OmittedProblems, ProblemList, Severity, of_cluster, staleness,
-};
+use cmq_admin::problems::{CertificateLife, ListedProblem, OmittedProblems, ProblemList, Severity};
 use cmq_admin::{BrokerStatus, Cluster, ClusterMember, QUEUES_PAGE_MAX, Totals};
 use indicatif::HumanBytes;
 use serde::Serialize;
 
 use super::Outcome;
-use crate::client::{Path, UnknownCall};
+use crate::client::Path;
 use crate::kubernetes::{self, Namespace};
 use crate::target::Target;
 use crate::terminal::format::{age, cell, count, labels, time, word};
@@ -23,8 +19,6 @@ use crate::terminal::{Terminal, note, table};
 /// Problems of one kind in the text. JSON has as many as the broker lists.
 const SHOWN_OF_A_KIND: usize = 5;
 const OBJECTS_SHOWN_MAX: usize = 20;
-const OLD_BROKER: &str =
-    "Backlogs, dead letters, losses and quotas are not checked, because this broker is older than 0.4.";
 
 #[derive(Args)]
 pub(crate) struct Status {
@@ -54,8 +48,6 @@ struct Findings {
     cluster: Cluster,
     totals: Totals,
     list: ProblemList,
-    /// Whether the broker has no list, so that `list` has only what `cmq` checks by itself.
-    is_old: bool,
 }
 
 /// The output as JSON.
@@ -88,21 +80,7 @@ impl Findings {
         let namespace = client.namespace().and_then(Namespace::confinement);
         let path =
             Path::new(["problems"]).with("limit", QUEUES_PAGE_MAX).with_optional("namespace", namespace);
-        let (list, is_old) = match client.get(&path).await {
-            Err(error) if error.is::<UnknownCall>() => {
-                let (others, blocked_messages) = match staleness(&cluster) {
-                    None => old_broker::problems(&client, broker.now_ms).await?,
-                    Some(_) => Default::default(),
-                };
-                let of_cluster = of_cluster(&cluster);
-                let mut list =
-                    ProblemList::new(&Vec::from_iter(of_cluster.iter().chain(&others)), QUEUES_PAGE_MAX);
-                list.blocked_messages = blocked_messages;
-                (list, true)
-            }
-            list => (list?, false),
-        };
-        Ok(Self { broker, cluster, totals, list, is_old })
+        Ok(Self { broker, cluster, totals, list: client.get(&path).await? })
     }
 
     fn is_healthy(&self) -> bool {
@@ -110,14 +88,14 @@ impl Findings {
     }
 
     fn report(&self, objects: &[String]) -> Report<'_> {
-        let Self { broker, cluster, totals, list, is_old } = self;
+        let Self { broker, cluster, totals, list } = self;
         let texts =
             |notes| list.problems.iter().filter(move |it| is_note(it) == notes).map(ToString::to_string);
         Report {
             healthy: self.is_healthy(),
             stale: list.stale,
             problems: texts(false).chain(objects.iter().cloned()).collect(),
-            notes: texts(true).chain(is_old.then(|| OLD_BROKER.into())).collect(),
+            notes: texts(true).collect(),
             details: &list.problems,
             omitted: &list.omitted,
             certificates: &list.certificates,
@@ -137,7 +115,7 @@ impl Findings {
     }
 
     fn lines(&self, objects: &[String]) -> Vec<String> {
-        let Self { broker, cluster, totals, list, .. } = self;
+        let Self { broker, cluster, totals, list } = self;
         let health = match self.kinds(false).map(|(_, number)| number).sum::<u64>() + objects.len() as u64 {
             _ if !broker.info.ready => "not ready".into(),
             0 => "ok".into(),
@@ -168,7 +146,6 @@ impl Findings {
         );
         lines.extend(object_lines(objects));
         lines.extend(self.kinds(true).flat_map(|(same, all)| labelled("Note:", same, SHOWN_OF_A_KIND, all)));
-        lines.extend(self.is_old.then(|| format!("Note:      {OLD_BROKER}")));
         lines.push(String::new());
         lines.extend(table(
             ["MEMBER", "ZONE", "LEADS", "DISK FREE", "STATE"],

@@ -8,7 +8,7 @@ use cmq_admin::{Attribute, Body, PublishRequest};
 
 use super::Outcome;
 use super::send::parse_attribute;
-use crate::client::{Client, Path, UnknownCall};
+use crate::client::{Client, Path};
 use crate::target::Target;
 use crate::terminal::{Terminal, note};
 use crate::{input, subscription};
@@ -72,11 +72,7 @@ impl TestFilter {
 
 /// A message that the topic has delivered. Without one it is the empty message, and a warning says that its causes prove nothing.
 async fn real_message(client: &Client, topic: &str) -> Result<PublishRequest> {
-    let Sample { message, explanation, .. } = match client.get(&Path::new(["topics", topic, "sample"])).await
-    {
-        Err(error) if error.is::<UnknownCall>() => Sample::default(),
-        sample => sample?,
-    };
+    let Sample { message, explanation, .. } = client.get(&Path::new(["topics", topic, "sample"])).await?;
     if message.is_some() {
         note(format_args!("Testing a real message. {explanation}"));
     } else {

@@ -104,7 +104,7 @@ fn brief_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 5] {
 }
 
 fn detailed_row(status: &SubscriptionStatus, freshness: Freshness) -> [String; 8] {
-    // A broker of 0.2 counts nothing, which must not read as zero.
+    // A filter that has seen no message must not read as one that matches none.
     let is_counted = status.matched > 0 || status.filtered > 0;
     [
         status.shown_name().into(),

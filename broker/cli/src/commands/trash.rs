@@ -45,7 +45,7 @@ async fn list(client: &Client, terminal: &Terminal) -> Result<Outcome> {
     }
     if trash.entries.is_empty() {
         note(match trash.undo_seconds {
-            0 => "This broker keeps no trash: its --undo-seconds is 0, or its upgrade is not finished.",
+            0 => "This broker keeps no trash: its --undo-seconds is 0.",
             _ => "The trash is empty.",
         });
         return Ok(Outcome::Success);

@@ -45,14 +45,9 @@ pub(crate) fn received(message: &ReceivedMessage) -> Vec<String> {
     lines
 }
 
-/// The `MessageId` that SQS clients log. An old broker gives only the CMQ id.
-pub(crate) fn known_id<'a>(cmq_id: &'a str, sqs_id: &'a str) -> &'a str {
-    if sqs_id.is_empty() { cmq_id } else { sqs_id }
-}
-
 fn heading(cmq_id: &str, sqs_id: &str, summary: &str) -> Vec<String> {
-    let mut lines = vec![format!("{}  {summary}", known_id(cmq_id, sqs_id))];
-    lines.extend(field("CMQ id", (!sqs_id.is_empty()).then_some(cmq_id)));
+    let mut lines = vec![format!("{sqs_id}  {summary}")];
+    lines.extend(field("CMQ id", Some(cmq_id)));
     lines
 }
 

@@ -32,7 +32,7 @@ export class TrashPage {
     const { undoSeconds, entries, evictedMessages, evictedMs } = this.#trash;
     const summary = undoSeconds
       ? `Purges and deletions can be undone for ${duration(undoSeconds * 1000)}, unless the broker needs the room.`
-      : "New purges and deletions cannot be undone: --undo-seconds is 0, or an upgrade is not finished.";
+      : "New purges and deletions cannot be undone: --undo-seconds is 0.";
     /** @param {number} ms */
     const evicted = (ms) =>
       `${plural(evictedMessages, "message")} left the trash early to make room. Latest: ${shortTime(ms, broker.nowMs)}.`;

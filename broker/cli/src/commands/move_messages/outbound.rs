@@ -77,7 +77,7 @@ impl Outbound {
 impl Direction for Outbound {
     type Message = ReceivedMessage;
 
-    const VISIBILITY_REMEDY: &'static str = "check that the broker is up and runs 0.3 or later";
+    const VISIBILITY_REMEDY: &'static str = "check that the broker is up";
 
     fn id(message: &ReceivedMessage) -> &str {
         &message.id
