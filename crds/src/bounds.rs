@@ -1,13 +1,23 @@
-//! The bounds of every figure, name and collection in the resources, for the schema and the CEL rules.
+//! The bounds of every figure, name and collection in the resources, for the schema and the CEL rules. Those of queues are in `cmq-model`.
 
-pub use cmq_admin::settings::{
-    Bounds, DELAY_SECONDS, MAX_DELAYED, MAX_IN_FLIGHT, MAX_MESSAGE_BYTES, MAX_MESSAGES, MAX_RECEIVE_COUNT,
-    MAX_TIME_TO_LIVE_SECONDS, POLLING_WAIT_SECONDS, RETENTION_SECONDS, RETRY_BACKOFF_SECONDS, REWIND_SECONDS,
-    VISIBILITY_TIMEOUT_SECONDS,
+pub use cmq_model::names::{
+    NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN, OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN,
 };
 
-/// Sources that one dead-letter queue serves at most. Calls of the CMQ protocol take fewer.
-pub const DEAD_LETTER_SOURCES_MAX: usize = 1_000;
+/// A closed range of numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bounds<T> {
+    /// The least value allowed.
+    pub min: T,
+    /// The greatest value allowed.
+    pub max: T,
+}
+
+impl<T> Bounds<T> {
+    const fn new(min: T, max: T) -> Self {
+        Self { min, max }
+    }
+}
 
 /// Characters of a topic's name on the wire (SNS; CMQ allows 64).
 pub const TOPIC_NAME_LENGTH_MAX: u32 = 256;
@@ -70,14 +80,6 @@ pub(crate) const WIRE_NAME_PATTERN: &str = r"^[A-Za-z0-9_-]+(\.fifo)?$";
 pub const BROKER_NAME_LENGTH_MAX: u32 = 45;
 /// A DNS label that begins with a letter, which the name of a Service must.
 pub const BROKER_NAME_PATTERN: &str = "^[a-z]([-a-z0-9]*[a-z0-9])?$";
-/// Characters of an object's name.
-pub(crate) const OBJECT_NAME_LENGTH_MAX: u32 = 253;
-/// A DNS subdomain.
-pub const OBJECT_NAME_PATTERN: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
-/// Characters of a namespace's name.
-pub const NAMESPACE_LENGTH_MAX: u32 = 63;
-/// A DNS label.
-pub const NAMESPACE_PATTERN: &str = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
 /// A namespace, or `*` for all.
 pub const NAMESPACE_OR_ALL_PATTERN: &str = r"^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$";
 /// Characters of `NAMESPACE/NAME`.

@@ -9,7 +9,7 @@ use crate::annotation;
 use crate::bounds::{LIST_ITEMS_MAX, MAP_ENTRIES_MAX, OBJECT_NAME_LENGTH_MAX, STRING_LENGTH_MAX};
 use crate::broker::Broker;
 use crate::broker::sharing::Sharing;
-use crate::queue::Queue;
+use crate::queue::{Queue, rules};
 use crate::subscription::Subscription;
 use crate::topic::Topic;
 
@@ -50,6 +50,7 @@ fn tidied(definition: CustomResourceDefinition) -> CustomResourceDefinition {
         describe(root, &kind);
         if kind == "Queue" {
             remove_sharing(&mut root["properties"]["spec"]["properties"]["broker"]);
+            complete_definition(&mut root["properties"]["spec"]["properties"]);
             make_spec_optional(root);
         }
     }
@@ -99,13 +100,22 @@ fn remove_sharing(spec: &mut Value) {
     }
 }
 
+/// Gives the fields of a queue's definition what only the resource has.
+fn complete_definition(fields: &mut Value) {
+    for (field, rule) in rules::of_fields() {
+        fields[field]["x-kubernetes-validations"] = json!([rule]);
+    }
+    // Brokers of release 0.1.0 refuse this default, so no stored object has it.
+    fields["maxDelayed"]["default"] = Value::Null;
+}
+
 /// Lets an object consist of its name alone. The default spells out every field, because the API server evaluates the CEL rules
 /// on it before it applies the defaults of the fields.
 fn make_spec_optional(root: &mut Value) {
     let spec = &mut root["properties"]["spec"];
     let fields = spec["properties"].as_object().into_iter().flatten();
     let defaults = fields.filter_map(|(name, field)| Some((name.clone(), field.get("default")?.clone())));
-    spec["default"] = Value::Object(defaults.collect());
+    spec["default"] = Value::Object(defaults.filter(|(_, value)| !value.is_null()).collect());
     root["required"] = Value::Null;
 }
 
@@ -120,8 +130,12 @@ fn tidy(schema: &mut Value) {
     let Some(object) = schema.as_object_mut() else { return };
     // An explicit null would be neither set nor unset; without this it is refused, or dropped where there is a default.
     object.remove("nullable");
-    if object.get("format").and_then(Value::as_str).is_some_and(|format| !KNOWN_FORMATS.contains(&format)) {
-        object.remove("format");
+    if let Some(Value::String(format)) = object.remove("format") {
+        // The API server has no unsigned numbers, and the bounds of ours fit the signed ones.
+        let format = format.replace("uint", "int");
+        if KNOWN_FORMATS.contains(&&*format) {
+            object.insert("format".into(), format.into());
+        }
     }
     if let Some(Value::String(description)) = object.get_mut("description") {
         *description = unwrapped(description);

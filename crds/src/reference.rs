@@ -10,6 +10,8 @@ use crate::bounds::{
 };
 use crate::rule::rule;
 
+pub use cmq_model::definition::QueueRef;
+
 /// Names a Broker.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -21,15 +23,6 @@ pub struct BrokerRef {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAMESPACE_LENGTH_MAX), regex(pattern = NAMESPACE_PATTERN))]
     pub namespace: Option<String>,
-}
-
-/// Names a Queue in the namespace of the object that holds this reference.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct QueueRef {
-    /// `metadata.name` of the Queue, not its `queueName`.
-    #[schemars(length(min = 1, max = OBJECT_NAME_LENGTH_MAX), regex(pattern = OBJECT_NAME_PATTERN))]
-    pub name: String,
 }
 
 /// Names a Topic.

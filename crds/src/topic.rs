@@ -1,6 +1,8 @@
 //! `Topic`: a topic on a Broker, and the namespaces that may use it.
 
 use cmq_admin::topics::{SubscriptionDeletion, WhenBacklogFull};
+use cmq_model::definition::Fifo;
+use cmq_model::queue::MAX_MESSAGE_BYTES;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::CustomResource;
 use kube::core::Rule;
@@ -9,12 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::accepted::Accepted;
 use crate::bounds::{
-    ADDRESS_LENGTH_MAX, MAX_MESSAGE_BYTES, NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN, OBJECT_NAME_LENGTH_MAX,
-    OBJECT_NAME_PATTERN, TOPIC_NAME_LENGTH_MAX, TOPIC_NAMESPACES_MAX, WIRE_NAME_PATTERN,
+    ADDRESS_LENGTH_MAX, NAMESPACE_LENGTH_MAX, NAMESPACE_PATTERN, OBJECT_NAME_LENGTH_MAX, OBJECT_NAME_PATTERN,
+    TOPIC_NAME_LENGTH_MAX, TOPIC_NAMESPACES_MAX, WIRE_NAME_PATTERN,
 };
 use crate::grant::{self, GRANTS_MAX, Grant};
+use crate::queue::BindingCredentials;
 use crate::queue::status::Binding;
-use crate::queue::{BindingCredentials, Fifo};
 use crate::reference::BrokerRef;
 use crate::rule::{once_declared, rule, unchanged};
 
@@ -71,7 +73,7 @@ pub struct TopicSpec {
     pub filter: FilterType,
     /// Largest size of a message in bytes. CMQ: `maxMsgSize`.
     #[serde(default = "default_max_message_bytes")]
-    #[schemars(range(min = MAX_MESSAGE_BYTES.min, max = MAX_MESSAGE_BYTES.max))]
+    #[schemars(range(min = *MAX_MESSAGE_BYTES.start(), max = *MAX_MESSAGE_BYTES.end()))]
     pub max_message_bytes: i32,
     /// Other namespaces whose access keys may publish. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

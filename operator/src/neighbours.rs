@@ -59,9 +59,10 @@ impl Facts {
             broker: home.broker().clone(),
             own_broker: home.is_own(),
             wire_name: queue.wire_name().to_owned(),
-            fifo: queue.spec.fifo.is_some(),
+            fifo: queue.spec.definition.fifo.is_some(),
             dead_letter: queue
                 .spec
+                .definition
                 .dead_letter
                 .as_ref()
                 .map(|rule| Key::new(namespace, rule.queue_ref.name.clone())),

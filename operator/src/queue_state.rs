@@ -61,5 +61,5 @@ pub(crate) fn schedule_statuses(queue: &Queue) -> &[ScheduleStatus] {
 
 /// Whether the spec or the status has a schedule.
 pub(crate) fn has_schedules(queue: &Queue) -> bool {
-    !queue.spec.schedules.is_empty() || !schedule_statuses(queue).is_empty()
+    !queue.spec.definition.schedules.is_empty() || !schedule_statuses(queue).is_empty()
 }

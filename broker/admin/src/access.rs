@@ -1,7 +1,5 @@
 //! Who may do what: identities and their grants, the files that configure them, and the calls that explain them.
 
-mod grant;
-mod identity;
 mod issuer;
 mod keys;
 pub mod scaler_token;
@@ -10,12 +8,11 @@ mod token_policy;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use grant::{GRANTS_MAX, GRANTS_TAG, Grant, Right};
-pub use identity::{Identity, Subject};
+pub use cmq_model::grant::{GRANTS_MAX, GRANTS_TAG, Grant, Right};
+pub use cmq_model::identity::{Identity, Subject};
 pub use issuer::{
     CREATORS_FILE, ISSUER_FILE, ISSUER_KEYS_MAX, Issuer, Jwk, SIGNING_KEY_BYTES, SIGNING_KEY_FILE,
 };
-pub(crate) use keys::is_namespace;
 pub use keys::{ACCESS_KEYS_MAX, AccessKey, KeyEntry};
 pub use token_policy::{CONSOLE_ACCOUNT, FORMER_ISSUERS_MAX, FormerIssuer, TOKEN_POLICY_FILE, TokenPolicy};
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cmq_model::definition::{DeduplicationScope, DeletionPolicy};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -55,28 +56,6 @@ pub struct Withdrawal {
     /// The [`DeclareAnswer::revision`] of an earlier call. A queue that was created or changed since is left alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<u64>,
-}
-
-/// Where a deduplication id is unique.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum DeduplicationScope {
-    /// In the whole queue. SQS: `queue`.
-    #[default]
-    Queue,
-    /// In each message group. SQS: `messageGroup`.
-    MessageGroup,
-}
-
-/// What becomes of a queue when its object is deleted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum DeletionPolicy {
-    /// The queue and its messages stay, and clients may change or delete the queue.
-    Retain,
-    /// The queue is deleted with its messages.
-    Delete,
-    /// The queue refuses sends, and is deleted when it is empty.
-    #[default]
-    DeleteIfEmpty,
 }
 
 /// What became of a [`DeclareRequest`]. Objects that are in none of the lists were as they should be.

@@ -24,7 +24,6 @@ mod queues;
 pub mod quotas;
 pub mod removals;
 pub mod schedules;
-pub mod settings;
 mod shortening;
 mod size;
 mod stats;
@@ -39,9 +38,11 @@ pub use broker::{
     BrokerInfo, BrokerStatus, BrokerTls, Clock, EngineInfo, EngineWait, LastBackup, LoadedCertificate,
 };
 pub use cluster::{Cluster, ClusterMember, MemberHealth};
+pub use cmq_model::QueueSettings;
+pub use cmq_model::definition::{DeduplicationScope, DeletionPolicy};
 pub use declare::{
-    Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, DeduplicationScope, DeletionPolicy,
-    Problem, ProblemCode, StoredName, WaitReason, Withdrawal, Withdrawn, WithdrawnState,
+    Change, ChangedQueue, DeclareAnswer, DeclareRequest, DeclaredQueue, Problem, ProblemCode, StoredName,
+    WaitReason, Withdrawal, Withdrawn, WithdrawnState,
 };
 pub use declare_grants::GrantsRequest;
 pub use force::ForceNewCluster;
@@ -53,7 +54,6 @@ pub use queues::{
     CreatedBy, DeadLetterPolicy, DeclaredBy, FormerDeclarer, MessageCounts, QueueAttributes, QueueDetails,
     QueueKind, QueueList, QueueSummary, Realm, ShardCounts,
 };
-pub use settings::QueueSettings;
 pub use shortening::Shortening;
 pub use size::byte_size;
 pub use stats::{Counters, History, Totals};

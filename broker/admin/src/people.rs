@@ -3,10 +3,9 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use cmq_model::names::is_namespace;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::access::is_namespace;
 
 /// The header that confines the call of a person to one namespace.
 pub const NAMESPACE_HEADER: &str = "x-cmq-namespace";

@@ -12,9 +12,10 @@ mod waits;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cmq_base::testing::share;
-use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
-use cmq_service::declare::{Leaving, Takeover, WantedQueue};
+use cmq_engine::attributes::{DeadLetterRule, QueueSettings};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
+use cmq_model::QueueDefinition;
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_service::types::Outgoing;
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
@@ -54,16 +55,21 @@ impl Teams {
     /// Also takes the queue from another team.
     async fn declare(&self, team: &str, name: &str, dead_letter_queue: Option<&str>) {
         let object = |name| Realm::Cluster.object(team, name);
-        let wanted = WantedQueue {
+        let wanted = QueueDeclaration {
             name: name.into(),
-            owner: Owner { object: object(name), deletion: DeletionPolicy::Retain },
-            attributes: QueueAttributes { rewind_seconds: 600, ..QueueAttributes::default() },
-            dead_letter: dead_letter_queue.map(|name| (object(name), DeadLetterRule::MaxReceiveCount(1))),
-            grants: Vec::new(),
+            owner: object(name),
+            declarer: None,
             takeover: Takeover::Realm,
+            definition: QueueDefinition {
+                deletion_policy: DeletionPolicy::Retain,
+                settings: QueueSettings { rewind_seconds: 600, ..QueueSettings::default() },
+                dead_letter: dead_letter_queue
+                    .map(|name| DeadLetterRule::MaxReceiveCount(1).with_target(name)),
+                ..QueueDefinition::default()
+            },
         };
         let declared =
-            self.broker.service.declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Named(&[])).await;
+            self.broker.service.declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[])).await;
         assert_eq!(declared.problems, []);
     }
 

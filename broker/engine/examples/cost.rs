@@ -11,7 +11,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings};
 use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, ChunkKey, Pages};
 use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
@@ -63,8 +63,16 @@ impl Bench {
 
     fn declare(&mut self, queues: u32, kind: QueueKind, rewind_seconds: u32) {
         let own = QueueAttributes::default();
-        let attributes =
-            QueueAttributes { kind, max_in_flight: 120_000, max_delayed: u32::MAX, rewind_seconds, ..own };
+        let attributes = QueueAttributes {
+            kind,
+            settings: QueueSettings {
+                max_in_flight: 120_000,
+                max_delayed: u32::MAX,
+                rewind_seconds,
+                ..own.settings
+            },
+            ..own
+        };
         self.keeps_deleted = rewind_seconds > 0;
         let put = |queue| Change::Put {
             queue: QueueId(queue),

@@ -381,7 +381,7 @@ impl Catalogue {
                 }
             }
         }
-        if attributes.rewind_seconds > 0 && attributes.kind != QueueKind::Standard {
+        if attributes.settings.rewind_seconds > 0 && attributes.kind != QueueKind::Standard {
             return Err(CatalogueRefusal::RewindFifo);
         }
         let mut entry = match existing.as_deref() {
@@ -414,7 +414,7 @@ impl Catalogue {
             None if entry.labels.is_pinned() => labels.pinned(),
             _ => labels.clone(),
         };
-        if attributes.retention_seconds < entry.attributes.retention_seconds
+        if attributes.settings.retention_seconds < entry.attributes.settings.retention_seconds
             && self.engine.has_bounded_floors()
         {
             labels = labels.without_dead_copies();
@@ -600,7 +600,7 @@ impl Catalogue {
         }
         let mut entry = QueueEntry::clone(&old);
         // Nobody could end the pause any more.
-        entry.attributes.paused = false;
+        entry.attributes.settings.paused = false;
         if self.engine.has_schedules() {
             entry.labels = entry.labels.with_schedules(None);
         }

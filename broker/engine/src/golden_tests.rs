@@ -11,7 +11,8 @@ mod spare_values;
 use std::fmt::Debug;
 
 use crate::attributes::{
-    DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId, QueueKind, RetryBackoff,
+    DeadLetterPolicy, DeadLetterRule, GroupLimits, QueueAttributes, QueueId, QueueKind, QueueSettings,
+    RetryBackoff,
 };
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::version::EngineVersion;
@@ -49,23 +50,25 @@ fn attributes() -> QueueAttributes {
     QueueAttributes {
         kind: QueueKind::Standard,
         content_based_deduplication: false,
-        delay_seconds: 201,
-        visibility_timeout_seconds: 202,
-        retry_backoff: Some(RetryBackoff { min_seconds: 203, max_seconds: 204 }),
-        retention_seconds: 20_005,
-        rewind_seconds: 206,
-        polling_wait_seconds: 27,
-        max_message_bytes: 2_008,
-        max_messages: 2_000_009,
-        max_in_flight: 210,
-        group_max_in_flight: Some(211),
-        max_delayed: 212,
         dead_letter: Some(DeadLetterPolicy {
             queue: QueueId(213),
             rule: DeadLetterRule::MaxReceiveCount(214),
         }),
-        paused: false,
         closed: false,
         is_relay: false,
+        settings: QueueSettings {
+            delay_seconds: 201,
+            visibility_timeout_seconds: 202,
+            retry_backoff: Some(RetryBackoff { min_seconds: 203, max_seconds: 204 }),
+            retention_seconds: 20_005,
+            rewind_seconds: 206,
+            polling_wait_seconds: 27,
+            max_message_bytes: 2_008,
+            max_messages: 2_000_009,
+            max_in_flight: 210,
+            groups: Some(GroupLimits { max_in_flight: 211 }),
+            max_delayed: 212,
+            paused: false,
+        },
     }
 }

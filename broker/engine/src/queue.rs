@@ -328,7 +328,7 @@ impl Queue {
 
     /// What a receive at `stamp_ms` would get first, except for messages that turn out too old; None: there is nothing.
     pub(crate) fn next(&self, stamp_ms: u64) -> Option<Next> {
-        if self.attributes.paused {
+        if self.attributes.settings.paused {
             return None;
         }
         let (id, head) = if let Some((.., id)) = self.ready.first().filter(|_| self.room() > 0) {
@@ -394,10 +394,10 @@ impl Queue {
 
     /// How many more messages receivers may have.
     pub(crate) fn room(&self) -> u64 {
-        if self.attributes.paused {
+        if self.attributes.settings.paused {
             return 0;
         }
-        let leases = self.attributes.max_in_flight.saturating_sub(self.leased);
+        let leases = self.attributes.settings.max_in_flight.saturating_sub(self.leased);
         u64::from(leases).min((OUT_MAX as u64).saturating_sub(self.in_flight))
     }
 
@@ -407,7 +407,7 @@ impl Queue {
 
     /// See [`crate::shard::Shard::is_at_flight_limit`].
     pub(crate) fn is_at_flight_limit(&self) -> bool {
-        !self.is_fifo() && !self.attributes.paused && self.room() == 0 && !self.ready.is_empty()
+        !self.is_fifo() && !self.attributes.settings.paused && self.room() == 0 && !self.ready.is_empty()
     }
 
     /// Whether the message group of a lane has fewer messages out than it may.

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_engine::attributes::{
     AttributesPatch, DEAD_LETTER_SOURCES_MAX, DeadLetterChange, DeadLetterPolicy, DeadLetterRule,
-    DeduplicationScope, QueueAttributes, QueueId, QueueKind,
+    DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings,
 };
 use cmq_engine::catalogue::{
     Catalogue, CatalogueCommand, CatalogueEvent, CatalogueOutcome, CatalogueRefusal, Change, DeletionPolicy,
@@ -68,9 +68,12 @@ impl From<Put> for CatalogueCommand {
             mode: put.mode,
             attributes: QueueAttributes {
                 kind: put.kind,
-                delay_seconds: put.delay_seconds,
-                rewind_seconds: put.rewind_seconds,
                 dead_letter: put.dead_letters.map(|_| DeadLetterPolicy { queue, rule: COUNT }),
+                settings: QueueSettings {
+                    delay_seconds: put.delay_seconds,
+                    rewind_seconds: put.rewind_seconds,
+                    ..QueueSettings::default()
+                },
                 ..QueueAttributes::default()
             },
             labels: Labels::default(),

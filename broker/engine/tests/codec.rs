@@ -1,8 +1,8 @@
 //! Bytes of entries and rows: what is written is read again, and no bytes whatever make a reader panic or allocate much.
 
 use cmq_engine::attributes::{
-    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes,
-    QueueId, QueueKind, RetryBackoff,
+    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, GroupLimits,
+    QueueAttributes, QueueId, QueueKind, QueueSettings, RetryBackoff,
 };
 use cmq_engine::catalogue::{
     Catalogue, CatalogueCommand, Change, DeletionPolicy, Growth, Labels, Member, ObjectRef, Owner, PutMode,
@@ -34,22 +34,27 @@ fn attributes() -> impl Strategy<Value = QueueAttributes> {
         |(kind, [content_based_deduplication, closed], numbers, max_messages, dead_letter)| QueueAttributes {
             kind,
             content_based_deduplication,
-            delay_seconds: numbers[0],
-            visibility_timeout_seconds: numbers[1],
-            retention_seconds: numbers[2],
-            rewind_seconds: numbers[3],
-            polling_wait_seconds: numbers[4],
-            max_message_bytes: numbers[5],
-            max_in_flight: numbers[6],
-            max_delayed: numbers[7],
-            max_messages,
             dead_letter: dead_letter.map(|(queue, rule)| DeadLetterPolicy { queue: QueueId(queue), rule }),
             closed,
-            paused: numbers[3] > numbers[4],
-            group_max_in_flight: closed.then_some(numbers[2]).filter(|limit| *limit < u32::MAX),
             is_relay: !closed && numbers[5] > numbers[6],
-            retry_backoff: closed
-                .then_some(RetryBackoff { min_seconds: numbers[0], max_seconds: numbers[1] }),
+            settings: QueueSettings {
+                delay_seconds: numbers[0],
+                visibility_timeout_seconds: numbers[1],
+                retention_seconds: numbers[2],
+                rewind_seconds: numbers[3],
+                polling_wait_seconds: numbers[4],
+                max_message_bytes: numbers[5],
+                max_in_flight: numbers[6],
+                max_delayed: numbers[7],
+                max_messages,
+                paused: numbers[3] > numbers[4],
+                groups: closed
+                    .then_some(numbers[2])
+                    .filter(|limit| *limit < u32::MAX)
+                    .map(|max_in_flight| GroupLimits { max_in_flight }),
+                retry_backoff: closed
+                    .then_some(RetryBackoff { min_seconds: numbers[0], max_seconds: numbers[1] }),
+            },
         },
     )
 }
@@ -307,7 +312,11 @@ fn busy_shard() -> Vec<(RowKey, Vec<u8>)> {
         epoch: 0,
         rewinds: Vec::new(),
         redrive: None,
-        attributes: QueueAttributes { kind, delay_seconds, ..QueueAttributes::default() },
+        attributes: QueueAttributes {
+            kind,
+            settings: QueueSettings { delay_seconds, ..QueueSettings::default() },
+            ..QueueAttributes::default()
+        },
     };
     // What goes back to it moves behind younger ones in the first.
     let rule = DeadLetterRule::MaxReceiveCount(1);

@@ -79,7 +79,7 @@ fn they_change_in_one_step_with_the_attributes() {
         assert_eq!(labels_of(&restored(&catalogue), "q"), *due);
     }
     let entry = catalogue.queues().next().expect("one queue");
-    assert_eq!((entry.attributes.delay_seconds, entry.modified_ms), (5, 6));
+    assert_eq!((entry.attributes.settings.delay_seconds, entry.modified_ms), (5, 6));
 }
 
 #[test]

@@ -7,7 +7,8 @@ mod version_2;
 use std::sync::Arc;
 
 use cmq_engine::attributes::{
-    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings,
+    RetryBackoff,
 };
 use cmq_engine::catalogue::Change;
 use cmq_engine::chunk::{Chunk, Pages};
@@ -57,9 +58,12 @@ impl Bench {
             redrive: None,
             attributes: QueueAttributes {
                 kind,
-                retention_seconds: (RETENTION_MS / 1_000) as u32,
-                max_delayed: u32::MAX,
-                max_in_flight: u32::MAX,
+                settings: QueueSettings {
+                    retention_seconds: (RETENTION_MS / 1_000) as u32,
+                    max_delayed: u32::MAX,
+                    max_in_flight: u32::MAX,
+                    ..QueueSettings::default()
+                },
                 ..QueueAttributes::default()
             },
         };
@@ -292,7 +296,8 @@ fn hidden_messages() {
 #[test]
 fn delayed_messages_of_many_queues_leave_room_for_receives() {
     let delayed = NewMessage { delay_ms: Some(60_000), ..PLAIN };
-    let attributes = QueueAttributes { max_delayed: u32::MAX, ..QueueAttributes::default() };
+    let attributes =
+        QueueAttributes::from(QueueSettings { max_delayed: u32::MAX, ..QueueSettings::default() });
     let mut bench = Bench::new();
     // Each takes half of what is free, and the last one the last place.
     for queue in (3..).map(QueueId) {
@@ -331,8 +336,11 @@ fn leases_that_ended() {
 fn messages_that_wait_for_their_retry() {
     let mut bench = Bench::new();
     let retry_backoff = Some(RetryBackoff { min_seconds: 3_600, max_seconds: 3_600 });
-    let attributes =
-        QueueAttributes { retry_backoff, visibility_timeout_seconds: 1, ..QueueAttributes::default() };
+    let attributes = QueueAttributes::from(QueueSettings {
+        retry_backoff,
+        visibility_timeout_seconds: 1,
+        ..QueueSettings::default()
+    });
     let changes =
         vec![Change::Put { queue: STANDARD, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
     bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
@@ -377,8 +385,12 @@ fn parked_messages() {
 #[test]
 fn messages_of_a_queue() {
     let mut bench = Bench::new();
-    let attributes =
-        QueueAttributes { max_messages: 3, max_in_flight: 2, max_delayed: 1, ..QueueAttributes::default() };
+    let attributes = QueueAttributes::from(QueueSettings {
+        max_messages: 3,
+        max_in_flight: 2,
+        max_delayed: 1,
+        ..QueueSettings::default()
+    });
     let changes =
         vec![Change::Put { queue: STANDARD, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
     bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
@@ -396,7 +408,7 @@ fn messages_of_a_queue() {
 fn a_message_that_takes_the_place_of_another_needs_no_room() {
     let mut bench = Bench::new();
     bench.send(STANDARD, vec![PLAIN; 3]);
-    let attributes = QueueAttributes { max_messages: 1, ..QueueAttributes::default() };
+    let attributes = QueueAttributes::from(QueueSettings { max_messages: 1, ..QueueSettings::default() });
     let changes =
         vec![Change::Put { queue: STANDARD, epoch: 0, attributes, rewinds: Vec::new(), redrive: None }];
     bench.apply(&Command::Catalogue { revision: 2, is_complete: false, changes });
@@ -424,12 +436,22 @@ fn a_repeated_send_is_answered_by_a_queue_that_has_closed() {
 #[test]
 fn a_repeated_send_needs_no_room() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
-    let fifo = QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() };
+    let fifo = QueueAttributes {
+        kind,
+        settings: QueueSettings { delay_seconds: 900, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    };
     let message =
         |id| NewMessage { origin: Origin::Client { priority: 0, deduplication: Some(id) }, ..PLAIN };
     for (attributes, refusal) in [
-        (QueueAttributes { max_messages: 2, ..fifo.clone() }, Refusal::HeapFull),
-        (QueueAttributes { max_delayed: 2, ..fifo.clone() }, Refusal::TooManyDelayed),
+        (
+            QueueAttributes { settings: QueueSettings { max_messages: 2, ..fifo.settings }, ..fifo.clone() },
+            Refusal::HeapFull,
+        ),
+        (
+            QueueAttributes { settings: QueueSettings { max_delayed: 2, ..fifo.settings }, ..fifo.clone() },
+            Refusal::TooManyDelayed,
+        ),
     ] {
         let mut bench = Bench::new();
         let put = |revision, attributes| {
@@ -442,7 +464,10 @@ fn a_repeated_send_needs_no_room() {
         assert!(matches!(bench.send(FIFO, vec![message(1), message(2)]), Outcome::Sent(_)));
         assert_eq!(bench.send(FIFO, vec![message(1)]), first);
         assert_eq!(bench.send(FIFO, vec![message(1), message(3)]), Outcome::Refused(refusal));
-        bench.apply(&put(3, QueueAttributes { max_messages: 1, ..fifo.clone() }));
+        bench.apply(&put(
+            3,
+            QueueAttributes { settings: QueueSettings { max_messages: 1, ..fifo.settings }, ..fifo.clone() },
+        ));
         assert_eq!(bench.send(FIFO, vec![message(1)]), first, "it holds more than it may");
         // After its window the id is that of a new message.
         bench.now_ms += DEDUPLICATION_WINDOW_MS;
@@ -479,12 +504,12 @@ fn a_rewound_message_that_always_fails_lets_others_pass_on_a_crowded_shard() {
     const REWOUND: QueueId = QueueId(3);
     const OTHER: QueueId = QueueId(4);
     let put = |revision, queue, visibility_timeout_seconds, rewinds| {
-        let attributes = QueueAttributes {
+        let attributes = QueueAttributes::from(QueueSettings {
             visibility_timeout_seconds,
             rewind_seconds: 60,
             max_in_flight: u32::MAX,
-            ..QueueAttributes::default()
-        };
+            ..QueueSettings::default()
+        });
         let changes = vec![Change::Put { queue, epoch: 0, attributes, rewinds, redrive: None }];
         Command::Catalogue { revision, is_complete: false, changes }
     };

@@ -50,7 +50,7 @@ proptest! {
         for op in &mut ops {
             // A limit that is set later holds for a shared lane as a whole, which the model cannot foretell.
             if let workload::Op::Put { attributes, .. } = op {
-                attributes.group_max_in_flight = None;
+                attributes.settings.groups = None;
             }
         }
         let mut world = World::new();

@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
+use cmq_engine::catalogue::{ObjectRef, QueueEntry, Realm};
 use cmq_service::Service;
 use cmq_service::apply::{Prune, Wanted};
-use cmq_service::declare::{Takeover, WantedQueue};
+use cmq_service::declare::{QueueDeclaration, Takeover};
 
 use super::object::Object;
-use super::{DeclaredQueue, Existing, ManifestError, Manifests, resolve};
+use super::{Existing, ManifestError, Manifests, Queue, resolve};
 
 const REALM: Realm = Realm::Manifests;
 
@@ -25,14 +25,21 @@ impl Manifests {
         self
     }
 
+    /// The queues, dead-letter queues before their sources, otherwise in the order of the files.
+    pub fn queues(&self) -> Vec<QueueDeclaration> {
+        let declaration = |object: &Object<Queue>| QueueDeclaration {
+            name: object.content.wire_name().into(),
+            owner: REALM.object(&object.namespace, &object.name),
+            declarer: None,
+            takeover: Takeover::Realm,
+            definition: object.content.definition().clone(),
+        };
+        resolve::in_order(&self.objects).into_iter().map(declaration).collect()
+    }
+
     /// All that the manifests declare, for a plan.
     pub fn into_wanted(self, prune: Prune) -> Wanted {
-        let objects = resolve::index(&self.objects);
-        let queues = wanted(resolve::in_order(&self.objects, &self.brokers)).into_iter().map(|base| {
-            let object = objects.get(&(&*base.owner.object.namespace, &*base.owner.object.name));
-            object.expect("each queue comes from an object").content.declaration(base.clone())
-        });
-        let mut wanted = Wanted::declaring(queues.collect(), self.topic_objects, prune);
+        let mut wanted = Wanted::new(self.queues(), self.topic_objects, prune);
         note_omissions(&mut wanted, &self.objects);
         note_omissions(&mut wanted, &self.topics);
         note_omissions(&mut wanted, &self.subscriptions);
@@ -67,22 +74,4 @@ fn note_omissions<T>(wanted: &mut Wanted, objects: &[Object<T>]) {
     for object in objects {
         wanted.set_omitted(object.kind.name(), object.object_name(), object.omitted());
     }
-}
-
-/// The declarations of all queues of [`Manifests::into_queues`].
-pub fn wanted(queues: Vec<DeclaredQueue>) -> Vec<WantedQueue> {
-    let owner = |queue: &DeclaredQueue| REALM.object(&queue.namespace, &queue.object);
-    let owners: HashMap<String, ObjectRef> =
-        queues.iter().map(|queue| (queue.name.clone(), owner(queue))).collect();
-    let owner_of =
-        |target: String| owners.get(&target).expect("manifests declare their dead-letter queues").clone();
-    let wanted = |queue: DeclaredQueue| WantedQueue {
-        owner: Owner { object: owner(&queue), deletion: queue.deletion_policy },
-        name: queue.name.into(),
-        attributes: queue.attributes,
-        dead_letter: queue.dead_letter.map(|(target, rule)| (owner_of(target), rule)),
-        takeover: Takeover::Realm,
-        grants: queue.grants,
-    };
-    queues.into_iter().map(wanted).collect()
 }

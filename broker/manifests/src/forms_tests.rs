@@ -2,6 +2,7 @@
 
 use super::tests::load;
 use super::*;
+use cmq_model::QueueDefinition;
 
 fn queue(name: &str) -> String {
     let head = r#""apiVersion": "cmq.dev/v1alpha1", "kind": "Queue""#;
@@ -81,13 +82,14 @@ fn errors_are_plain_words() {
 fn the_smallest_queue_is_a_name() {
     let read = |name, spec| {
         let text = format!("apiVersion: cmq.dev/v1alpha1\nkind: Queue\nmetadata: {{name: {name}}}\n{spec}");
-        parsed(&text).unwrap().into_queues().remove(0)
+        parsed(&text).unwrap()
     };
     for spec in ["", "spec:", "spec: {}"] {
-        let queue = read("orders", spec);
-        assert_eq!((queue.attributes, queue.has_placement), (QueueAttributes::default(), false), "{spec}");
+        let manifests = read("orders", spec);
+        assert_eq!(manifests.queues()[0].definition, QueueDefinition::default(), "{spec}");
+        assert!(!manifests.has_placement(), "{spec}");
     }
     for spec in ["spec: {fifo: {}}", "spec: {fifo: {}, broker: {}}"] {
-        assert_eq!(read("orders.fifo", spec).name, "orders.fifo");
+        assert_eq!(&*read("orders.fifo", spec).queues()[0].name, "orders.fifo");
     }
 }

@@ -21,14 +21,12 @@ fn manifest(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else { return };
     match parse(&Texts::of("queues.yaml".as_ref(), text.to_owned()), Naming::Shared) {
         Ok(manifests) => {
-            let mut names = HashSet::new();
-            for queue in manifests.into_queues() {
-                let dead_letter = queue.dead_letter.map(|(name, _)| name);
-                assert!(
-                    dead_letter.is_none_or(|name| names.contains(&name)),
-                    "dead-letter queues come first"
-                );
+            let (mut names, mut owners) = (HashSet::new(), HashSet::new());
+            for queue in manifests.queues() {
+                let target = queue.dead_letter_owner();
+                assert!(target.is_none_or(|owner| owners.contains(&owner)), "dead-letter queues come first");
                 assert!(!queue.name.is_empty() && names.insert(queue.name), "a name stands once");
+                owners.insert(queue.owner);
             }
         }
         Err(ManifestError::Invalid(problems)) => {

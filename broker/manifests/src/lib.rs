@@ -8,14 +8,11 @@
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
-use cmq_admin::access::Grant;
 use cmq_admin::names::Naming;
 use cmq_admin::topics::{DeclareTopicsRequest, ObjectName};
-use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, QueueKind};
-use cmq_engine::catalogue::DeletionPolicy;
+use cmq_engine::attributes::QueueKind;
 
 pub use cmq_base::text::yaml::DEPTH_MAX;
-pub use declaration::wanted;
 pub use error::{ManifestError, Problem, Warning};
 pub use files::{Texts, files, read};
 pub use queue::Queue;
@@ -59,29 +56,6 @@ pub const FILES_MAX: usize = 10_000;
 pub const OBJECT_VALUES_MAX: usize = 20_000;
 /// Problems after which the rest of a file is not checked.
 const PROBLEMS_MAX: usize = 1_000;
-
-/// A queue that a file declares.
-#[derive(Clone, Debug, PartialEq)]
-pub struct DeclaredQueue {
-    /// Namespace of the object.
-    pub namespace: String,
-    /// Name of the object.
-    pub object: String,
-    /// Name on the wire.
-    pub name: String,
-    /// The attributes; `dead_letter` is unset here, since a file knows no queue ids.
-    pub attributes: QueueAttributes,
-    /// Name on the wire of the dead-letter queue, which stands earlier in the order, and when messages move there.
-    pub dead_letter: Option<(String, DeadLetterRule)>,
-    /// What becomes of the queue when no file declares it any more.
-    pub deletion_policy: DeletionPolicy,
-    /// The rights of identities.
-    pub grants: Vec<Grant>,
-    /// The object says where and on what pods the queue runs, which means nothing to a broker that runs alone.
-    pub has_placement: bool,
-    /// Why a cluster would report this object although this broker takes it.
-    pub cluster_warnings: Vec<String>,
-}
 
 /// Makes objects of what the files say, for a broker with this naming.
 ///
@@ -231,11 +205,6 @@ impl Manifests {
     /// How many Brokers there are.
     pub fn brokers(&self) -> usize {
         self.brokers.len()
-    }
-
-    /// The queues, dead-letter queues before their sources, otherwise in the order of the files.
-    pub fn into_queues(self) -> Vec<DeclaredQueue> {
-        resolve::in_order(&self.objects, &self.brokers)
     }
 
     /// Whether a Queue says where it runs.

@@ -10,7 +10,7 @@ use cmq_engine::limits::QUEUES_MAX;
 
 use super::object::{Broker, Object};
 use super::queue::Queue;
-use super::{DeclaredQueue, Problem, Warning};
+use super::{Problem, Warning};
 
 /// Objects of one kind by namespace and name.
 pub(super) type Index<'a, T> = HashMap<(&'a str, &'a str), &'a Object<T>>;
@@ -34,18 +34,18 @@ pub(super) fn problems(
     problems
 }
 
-/// Right objects as queues, dead-letter queues first.
-pub(super) fn in_order(objects: &[Object<Queue>], brokers: &[Object<Broker>]) -> Vec<DeclaredQueue> {
-    let (index, brokers, lengths) = (index(objects), index(brokers), chain_lengths(objects));
+/// Right objects, dead-letter queues first.
+pub(super) fn in_order(objects: &[Object<Queue>]) -> Vec<&Object<Queue>> {
+    let lengths = chain_lengths(objects);
     let mut ordered = Vec::from_iter(objects);
     ordered.sort_by_key(|object| lengths.get(&(object.namespace.as_str(), object.name.as_str())).copied());
-    ordered.into_iter().map(|object| declared(object, &index, &brokers)).collect()
+    ordered
 }
 
 /// See [`chains::lengths`]; by namespace and name.
 fn chain_lengths(objects: &[Object<Queue>]) -> HashMap<(&str, &str), Option<usize>> {
     let links = objects.iter().filter_map(|object| {
-        let (namespace, (target, _)) = (object.namespace.as_str(), object.content.dead_letter()?);
+        let (namespace, target) = (object.namespace.as_str(), object.content.dead_letter_queue()?);
         Some(((namespace, object.name.as_str()), (namespace, target)))
     });
     chains::lengths(&links.collect())
@@ -57,24 +57,8 @@ pub(super) fn index<T>(objects: &[Object<T>]) -> Index<'_, T> {
 
 /// The object of a dead-letter queue.
 fn dead_letter_queue<'a>(object: &Object<Queue>, index: &Index<'a, Queue>) -> Option<&'a Object<Queue>> {
-    let (name, _) = object.content.dead_letter()?;
+    let name = object.content.dead_letter_queue()?;
     index.get(&(object.namespace.as_str(), name)).copied()
-}
-
-fn declared(object: &Object<Queue>, index: &Index<'_, Queue>, brokers: &Index<'_, Broker>) -> DeclaredQueue {
-    let target = dead_letter_queue(object, index);
-    let rule = object.content.dead_letter().map(|(_, rule)| rule);
-    DeclaredQueue {
-        namespace: object.namespace.clone(),
-        object: object.name.clone(),
-        name: object.content.wire_name().to_owned(),
-        attributes: object.content.attributes(),
-        dead_letter: target.map(|target| target.content.wire_name().to_owned()).zip(rule),
-        deletion_policy: object.content.deletion(),
-        grants: object.content.grants(),
-        has_placement: object.content.has_placement,
-        cluster_warnings: warnings_of(object, index, brokers).iter().map(Warning::to_string).collect(),
-    }
 }
 
 /// What a cluster would report although a broker that runs alone accepts it.
@@ -168,7 +152,7 @@ fn dead_letters(objects: &[Object<Queue>]) -> Vec<Problem> {
     let mut sources: HashMap<(&str, &str), usize> = HashMap::new();
     let mut problems = Vec::new();
     for object in objects {
-        let Some((name, _)) = object.content.dead_letter() else { continue };
+        let Some(name) = object.content.dead_letter_queue() else { continue };
         let mut refuse = |problem: String, allowed: String| {
             problems.push(object.problem(&["spec", "deadLetter", "queueRef", "name"], problem, allowed));
         };
@@ -184,7 +168,7 @@ fn dead_letters(objects: &[Object<Queue>]) -> Vec<Problem> {
                 "a chain that ends in a queue without deadLetter".into(),
             );
         }
-        if target.content.is_fifo() != object.content.is_fifo() {
+        if target.content.definition().fifo.is_some() != object.content.definition().fifo.is_some() {
             let allowed = "a FIFO queue for a FIFO queue, a standard queue for a standard queue".into();
             refuse(format!("{} is of another type", target.source()), allowed);
         }

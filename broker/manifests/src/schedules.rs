@@ -27,7 +27,7 @@ impl Manifests {
     /// The first ticks of the schedules in some files, after a Unix time.
     pub fn forecasts(&self, now_ms: u64, is_wanted: impl Fn(&Path) -> bool) -> Vec<Forecast> {
         let forecasts = self.objects.iter().filter(|object| is_wanted(&object.file)).flat_map(|object| {
-            object.content.schedules().iter().map(move |schedule| {
+            object.content.definition().schedules.iter().map(move |schedule| {
                 let cron = Cron::parse(&schedule.cron, &schedule.time_zone).expect("its Queue was checked");
                 let ticks = cron.ticks_after(now_ms).take(if schedule.suspend { 0 } else { TICKS_SHOWN });
                 Forecast {
@@ -47,7 +47,10 @@ pub(super) fn errors(queue: &Queue) -> Vec<FieldError> {
             FieldPath::of(["spec", "schedules"]).join(Step::Index(index)).join(Step::Key(field.into()));
         FieldError { path, problem, allowed }
     };
-    schedules::check(queue.schedules(), &queue.attributes()).into_iter().map(error).collect()
+    schedules::check(&queue.definition().schedules, &queue.definition().into())
+        .into_iter()
+        .map(error)
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,11 +1,13 @@
 use std::path::{Path, PathBuf};
 
 use cmq_admin::names::Naming;
-use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind, RetryBackoff};
+use cmq_engine::attributes::{
+    DeadLetterRule, DeduplicationScope, GroupLimits, QueueAttributes, QueueKind, QueueSettings, RetryBackoff,
+};
 use cmq_engine::catalogue::DeletionPolicy;
 use proptest::prelude::*;
 
-use super::{DeclaredQueue, FILE_BYTES_MAX, ManifestError, Manifests, parse, read};
+use super::{FILE_BYTES_MAX, ManifestError, Manifests, parse, read};
 
 pub(crate) fn load(path: &Path) -> Result<Manifests, ManifestError> {
     parse(&read(path)?, Naming::Shared)
@@ -22,20 +24,19 @@ fn dead_letter(name: &str) -> String {
 }
 
 /// Loads files of these names and texts from a directory; errors name files without it.
-fn load_files(files: &[(&str, &str)]) -> Result<Vec<DeclaredQueue>, String> {
+fn load_files(files: &[(&str, &str)]) -> Result<Manifests, String> {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in files {
         std::fs::write(folder.path().join(name), text).unwrap();
     }
     load(folder.path())
-        .map(Manifests::into_queues)
         .map_err(|error| error.to_string().replace(&format!("{}/", folder.path().display()), ""))
 }
 
 /// The names, in order, that files declare.
 fn check(files: &[(&str, &str)], expected: &[&str]) {
-    let queues = load_files(files).unwrap_or_else(|error| panic!("{error}"));
-    assert_eq!(queues.iter().map(|queue| queue.name.as_str()).collect::<Vec<_>>(), expected);
+    let queues = load_files(files).unwrap_or_else(|error| panic!("{error}")).queues();
+    assert_eq!(queues.iter().map(|queue| &*queue.name).collect::<Vec<_>>(), expected);
 }
 
 /// What each line of the error begins with, and a part of what it says.
@@ -58,21 +59,16 @@ fn example(name: &str) -> PathBuf {
 #[test]
 fn the_quickstart_declares_two_queues() {
     let path = example("quickstart.yaml");
-    let queues = load(&path).unwrap().into_queues();
+    let manifests = load(&path).unwrap();
+    let queues = manifests.queues();
     let [dead, orders] = queues.as_slice() else { panic!("{queues:?}") };
-    assert_eq!((dead.name.as_str(), orders.name.as_str()), ("orders-dead", "orders"));
-    assert_eq!(orders.dead_letter, Some(("orders-dead".into(), DeadLetterRule::MaxReceiveCount(5))));
-    assert_eq!(orders.attributes, QueueAttributes { polling_wait_seconds: 10, ..QueueAttributes::default() });
-    assert_eq!(
-        dead.attributes,
-        QueueAttributes { retention_seconds: 1_209_600, ..QueueAttributes::default() }
-    );
-    assert_eq!(
-        (dead.deletion_policy, orders.deletion_policy),
-        (DeletionPolicy::Retain, DeletionPolicy::Retain)
-    );
-    assert_eq!((dead.has_placement, orders.has_placement), (true, true));
-    assert!(dead.cluster_warnings.is_empty() && orders.cluster_warnings.is_empty());
+    assert_eq!((&*dead.name, &*orders.name), ("orders-dead", "orders"));
+    let (dead, orders) = (&dead.definition, &orders.definition);
+    assert_eq!(orders.dead_letter, Some(DeadLetterRule::MaxReceiveCount(5).with_target("orders-dead")));
+    assert_eq!(orders.settings, QueueSettings { polling_wait_seconds: 10, ..QueueSettings::default() });
+    assert_eq!(dead.settings, QueueSettings { retention_seconds: 1_209_600, ..QueueSettings::default() });
+    assert_eq!([dead.deletion_policy, orders.deletion_policy], [DeletionPolicy::Retain; 2]);
+    assert!(manifests.has_placement() && manifests.warnings().is_empty());
 }
 
 #[test]
@@ -133,34 +129,39 @@ fn attributes_arrive() {
     let others = queue("d", "  queueName: D.fifo\n  fifo: {}\n")
         + "---\n"
         + &queue("g", "  groups: {maxInFlight: 3}\n");
-    let queues = load_files(&[("a.yaml", &format!("{text}---\n{others}"))]).unwrap();
-    assert_eq!(queues[1].attributes.group_max_in_flight, Some(3));
+    let queues = load_files(&[("a.yaml", &format!("{text}---\n{others}"))]).unwrap().queues();
+    assert_eq!(queues[1].definition.settings.groups, Some(GroupLimits { max_in_flight: 3 }));
     let queue = &queues[2];
     assert_eq!(
-        queue.attributes,
+        QueueAttributes::from(&queue.definition),
         QueueAttributes {
             kind: QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup },
             content_based_deduplication: true,
-            delay_seconds: 1,
-            visibility_timeout_seconds: 2,
-            retry_backoff: Some(RetryBackoff { min_seconds: 30, max_seconds: 43_200 }),
-            retention_seconds: 600,
-            rewind_seconds: 0,
-            polling_wait_seconds: 3,
-            max_message_bytes: 2_048,
-            max_messages: 2_000_000,
-            max_in_flight: 5,
-            group_max_in_flight: None,
-            max_delayed: 6,
             dead_letter: None,
-            paused: true,
             closed: false,
             is_relay: false,
+            settings: QueueSettings {
+                delay_seconds: 1,
+                visibility_timeout_seconds: 2,
+                retry_backoff: Some(RetryBackoff { min_seconds: 30, max_seconds: 43_200 }),
+                retention_seconds: 600,
+                rewind_seconds: 0,
+                polling_wait_seconds: 3,
+                max_message_bytes: 2_048,
+                max_messages: 2_000_000,
+                max_in_flight: 5,
+                groups: None,
+                max_delayed: 6,
+                paused: true
+            }
         }
     );
-    assert_eq!((queue.name.as_str(), queue.deletion_policy), ("O_1.fifo", DeletionPolicy::Delete));
-    assert_eq!(queue.dead_letter, Some(("D.fifo".into(), DeadLetterRule::MaxTimeToLiveSeconds(300))));
-    assert!(!queues[0].attributes.content_based_deduplication);
+    assert_eq!((&*queue.name, queue.definition.deletion_policy), ("O_1.fifo", DeletionPolicy::Delete));
+    assert_eq!(
+        queue.definition.dead_letter,
+        Some(DeadLetterRule::MaxTimeToLiveSeconds(300).with_target("d"))
+    );
+    assert!(!queues[0].definition.fifo.unwrap().content_based_deduplication);
 }
 
 #[test]
@@ -243,7 +244,7 @@ fn brokers_are_checked_and_then_ignored() {
     let files = [("a.yaml", format!("{shared}---\n{}", queue("orders", "")))];
     let files: Vec<(&str, &str)> = files.iter().map(|(name, text)| (*name, text.as_str())).collect();
     check(&files, &["orders"]);
-    assert!(load_files(&files).unwrap()[0].cluster_warnings.is_empty());
+    assert!(load_files(&files).unwrap().warnings().is_empty());
     check(&[("a.yaml", &shared)], &[]);
     // Queues and Brokers may share a name, two Brokers of one namespace may not.
     check(&[("a.yaml", &broker("orders", "{}")), ("b.yaml", &queue("orders", ""))], &["orders"]);
@@ -267,7 +268,8 @@ fn brokers_are_checked_and_then_ignored() {
     // Pods of its own would have the name of pods that are there.
     let own = queue("orders", "").replace("brokerRef: {name: shared}", "broker: {}");
     let taken = load_files(&[("a.yaml", &own), ("b.yaml", &broker("orders", "{}"))]).unwrap();
-    let [warning] = taken[0].cluster_warnings.as_slice() else { panic!("{taken:?}") };
+    let [warning] = taken.warnings() else { panic!("{taken:?}") };
+    let warning = warning.to_string();
     assert!(warning.contains("Broker orders in") && warning.contains("NameConflict"), "{warning}");
 }
 
@@ -344,7 +346,7 @@ fn dead_letter_queues_must_be_able_to_be_one() {
     check_target(queue("target", "  queueName: t.fifo\n  fifo: {}\n"), "is of another type");
     let chain = format!("{source}---\n{}---\n{}", queue("target", &dead_letter("end")), queue("end", ""));
     let chain = load_files(&[("a.yaml", &chain)]).unwrap();
-    assert_eq!(Vec::from_iter(chain.iter().map(|queue| &*queue.name)), ["end", "target", "source"]);
+    assert_eq!(Vec::from_iter(chain.queues().iter().map(|queue| &*queue.name)), ["end", "target", "source"]);
     check_error(
         &[("a.yaml", &format!("{source}---\n{}", queue("target", &dead_letter("source"))))],
         &[(&format!("a.yaml:9: {field}: "), "cycle"), (&format!("a.yaml:20: {field}: "), "cycle")],
@@ -352,7 +354,7 @@ fn dead_letter_queues_must_be_able_to_be_one() {
     let many: String =
         (0..1_000).map(|n| queue(&format!("s{n}"), &dead_letter("target")) + "---\n").collect();
     let target = queue("target", "");
-    assert_eq!(load_files(&[("a.yaml", &format!("{many}{target}"))]).unwrap().len(), 1_001);
+    assert_eq!(load_files(&[("a.yaml", &format!("{many}{target}"))]).unwrap().queues().len(), 1_001);
     check_error(
         &[("a.yaml", &format!("{many}{source}---\n{target}"))],
         &[(
@@ -377,12 +379,12 @@ fn placement_is_told_apart_and_a_broker_too_far_is_told() {
         (own("a", "{}", &dead_letter("d")) + "---\n" + &queue("d", ""), false, true),
         (own("a", "{}", &dead_letter("d")) + "---\n" + &own("d", "{}", ""), false, true),
     ] {
-        let queues = load_files(&[("a.yaml", &text)]).unwrap();
-        let queue = queues.last().unwrap();
+        let manifests = load_files(&[("a.yaml", &text)]).unwrap();
+        let last = super::resolve::in_order(&manifests.objects).pop().unwrap();
         assert_eq!(
-            (queue.has_placement, !queue.cluster_warnings.is_empty()),
+            (last.content.has_placement, !manifests.warnings().is_empty()),
             (ignored, warned),
-            "{text}\n{queue:?}"
+            "{text}"
         );
     }
 }
@@ -443,7 +445,7 @@ proptest! {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), &text).unwrap();
         match load(file.path()) {
-            Ok(manifests) => prop_assert!(manifests.into_queues().len() <= 2),
+            Ok(manifests) => prop_assert!(manifests.queues().len() <= 2),
             Err(ManifestError::Invalid(problems)) => {
                 let lines = text.split('\n').count() as u64;
                 for problem in problems {

@@ -63,7 +63,7 @@ pub enum ApplyMode {
 
 impl Wanted {
     /// The objects must be valid as a set.
-    pub fn declaring(queues: Vec<QueueDeclaration>, topics: DeclareTopicsRequest, prune: Prune) -> Self {
+    pub fn new(queues: Vec<QueueDeclaration>, topics: DeclareTopicsRequest, prune: Prune) -> Self {
         Self { queues, topics, prune, ..Self::default() }
     }
 

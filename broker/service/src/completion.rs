@@ -115,7 +115,7 @@ impl Service {
 
     /// The backlog that finishing a message frees. None: it is not found, or is kept for a rewind.
     async fn freed_bytes(&self, queue: Option<&QueueEntry>, finished: MessageRef) -> Option<u32> {
-        let queue = queue.filter(|queue| queue.attributes.rewind_seconds == 0)?;
+        let queue = queue.filter(|queue| queue.attributes.settings.rewind_seconds == 0)?;
         let from_here = MessageQuery {
             cursor: Some(Cursor { shard: finished.shard, place: finished.delivery }),
             ..MessageQuery::all(1)

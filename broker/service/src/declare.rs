@@ -17,10 +17,8 @@ use std::future::Future;
 use std::sync::Arc;
 
 use cmq_admin::DeadLetterPolicy;
-use cmq_admin::access::Grant;
-use cmq_admin::schedules::Schedule;
-use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
+use cmq_model::QueueDefinition;
 use tokio::task::JoinSet;
 
 use super::types::ServiceError;
@@ -29,45 +27,36 @@ use closing::Asked;
 use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
-pub(crate) use labels::DeclaredLabels;
 
 /// Commands that are on their way at once.
 const COMMANDS_AT_ONCE: usize = 1_024;
 
-/// All that an owner declares of a queue. It succeeds [`WantedQueue`], and can grow.
+/// All that an object declares of a queue.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QueueDeclaration {
-    /// Name, owner, attributes and grants.
-    pub base: WantedQueue,
-    /// Whether its messages are traced.
-    pub trace: bool,
-    /// They must have passed [`schedules::check`](crate::schedules::check).
-    pub schedules: Vec<Schedule>,
-    /// The owner, if the UID of its namespace is known. None keeps the one that the queue has.
-    pub declarer: Option<Declarer>,
-}
-
-impl From<WantedQueue> for QueueDeclaration {
-    fn from(base: WantedQueue) -> Self {
-        Self { base, trace: false, schedules: Vec::new(), declarer: None }
-    }
-}
-
-/// What a queue is to be.
-#[derive(Clone, Debug, PartialEq)]
-pub struct WantedQueue {
     /// Name on the wire.
     pub name: Box<str>,
-    /// Who declares it, and what becomes of it when that ends.
-    pub owner: Owner,
-    /// The attributes; what they say of a dead-letter queue is ignored.
-    pub attributes: QueueAttributes,
-    /// The object that declares the dead-letter queue, now or before, and when messages move there.
-    pub dead_letter: Option<(ObjectRef, DeadLetterRule)>,
+    /// The object.
+    pub owner: ObjectRef,
+    /// The object, if the UID of its namespace is known. None keeps the one that the queue has.
+    pub declarer: Option<Declarer>,
     /// Which queue of this name may become this one.
     pub takeover: Takeover,
-    /// The rights of identities.
-    pub grants: Vec<Grant>,
+    /// It must be valid, and its schedules must have passed [`schedules::check`](crate::schedules::check).
+    pub definition: QueueDefinition,
+}
+
+impl QueueDeclaration {
+    /// The object that declares the dead-letter queue, now or before.
+    pub fn dead_letter_owner(&self) -> Option<ObjectRef> {
+        let target = &self.definition.dead_letter.as_ref()?.queue_ref;
+        Some(self.owner.realm.object(&self.owner.namespace, &target.name))
+    }
+
+    /// The owner as the catalogue stores it.
+    pub(crate) fn stored_owner(&self) -> Owner {
+        Owner { object: self.owner.clone(), deletion: self.definition.deletion_policy }
+    }
 }
 
 /// Which queue of the wanted name a declaration takes, beside one that its owner declared before.
@@ -180,11 +169,11 @@ impl Service {
             }
         }
         let mut steps = plan::steps(realm, &present, wanted, leaving);
-        if wanted.iter().any(|queue| !queue.schedules.is_empty()) {
+        if wanted.iter().any(|queue| !queue.definition.schedules.is_empty()) {
             let now_ms = self.core.time_of_day_ms().await;
             for step in steps.stages.iter_mut().flatten() {
-                if let Step::Put { labels, .. } = step {
-                    labels.start_schedules(now_ms);
+                if let Step::Put { start_ms, .. } = step {
+                    *start_ms = Some(now_ms);
                 }
             }
         }
@@ -240,7 +229,7 @@ impl Service {
 
     async fn carry_out(&self, step: &Step) -> Result<(), ServiceError> {
         let command = step.command(self.core.rules.waits.recreate.as_millis() as u64);
-        self.change_declared_queue(command, step.grants()).await
+        self.change_declared_queue(command, step.grants().as_deref()).await
     }
 }
 
@@ -252,8 +241,8 @@ pub(crate) fn differences(
 ) -> HashMap<ObjectRef, Result<Option<DeadLetterPolicy>, ServiceError>> {
     let steps = plan::steps(realm, present, wanted, Leaving::Named(&[]));
     let puts = steps.stages.into_iter().flatten().filter_map(|step| {
-        let Step::Put { owner, bound, .. } = step else { return None };
-        Some((owner.object, Ok(bound.map(|(target, rule)| view::dead_letter(rule, Some(target.into()))))))
+        let Step::Put { queue, bound, .. } = step else { return None };
+        Some((queue.owner, Ok(bound.map(|(target, rule)| view::dead_letter(rule, Some(target.into()))))))
     });
     puts.chain(steps.refused.into_iter().map(|problem| (problem.owner, Err(problem.error)))).collect()
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cmq_base::testing::{SOON, share};
-use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::attributes::{QueueAttributes, QueueSettings};
 use cmq_engine::catalogue::CatalogueEvent;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::shard::Counts;
@@ -105,7 +105,7 @@ async fn a_name_that_no_queue_can_have_does_not_get_into_the_log() {
 #[tokio::test]
 async fn a_rewind_brings_deleted_messages_back() {
     let (service, _node) = start(Waits::default()).await;
-    let kept = QueueAttributes { rewind_seconds: 60, ..QueueAttributes::default() };
+    let kept = QueueAttributes::from(QueueSettings { rewind_seconds: 60, ..QueueSettings::default() });
     service.create_queue("q", kept.clone(), Default::default(), None).await.unwrap();
     service.create_queue("plain", QueueAttributes::default(), Default::default(), None).await.unwrap();
     let bodies = ["a", "b", "c", "d", "e", "f", "g"];

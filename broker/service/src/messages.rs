@@ -69,7 +69,7 @@ impl Service {
         if !self.core.limiter.receive(entry.id) {
             return Err(self.core.refuse_for_rate(entry.id));
         }
-        let own_wait = Duration::from_secs(u64::from(entry.attributes.polling_wait_seconds));
+        let own_wait = Duration::from_secs(u64::from(entry.attributes.settings.polling_wait_seconds));
         let is_fifo = entry.attributes.kind != QueueKind::Standard;
         let receive = Receive {
             queue: entry.id,
@@ -261,9 +261,9 @@ fn refused(refusal: Refusal, queue: &QueueEntry) -> ServiceError {
         Refusal::HeapFull => ServiceError::HeapFull,
         Refusal::TooManyInFlight | Refusal::TooManyDelayed => ServiceError::TooManyInFlightOrDelayed,
         Refusal::QueueClosed => ServiceError::QueueClosed(queue.name.to_string()),
-        Refusal::DelayTooLong => {
-            ServiceError::DelayTooLong(DelayError::NotBelowRetention(queue.attributes.retention_seconds))
-        }
+        Refusal::DelayTooLong => ServiceError::DelayTooLong(DelayError::NotBelowRetention(
+            queue.attributes.settings.retention_seconds,
+        )),
         Refusal::MemoryFull => ServiceError::MemoryFull,
         Refusal::ShardFull => ServiceError::Busy("a shard has too many messages in flight (add shards)"),
     }

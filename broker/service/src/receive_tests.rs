@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cmq_base::answers::{ANSWERS_BYTES_MIN, AnswerMemory, AnswerShare, WaitList};
 use cmq_base::testing::{Memory, SOON};
-use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::attributes::{QueueAttributes, QueueSettings};
 use cmq_engine::head::MessageHead;
 use cmq_engine::limits::RECEIVE_BYTES_MAX;
 use tokio::task::JoinSet;
@@ -35,7 +35,10 @@ impl Service {
 
 async fn start() -> TestNode {
     let node = TestNode::start(1, Rules::default()).await;
-    let attributes = QueueAttributes { max_message_bytes: RECEIVE_BYTES_MAX, ..QueueAttributes::default() };
+    let attributes = QueueAttributes::from(QueueSettings {
+        max_message_bytes: RECEIVE_BYTES_MAX,
+        ..QueueSettings::default()
+    });
     node.service.create_queue("q", attributes, Default::default(), None).await.unwrap();
     node
 }

@@ -111,18 +111,18 @@ pub fn content_id(body: &[u8]) -> String {
 /// Refuses a message that the queue never takes, before others go with it in one step.
 pub fn check(entry: &QueueEntry, message: &Outgoing) -> Result<(), ServiceError> {
     let attributes = &entry.attributes;
-    let (size, limit) = (message.size(), attributes.max_message_bytes);
+    let (size, limit) = (message.size(), attributes.settings.max_message_bytes);
     let beside = message.head.as_ref().map_or(0, |head| head.beside_bytes());
     if size > limit as usize || beside > BESIDE_BYTES_MAX {
         return Err(ServiceError::MessageTooLarge { size: size + beside, limit });
     }
     let rule = attributes.dead_letter.map(|policy| policy.rule);
-    check_delay(delay_seconds(entry, message), attributes.retention_seconds, rule)
+    check_delay(delay_seconds(entry, message), attributes.settings.retention_seconds, rule)
         .map_err(ServiceError::DelayTooLong)
 }
 
 fn delay_seconds(entry: &QueueEntry, message: &Outgoing) -> u64 {
-    message.delay.map_or(entry.attributes.delay_seconds.into(), |delay| delay.as_secs())
+    message.delay.map_or(entry.attributes.settings.delay_seconds.into(), |delay| delay.as_secs())
 }
 
 /// The shard that a message must go to, where that is fixed.
@@ -165,7 +165,7 @@ fn deduplication_hash(entry: &QueueEntry, message: &Outgoing) -> Option<u128> {
 mod tests {
     use std::time::Duration;
 
-    use cmq_engine::attributes::QueueAttributes;
+    use cmq_engine::attributes::{QueueAttributes, QueueSettings};
     use cmq_engine::head::MessageHead;
     use cmq_engine::limits::OWN_LANES_MAX;
 
@@ -177,7 +177,7 @@ mod tests {
     #[tokio::test]
     async fn too_many_delayed_messages_do_not_fail_the_others_of_a_batch() {
         let node = TestNode::start(1, Rules::default()).await;
-        let attributes = QueueAttributes { max_delayed: 1, ..QueueAttributes::default() };
+        let attributes = QueueAttributes::from(QueueSettings { max_delayed: 1, ..QueueSettings::default() });
         node.service.create_queue("q", attributes, Default::default(), None).await.unwrap();
         let delayed = || Outgoing { delay: Some(Duration::from_secs(100)), ..Outgoing::text("later") };
         node.service.send("q", vec![delayed()]).await.unwrap();

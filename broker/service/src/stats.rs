@@ -209,7 +209,7 @@ impl Monitor {
             counts: view::counts(&stats.counts, now_ms),
             counters: view::counters(&stats.totals),
             waiting_here: stats.waiting,
-            paused: queue.attributes.paused,
+            paused: queue.attributes.settings.paused,
             dead_letter_queue: queue.attributes.dead_letter.and_then(|it| self.service.name_of(it.queue)),
             is_dead_letter_queue: snapshot.is_dead_letter_queue(queue.id),
             history: query.with_history.then(|| self.history(Some(queue.id))),

@@ -3,8 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cmq_admin::removals::{self, RemovalCount};
-use cmq_admin::settings::{GroupLimits, RetryBackoff};
-use cmq_admin::{self as admin, Body, QueueSettings};
+use cmq_admin::{self as admin, Body};
 use cmq_engine::attributes::{DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind};
 use cmq_engine::browse::MessageState;
 use cmq_engine::catalogue::{ObjectRef, Realm};
@@ -13,6 +12,7 @@ use cmq_engine::ledger::{RemovalCause, Removals};
 use cmq_engine::message::DeadLetterReason;
 use cmq_engine::outcome::Totals;
 use cmq_engine::shard::Counts;
+use cmq_model::queue::{GroupLimits, QueueSettings};
 use cmq_replication::runtime::browse::LookedUp;
 
 use crate::triage::{BodyPart, SeenMessage};
@@ -88,30 +88,14 @@ pub fn declared_by(object: &ObjectRef) -> admin::DeclaredBy {
 
 /// The attributes of a queue, except its dead-letter policy.
 pub fn attributes(attributes: &QueueAttributes) -> admin::QueueAttributes {
-    let settings = QueueSettings {
-        delay_seconds: attributes.delay_seconds,
-        visibility_timeout_seconds: attributes.visibility_timeout_seconds,
-        retry_backoff: attributes.retry_backoff.map(|backoff| RetryBackoff {
-            min_seconds: backoff.min_seconds,
-            max_seconds: backoff.max_seconds,
-        }),
-        retention_seconds: attributes.retention_seconds,
-        rewind_seconds: attributes.rewind_seconds,
-        polling_wait_seconds: attributes.polling_wait_seconds,
-        max_message_bytes: attributes.max_message_bytes,
-        max_messages: attributes.max_messages,
-        max_in_flight: attributes.max_in_flight,
-        groups: attributes.group_limit().map(|max_in_flight| GroupLimits { max_in_flight }),
-        max_delayed: attributes.max_delayed,
-        paused: attributes.paused,
-    };
+    let groups = attributes.group_limit().map(|max_in_flight| GroupLimits { max_in_flight });
     let deduplication_scope = match attributes.kind {
         QueueKind::Standard => None,
         QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => Some("queue".into()),
         QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup } => Some("messageGroup".into()),
     };
     admin::QueueAttributes {
-        settings,
+        settings: QueueSettings { groups, ..attributes.settings },
         content_based_deduplication: attributes.content_based_deduplication,
         deduplication_scope,
     }

@@ -135,13 +135,13 @@ async fn changes_of_the_files_are_followed() {
     place.write("c.yaml", &queue("c", ""));
     broker
         .until("the change", |it| {
-            let first = it.service.queues()[0].attributes.visibility_timeout_seconds;
+            let first = it.service.queues()[0].attributes.settings.visibility_timeout_seconds;
             it.names() == ["a", "b", "c"] && first == 7
         })
         .await;
     assert_eq!(broker.metrics.files.reloads.errors.get(), 0);
     let described = broker.service.describe_queue("a").await.unwrap();
-    assert_eq!((described.attributes.visibility_timeout_seconds, described.counts.active), (7, 1));
+    assert_eq!((described.attributes.settings.visibility_timeout_seconds, described.counts.active), (7, 1));
 
     // The relation is turned round.
     let consent = "name: a, annotations: {cmq.dev/allow-removal: deadLetter}";
@@ -171,7 +171,7 @@ async fn changes_of_the_files_are_followed() {
     place.write("c.yaml", &queue("c", "  delaySeconds: 1\n"));
     broker
         .until("the good file after them", |it| {
-            it.service.queues()[2].attributes.delay_seconds == 1 && it.metrics.pending.get() == 0
+            it.service.queues()[2].attributes.settings.delay_seconds == 1 && it.metrics.pending.get() == 0
         })
         .await;
     assert_eq!(broker.metrics.files.reloads.is_refused.get(), 0);
@@ -317,7 +317,7 @@ async fn files_that_changed_while_the_broker_was_down() {
     let broker = place.start().await;
     broker.until("the end of the empty one", |it| it.names() == ["full", "retained", "stays"]).await;
     assert_eq!(broker.queues()[0], "full! by Queue default/full (manifests)");
-    assert_eq!(broker.service.queues()[2].attributes.delay_seconds, 3);
+    assert_eq!(broker.service.queues()[2].attributes.settings.delay_seconds, 3);
     broker.end().await;
 
     // Closed is closed after a restart too, and a directory without files takes nothing away.
@@ -378,7 +378,7 @@ async fn thousands_of_queues_are_declared_and_changed() {
     place.write("a.yaml", &all(2));
     broker
         .until("the change of all", |it| {
-            it.service.queues().iter().all(|entry| entry.attributes.delay_seconds == 2)
+            it.service.queues().iter().all(|entry| entry.attributes.settings.delay_seconds == 2)
         })
         .await;
     broker.end().await;

@@ -3,6 +3,7 @@
 use kube::core::Rule;
 
 use crate::bounds::{WIRE_NAME_LENGTH_MAX, WIRE_NAME_PATTERN};
+use crate::grant::rights_not_empty;
 use crate::rule::{once_declared, rule, unchanged};
 
 /// The field of the status that shows that a broker has accepted the queue.
@@ -145,11 +146,20 @@ pub(super) fn dead_letter_within_retention() -> Rule {
     .field_path(".deadLetter.maxTimeToLiveSeconds")
 }
 
-pub(super) fn retry_backoff_grows() -> Rule {
+/// The rules of single fields of the spec, whose types know nothing of Kubernetes.
+pub(crate) fn of_fields() -> [(&'static str, Rule); 3] {
+    [
+        ("retryBackoff", retry_backoff_grows()),
+        ("deadLetter", one_dead_letter_rule()),
+        ("grants", rights_not_empty()),
+    ]
+}
+
+fn retry_backoff_grows() -> Rule {
     rule("self.minSeconds <= self.maxSeconds", "minSeconds is at most maxSeconds")
 }
 
-pub(super) fn one_dead_letter_rule() -> Rule {
+fn one_dead_letter_rule() -> Rule {
     rule(
         "has(self.maxReceiveCount) != has(self.maxTimeToLiveSeconds)",
         "exactly one of maxReceiveCount and maxTimeToLiveSeconds",

@@ -1,11 +1,11 @@
 //! What the operator saw of a queue; its rules are those of kstatus.
 
-use cmq_admin::schedules::SCHEDULES_MAX;
+use cmq_model::QueueSettings;
+use cmq_model::schedule::SCHEDULES_MAX;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::QueueSpec;
 use super::schedule::ScheduleStatus;
 use crate::accepted::Accepted;
 use crate::bounds::{ADDRESS_LENGTH_MAX, NAMESPACE_LENGTH_MAX, OBJECT_NAME_LENGTH_MAX, WIRE_NAME_LENGTH_MAX};
@@ -113,21 +113,20 @@ pub struct EffectiveAttributes {
 }
 
 impl EffectiveAttributes {
-    /// The attributes of a spec that a broker took, with or without its dead-letter queue.
-    pub fn of(spec: &QueueSpec, with_dead_letters: bool) -> Self {
-        let dead_letter = spec.dead_letter.as_ref().filter(|_| with_dead_letters);
+    /// The attributes of a queue with these settings, and with the dead-letter queue of this object.
+    pub fn of(settings: &QueueSettings, dead_letter_queue: Option<String>) -> Self {
         Self {
-            delay_seconds: spec.delay_seconds,
-            visibility_timeout_seconds: spec.visibility_timeout_seconds,
-            retention_seconds: spec.retention_seconds,
-            rewind_seconds: spec.rewind_seconds,
-            polling_wait_seconds: spec.polling_wait_seconds,
-            max_message_bytes: spec.max_message_bytes,
-            max_messages: spec.max_messages,
-            max_in_flight: spec.max_in_flight,
-            max_delayed: spec.max_delayed,
-            paused: spec.paused,
-            dead_letter_queue: dead_letter.map(|rule| rule.queue_ref.name.clone()),
+            delay_seconds: settings.delay_seconds.cast_signed(),
+            visibility_timeout_seconds: settings.visibility_timeout_seconds.cast_signed(),
+            retention_seconds: settings.retention_seconds.cast_signed(),
+            rewind_seconds: settings.rewind_seconds.cast_signed(),
+            polling_wait_seconds: settings.polling_wait_seconds.cast_signed(),
+            max_message_bytes: settings.max_message_bytes.cast_signed(),
+            max_messages: settings.max_messages.cast_signed(),
+            max_in_flight: settings.max_in_flight.cast_signed(),
+            max_delayed: settings.max_delayed.cast_signed(),
+            paused: settings.paused,
+            dead_letter_queue,
         }
     }
 }

@@ -196,7 +196,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
         context.neighbours.sources(&key).into_iter().partition(|(_, facts)| facts.deleting);
     let is_kept = |source: &Key| {
         let source = context.queues.get(source);
-        source.is_some_and(|source| source.spec.deletion_policy == DeletionPolicy::Retain)
+        source.is_some_and(|source| source.spec.definition.deletion_policy == DeletionPolicy::Retain)
     };
     // Such a source waits for this queue to be made anew: a closed queue takes no new sources.
     let lacks_rule = |source: &Key| {
@@ -219,7 +219,7 @@ async fn facts(context: &Context, queue: &Queue, has_successor: bool) -> kube::R
     };
     Ok(Facts {
         forced,
-        policy: queue.spec.deletion_policy,
+        policy: queue.spec.definition.deletion_policy,
         own_broker,
         state: state(broker.as_ref(), own_broker.then(|| queue.uid().unwrap_or_default())),
         engine_waits: broker.as_ref().and_then(broker_state::engine_waits),
@@ -393,7 +393,7 @@ async fn withdraw(context: &Context, facts: &Facts, queue: &Queue) -> Cleanup {
         namespace: facts.key.namespace.to_string(),
         name: facts.key.name.to_string(),
         queue_name: Some(queue.wire_name().into()),
-        deduplication_scope: queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
+        deduplication_scope: queue.spec.definition.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
         deletion_policy: Some(policy),
         // The batcher puts it in.
         revision: None,

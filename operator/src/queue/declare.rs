@@ -51,7 +51,7 @@ pub(super) fn gate(queue: &Queue, home: &Home, broker: &Broker) -> Result<(), Ve
         return Err(verdict);
     }
     // Its message groups stay for good on the shards that there are when it is created.
-    let has_groups = queue.spec.fifo.is_some() || queue.spec.groups.is_some();
+    let has_groups = queue.spec.definition.fifo.is_some() || queue.spec.definition.settings.groups.is_some();
     if has_groups && lacks_shards(broker) && !was_declared(queue) {
         let detail = format!("the queue is created when Broker {key} has all its shards");
         return Err(Verdict::waiting(Reason::Scaling, detail));
@@ -91,7 +91,7 @@ pub(super) async fn enforce_grants(
             kind: HandoverKind::Queue,
             namespace: key.namespace.to_string(),
             name: key.name.to_string(),
-            grants: queue.spec.grants.clone(),
+            grants: queue.spec.definition.grants.clone(),
             end_schedules,
             ..GrantsRequest::default()
         };
@@ -122,9 +122,9 @@ pub(super) fn request(queue: &Queue, may_adopt: bool) -> DeclaredQueue {
 
 /// The declaration while the dead-letter queue of the spec is missing: with the one that is `in_force`, or with none.
 fn fallback(whole: &DeclaredQueue, in_force: Option<&str>) -> DeclaredQueue {
-    let rule = whole.spec.dead_letter.clone().zip(in_force);
+    let rule = whole.spec.definition.dead_letter.clone().zip(in_force);
     let mut request = whole.clone();
-    request.spec.dead_letter =
+    request.spec.definition.dead_letter =
         rule.map(|(rule, name)| DeadLetter { queue_ref: QueueRef { name: name.into() }, ..rule });
     request
 }

@@ -48,6 +48,7 @@ pub(super) async fn dereference(context: &Context, queue: &Queue) -> kube::Resul
     };
     let target = queue
         .spec
+        .definition
         .dead_letter
         .as_ref()
         .map(|rule| Key::new(key.namespace.clone(), rule.queue_ref.name.clone()));

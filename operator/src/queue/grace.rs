@@ -93,21 +93,18 @@ fn describe(changes: &[Shortening]) -> (String, String) {
 
 /// Whether the broker may have the queue with longer times. A new Queue can meet one by taking it back, by adoption, a handover or a restore.
 pub(super) fn may_shorten(queue: &Queue) -> bool {
+    let new = &queue.spec.definition.settings;
     queue.status.as_ref().and_then(|status| status.attributes.as_ref()).is_none_or(|old| {
-        queue.spec.retention_seconds < old.retention_seconds || queue.spec.rewind_seconds < old.rewind_seconds
+        new.retention_seconds < old.retention_seconds.cast_unsigned()
+            || new.rewind_seconds < old.rewind_seconds.cast_unsigned()
     })
 }
 
 /// The times that the spec shortens.
 fn shortenings(queue: &Queue, QueueDetails { attributes, counts, .. }: &QueueDetails) -> Vec<Shortening> {
-    let spec = &queue.spec;
-    let retention = Shortening::of_retention(
-        attributes.settings.retention_seconds,
-        spec.retention_seconds.unsigned_abs(),
-        counts,
-    );
-    let rewind =
-        Shortening::of_rewind(attributes.settings.rewind_seconds, spec.rewind_seconds.unsigned_abs(), counts);
+    let (old, new) = (&attributes.settings, &queue.spec.definition.settings);
+    let retention = Shortening::of_retention(old.retention_seconds, new.retention_seconds, counts);
+    let rewind = Shortening::of_rewind(old.rewind_seconds, new.rewind_seconds, counts);
     retention.into_iter().chain(rewind).collect()
 }
 
@@ -120,7 +117,7 @@ fn is_harmless(change: &Shortening, oldest_age_ms: Option<u64>) -> bool {
 
 /// Puts the old time back into the spec. A rewind window must fit into the retention, and excludes limits for message groups.
 fn undo(queue: &mut Queue, loss: &Shortening) {
-    let (spec, seconds) = (&mut queue.spec, i32::try_from(loss.from).unwrap_or(i32::MAX));
+    let (spec, seconds) = (&mut queue.spec.definition.settings, loss.from);
     spec.retention_seconds = spec.retention_seconds.max(seconds);
     if loss.field == "rewindSeconds" {
         (spec.rewind_seconds, spec.groups) = (seconds, None);

@@ -22,7 +22,7 @@ const RETAINED_QUEUE: &str = "cmq.dev/retained-queue";
 
 /// Why a Queue with the policy `Delete` goes only when it is empty: whoever renames it expects to keep the messages.
 pub(super) fn hold(context: &Context, queue: &Queue) -> Option<Verdict> {
-    if queue.spec.deletion_policy != DeletionPolicy::Delete {
+    if queue.spec.definition.deletion_policy != DeletionPolicy::Delete {
         return None;
     }
     let successor = successors(context, queue).into_iter().min()?;

@@ -3,10 +3,11 @@
 use std::collections::{HashMap, HashSet};
 
 use cmq_admin::Realm;
-use cmq_admin::schedules::{self, SCHEDULES_MAX};
+use cmq_admin::schedules::{self};
 use cmq_crds::bounds::STRING_LENGTH_MAX;
 use cmq_crds::queue::Queue;
 use cmq_crds::queue::schedule::ScheduleStatus;
+use cmq_model::schedule::SCHEDULES_MAX;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 

@@ -95,8 +95,9 @@ pub(super) fn status(queue: &Queue, found: &Found<'_>, now: Timestamp) -> QueueS
 
 /// What to say of consumers that need longer than the visibility timeout; nothing where they do not.
 pub(super) fn late_consumers(queue: &Queue, coarse: &Coarse) -> Option<String> {
-    let (needed, given) = (i64::from(coarse.late_work_seconds?), queue.spec.visibility_timeout_seconds);
-    if needed < i64::from(given) {
+    let (needed, given) =
+        (coarse.late_work_seconds?, queue.spec.definition.settings.visibility_timeout_seconds);
+    if needed < given {
         // It was raised since.
         return None;
     }
@@ -108,11 +109,14 @@ pub(super) fn late_consumers(queue: &Queue, coarse: &Coarse) -> Option<String> {
 
 /// The attributes that the broker has just taken, if it took any.
 fn attributes(queue: &Queue, verdict: &Verdict) -> Option<EffectiveAttributes> {
+    let definition = &queue.spec.definition;
     match (verdict.kind, verdict.reason) {
-        _ if declare::is_applied(verdict) => Some(EffectiveAttributes::of(&queue.spec, true)),
+        _ if declare::is_applied(verdict) => {
+            let target = definition.dead_letter.as_ref().map(|rule| rule.queue_ref.name.clone());
+            Some(EffectiveAttributes::of(&definition.settings, target))
+        }
         (_, Reason::DeadLetterQueueMissing) if verdict.reachable == Some(true) => {
-            let dead_letter_queue = dead_letter_queue(queue).map(str::to_owned);
-            Some(EffectiveAttributes { dead_letter_queue, ..EffectiveAttributes::of(&queue.spec, false) })
+            Some(EffectiveAttributes::of(&definition.settings, dead_letter_queue(queue).map(str::to_owned)))
         }
         _ => None,
     }
@@ -250,10 +254,12 @@ fn unenforced(queue: &Queue, home: &Home, broker: &Broker) -> Option<(Reason, St
     match ready_reason(broker) {
         Some(reason @ Reason::CallsNotChecked) => passed_on(reason),
         Some(reason @ Reason::RevocationPaused) if home.is_own() => passed_on(reason),
-        Some(reason @ Reason::PolicyNotEnforced) if home.is_own() || !queue.spec.grants.is_empty() => {
+        Some(reason @ Reason::PolicyNotEnforced)
+            if home.is_own() || !queue.spec.definition.grants.is_empty() =>
+        {
             passed_on(reason)
         }
-        _ if !enforces_grants(broker) && !queue.spec.grants.is_empty() => {
+        _ if !enforces_grants(broker) && !queue.spec.definition.grants.is_empty() => {
             Some((Reason::GrantsNotEnforced, told(Reason::GrantsNotEnforced, "")))
         }
         _ => None,

@@ -43,7 +43,7 @@ impl Renamable for Queue {
 
     fn can_pass_to(&self, other: &Self, context: &Context) -> bool {
         // A Queue that differs in what cannot change is meant to replace the queue.
-        let scope = |queue: &Queue| queue.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
+        let scope = |queue: &Queue| queue.spec.definition.fifo.as_ref().map(|fifo| fifo.deduplication_scope);
         scope(self) == scope(other)
             && match (Home::of(self), Home::of(other)) {
                 (Home::Own(broker), Home::Own(wanted)) => {
@@ -121,7 +121,7 @@ pub(super) async fn hand_over(
 fn check_dead_letter_queue(context: &Context, successor: &Queue) -> Result<(), Verdict> {
     let next = Key::of(successor);
     // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
-    if let Some(rule) = &successor.spec.dead_letter {
+    if let Some(rule) = &successor.spec.definition.dead_letter {
         let target = Key::new(next.namespace.clone(), &*rule.queue_ref.name);
         if !context.queues.get(&target).is_some_and(|target| was_declared(&target)) {
             let detail = format!("Queue {next} takes over when its dead-letter Queue {target} is ready");

@@ -66,7 +66,7 @@ pub(super) fn hold(context: &Context, queue: &InForce<Queue>, stock: &QueueDetai
         return Some(Verdict::user_error(Reason::ConsentRequired, detail));
     }
     // A new Queue is declared without a dead-letter queue that is missing, which would remove the policy in force.
-    let rule = queue.spec.dead_letter.as_ref().filter(|_| stock.dead_letter.is_some())?;
+    let rule = queue.spec.definition.dead_letter.as_ref().filter(|_| stock.dead_letter.is_some())?;
     let target = Key::new(Key::of(queue).namespace, &*rule.queue_ref.name);
     let detail = format!("the queue is taken over when its dead-letter Queue {target} is ready");
     let is_ready =

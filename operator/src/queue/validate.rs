@@ -1,7 +1,7 @@
 //! What can be wrong with a Queue that its schema cannot say: its relations to other objects. Pure.
 
-use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_crds::queue::Queue;
+use cmq_model::queue::DEAD_LETTER_SOURCES_MAX;
 
 use super::dereference::World;
 use crate::finalizer;
@@ -81,7 +81,7 @@ fn wire_name(queue: &Queue, broker: &Key, world: &World) -> Result<(), Verdict> 
 }
 
 fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
-    let Some(rule) = &queue.spec.dead_letter else { return Ok(DeadLetters::AsDeclared) };
+    let Some(rule) = &queue.spec.definition.dead_letter else { return Ok(DeadLetters::AsDeclared) };
     let key = Key::of(queue);
     let name = Key::new(key.namespace.clone(), rule.queue_ref.name.clone());
     let Some(target) = &world.target else { return Ok(DeadLetters::Missing(name)) };
@@ -98,7 +98,7 @@ fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
     if world.is_in_cycle {
         return refuse(Reason::DeadLetterCycle, format!("the dead letters of Queue {name} come here"));
     }
-    if target.fifo != queue.spec.fifo.is_some() {
+    if target.fifo != queue.spec.definition.fifo.is_some() {
         let kind = |fifo| if fifo { "FIFO" } else { "a standard queue" };
         let detail = format!("Queue {name} is {}, this one is {}", kind(target.fifo), kind(!target.fifo));
         return refuse(Reason::DeadLetterTypeMismatch, detail);
@@ -106,7 +106,7 @@ fn dead_letters(queue: &Queue, world: &World) -> Result<DeadLetters, Verdict> {
     let own = (!is_on_broker(queue), queue.metadata.creation_timestamp.as_ref().map(|time| time.0), &key);
     let before =
         |(key, fellow): &&(Key, Facts)| !fellow.deleting && (!fellow.declared, fellow.created, key) < own;
-    if world.fellows.iter().filter(before).count() >= DEAD_LETTER_SOURCES_MAX {
+    if world.fellows.iter().filter(before).count() >= usize::from(DEAD_LETTER_SOURCES_MAX) {
         let detail = format!("Queue {name} serves {DEAD_LETTER_SOURCES_MAX} queues already");
         return refuse(Reason::DeadLetterSources, detail);
     }

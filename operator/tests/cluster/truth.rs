@@ -3,7 +3,6 @@
 use cmq_crds::broker::{ApiQueues, Broker, BrokerSpec};
 use cmq_crds::queue::Queue;
 use cmq_crds::queue::status::EffectiveAttributes;
-use cmq_engine::attributes::QueueAttributes;
 use serde_json::Value;
 
 use crate::cluster::api::admission::bytes;
@@ -165,11 +164,12 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
     match held.iter().find_map(|all| Some((all, all.get(stored).filter(|found| is_its(found))?))) {
         None => lies.push("no broker has it".into()),
         Some((all, found)) => {
-            let has_target = match (&spec.dead_letter, &found.dead_letter) {
+            let has_target = match (&spec.definition.dead_letter, &found.dead_letter) {
                 (Some(rule), Some(target)) => all[target].is_declared_by(&namespace, &rule.queue_ref.name),
                 (rule, target) => rule.is_none() && target.is_none(),
             };
-            if !has_target || effective(&found.attributes) != EffectiveAttributes::of(&spec, false) {
+            let effective = |settings| EffectiveAttributes::of(settings, None);
+            if !has_target || effective(&found.attributes.settings) != effective(&spec.definition.settings) {
                 lies.push(format!("the broker has {found:?}"));
             }
         }
@@ -196,20 +196,4 @@ fn queue(world: &World, object: &Value) -> Vec<String> {
         }
     }
     lies
-}
-
-fn effective(attributes: &QueueAttributes) -> EffectiveAttributes {
-    EffectiveAttributes {
-        delay_seconds: attributes.delay_seconds.cast_signed(),
-        visibility_timeout_seconds: attributes.visibility_timeout_seconds.cast_signed(),
-        retention_seconds: attributes.retention_seconds.cast_signed(),
-        rewind_seconds: attributes.rewind_seconds.cast_signed(),
-        polling_wait_seconds: attributes.polling_wait_seconds.cast_signed(),
-        max_message_bytes: attributes.max_message_bytes.cast_signed(),
-        max_messages: attributes.max_messages.cast_signed(),
-        max_in_flight: attributes.max_in_flight.cast_signed(),
-        max_delayed: attributes.max_delayed.cast_signed(),
-        paused: attributes.paused,
-        dead_letter_queue: None,
-    }
 }

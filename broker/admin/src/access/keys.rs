@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use cmq_model::names::{NAMESPACE_LENGTH_MAX, is_namespace};
 use serde::{Deserialize, Deserializer};
 
 use super::Identity;
@@ -14,8 +15,6 @@ pub const ACCESS_KEYS_MAX: usize = 10_000;
 ///
 /// Beyond it: the broker does not start, or refuses the changed file.
 const KEY_NAMESPACES_MAX: usize = 64;
-/// Characters of a DNS label at most.
-const NAMESPACE_CHARS_MAX: usize = 63;
 /// Characters of an id or a secret at most.
 const TEXT_CHARS_MAX: usize = 256;
 
@@ -116,16 +115,11 @@ impl KeyEntry {
             let namespaces = namespaces.as_deref().unwrap_or_default();
             if namespaces.len() > KEY_NAMESPACES_MAX || !namespaces.iter().all(|name| is_namespace(name)) {
                 return Err(format!(
-                    "key {number}: namespaces may have {KEY_NAMESPACES_MAX} names, each of 1 to {NAMESPACE_CHARS_MAX} \
+                    "key {number}: namespaces may have {KEY_NAMESPACES_MAX} names, each of 1 to {NAMESPACE_LENGTH_MAX} \
                  lower-case letters, digits and '-'"
                 ));
             }
         }
         Ok(())
     }
-}
-
-pub(crate) fn is_namespace(name: &str) -> bool {
-    (1..=NAMESPACE_CHARS_MAX).contains(&name.len())
-        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cmq_base::testing::{SOON, share};
-use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId, QueueSettings};
 use cmq_engine::command::StaleHandle;
 use cmq_replication::figures::SurveyCursor;
 use cmq_replication::runtime::browse::STEP_LOOKS_MAX;
@@ -147,7 +147,7 @@ async fn messages_are_seen_by_state_and_filter() {
 #[tokio::test]
 async fn single_messages_are_deleted_and_returned() {
     let broker = Broker::start(1, true).await;
-    broker.queue("q", |attributes| attributes.visibility_timeout_seconds = 600).await;
+    broker.queue("q", |attributes| attributes.settings.visibility_timeout_seconds = 600).await;
     let bodies: Vec<String> = (0..8).map(|at| format!("m{at}")).collect();
     broker.send("q", &bodies.iter().map(|body| body.as_bytes()).collect::<Vec<_>>(), None).await;
     broker.send("q", &[b"later"], Some(Duration::from_secs(600))).await;
@@ -241,7 +241,7 @@ async fn a_search_for_an_id_ends_when_the_message_is_found_or_gone() {
 #[tokio::test]
 async fn queues_are_purged_and_rewound() {
     let broker = Broker::start(1, true).await;
-    broker.queue("q", |attributes| attributes.rewind_seconds = 600).await;
+    broker.queue("q", |attributes| attributes.settings.rewind_seconds = 600).await;
     broker.send("q", &[b"one", b"two"], None).await;
     let cursor = broker.get("queues/q/messages?limit=1").await["cursor"].as_str().unwrap().to_owned();
     let taken = broker.receive("q", 1).await;
@@ -283,7 +283,11 @@ async fn dead_letters_are_sent_back() {
     broker.queue("other", |_| ()).await;
     let policy = DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxReceiveCount(1) };
     let own = QueueAttributes::default();
-    let attributes = QueueAttributes { visibility_timeout_seconds: 0, dead_letter: Some(policy), ..own };
+    let attributes = QueueAttributes {
+        dead_letter: Some(policy),
+        settings: QueueSettings { visibility_timeout_seconds: 0, ..own.settings },
+        ..own
+    };
     broker.service.create_queue("q", attributes, Default::default(), Some("dead")).await.unwrap();
     for _ in 0..3 {
         broker.send("q", &[b"one", b"two"], None).await;
@@ -358,7 +362,7 @@ async fn bodies_can_be_switched_off() {
 async fn a_deep_backlog_is_walked_while_it_moves() {
     const DEPTH: usize = 100_000;
     let broker = Arc::new(Broker::start(2, true).await);
-    broker.queue("q", |attributes| attributes.visibility_timeout_seconds = 600).await;
+    broker.queue("q", |attributes| attributes.settings.visibility_timeout_seconds = 600).await;
     let sends = (0..DEPTH / 1_000).map(|at| {
         let broker = broker.clone();
         tokio::spawn(async move {

@@ -8,11 +8,11 @@ use std::collections::{HashMap, HashSet};
 
 use cmq_admin::names::{Naming, qualify};
 use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode, StoredName};
-use cmq_engine::attributes::{DeduplicationScope, QueueKind};
-use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, Owner, QueueEntry, Realm};
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue, Withdrawal};
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, Withdrawal};
 use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
@@ -151,7 +151,7 @@ impl Declaration {
             if settled.insert(owner.clone()) {
                 let deletion = match by_owner.get(&owner) {
                     Some(has) if is_of_former_object(has, &item) => Some(DeletionPolicy::Retain),
-                    _ => item.deletion_policy.map(deletion),
+                    _ => item.deletion_policy,
                 };
                 declaration.withdrawals.push(Withdrawal { owner, deletion, revision: item.revision });
             }
@@ -209,25 +209,22 @@ impl Declaration {
         if !changes.is_empty() {
             return self.refuse_fields(object, ProblemCode::Immutable, &changes);
         }
-        let mut wanted = queue.declaration(WantedQueue {
+        self.wanted.push(QueueDeclaration {
             name: queue.wire_name().into(),
-            owner: Owner { object, deletion: queue.deletion() },
-            attributes: queue.attributes(),
-            dead_letter: queue.dead_letter().map(|(name, rule)| (REALM.object(&item.namespace, name), rule)),
-            grants: queue.grants(),
+            owner: object,
+            declarer,
             takeover: if item.adopt || is_own { Takeover::Undeclared } else { Takeover::Nothing },
+            definition: queue.definition().clone(),
         });
-        wanted.declarer = declarer;
-        self.wanted.push(wanted);
     }
 
     /// Each object is declared, withdrawn or told to be wrong, and no two declare under one owner.
     #[cfg(any(test, feature = "fuzzing"))]
     pub(super) fn check(&self) {
-        let owners: HashSet<&ObjectRef> = self.wanted.iter().map(|queue| &queue.base.owner.object).collect();
+        let owners: HashSet<&ObjectRef> = self.wanted.iter().map(|queue| &queue.owner).collect();
         assert_eq!(owners.len(), self.wanted.len(), "an owner declares one queue");
         assert!(self.withdrawals.iter().all(|leaving| !owners.contains(&leaving.owner)), "both at once");
-        assert!(self.wanted.iter().all(|queue| !queue.base.name.is_empty()));
+        assert!(self.wanted.iter().all(|queue| !queue.name.is_empty()));
         assert!(self.answer.problems.iter().all(|problem| !problem.message.is_empty()));
     }
 
@@ -272,13 +269,14 @@ fn takes_back(naming: Naming, old: &QueueEntry, new: Option<&Declarer>) -> bool 
 
 /// What a spec lacks to keep messages as well as the `old` queue does.
 fn protection_to_keep(old: &QueueEntry, queue: &Queue) -> Option<String> {
-    let (old, new) = (&old.attributes, queue.attributes());
-    if new.retention_seconds < old.retention_seconds {
-        Some(format!("at least retentionSeconds: {}", old.retention_seconds))
-    } else if new.rewind_seconds < old.rewind_seconds {
-        Some(format!("at least rewindSeconds: {}", old.rewind_seconds))
+    let (old, new) = (&old.attributes, queue.definition().settings);
+    if new.retention_seconds < old.settings.retention_seconds {
+        Some(format!("at least retentionSeconds: {}", old.settings.retention_seconds))
+    } else if new.rewind_seconds < old.settings.rewind_seconds {
+        Some(format!("at least rewindSeconds: {}", old.settings.rewind_seconds))
     } else {
-        (old.dead_letter.is_some() && queue.dead_letter().is_none()).then(|| "a spec with deadLetter".into())
+        (old.dead_letter.is_some() && queue.definition().dead_letter.is_none())
+            .then(|| "a spec with deadLetter".into())
     }
 }
 
@@ -286,23 +284,10 @@ fn protection_to_keep(old: &QueueEntry, queue: &Queue) -> Option<String> {
 fn is_of_former_object(queue: &QueueEntry, item: &cmq_admin::Withdrawal) -> bool {
     let scope = match queue.attributes.kind {
         QueueKind::Standard => None,
-        QueueKind::Fifo { deduplication: DeduplicationScope::Queue } => {
-            Some(cmq_admin::DeduplicationScope::Queue)
-        }
-        QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup } => {
-            Some(cmq_admin::DeduplicationScope::MessageGroup)
-        }
+        QueueKind::Fifo { deduplication } => Some(deduplication),
     };
     let is_its_name = |name: &str| *name == *queue.name || qualify(&item.namespace, name) == *queue.name;
     item.queue_name.as_ref().is_some_and(|name| !is_its_name(name) || item.deduplication_scope != scope)
-}
-
-fn deletion(policy: cmq_admin::DeletionPolicy) -> DeletionPolicy {
-    match policy {
-        cmq_admin::DeletionPolicy::Retain => DeletionPolicy::Retain,
-        cmq_admin::DeletionPolicy::Delete => DeletionPolicy::Delete,
-        cmq_admin::DeletionPolicy::DeleteIfEmpty => DeletionPolicy::DeleteIfEmpty,
-    }
 }
 
 /// Names are shown in logs and errors, and are those of a cluster.

@@ -3,10 +3,13 @@
 use cmq_admin::ErrorAnswer;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::frame::Need::Read;
 use super::frame::{ApiError, Call, Need, PREFIX, Parameter, Respond, Route, Values};
+
+/// Schemas of responses that have fields of a manifest. Their bounds are no promise to a reader: a later release may allow more.
+const REPORTED_SETTINGS: [&str; 4] = ["QueueAttributes", "RetryBackoff", "GroupLimits", "ScheduleStatus"];
 
 pub(super) fn routes() -> Vec<Route> {
     vec![Route::new("GET /openapi.json", "getOpenApi", Read, serve).for_teams().about("Get this document.")]
@@ -26,8 +29,11 @@ pub(super) fn document(routes: &[Route]) -> Value {
         paths[route.path][route.method.to_lowercase()] = operation(route, &mut requests, &mut responses);
     }
     let error = json!({ "description": "The call failed.", "content": ErrorAnswer::content(&mut responses) });
-    // A type that goes both ways gets the schema of requests, which requires fewer fields.
     let mut schemas = responses.take_definitions(true);
+    for name in REPORTED_SETTINGS {
+        remove_bounds(&mut schemas[name]);
+    }
+    // A type that goes both ways gets the schema of requests, which requires fewer fields.
     schemas.extend(requests.take_definitions(true));
     json!({
         "openapi": "3.1.0",
@@ -59,6 +65,14 @@ pub(super) fn document(routes: &[Route]) -> Value {
             },
         },
     })
+}
+
+fn remove_bounds(schema: &mut Value) {
+    let fields = schema["properties"].as_object_mut().into_iter().flat_map(Map::values_mut);
+    for field in fields.filter_map(Value::as_object_mut) {
+        field.retain(|keyword, _| !matches!(&**keyword, "maximum" | "minLength" | "maxLength" | "pattern"));
+        field.entry("minimum").and_modify(|least| *least = json!(0));
+    }
 }
 
 fn operation(route: &Route, requests: &mut SchemaGenerator, responses: &mut SchemaGenerator) -> Value {

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, MAX_MESSAGE_BYTES, MAX_MESSAGES,
-    POLLING_WAIT_SECONDS, QueueAttributes, QueueId, RETENTION_SECONDS, REWIND_SECONDS,
+    POLLING_WAIT_SECONDS, QueueAttributes, QueueId, QueueSettings, RETENTION_SECONDS, REWIND_SECONDS,
 };
 
 use super::dead_letter;
@@ -23,16 +23,18 @@ const MAX_MESSAGE_BYTES_DEFAULT: u32 = 65_536;
 /// # Errors
 /// As [`changes`], or attributes that do not go together.
 pub(super) fn for_new_queue(parameters: &Parameters<'_>) -> Result<(QueueAttributes, Option<String>), Error> {
-    let mut attributes =
-        QueueAttributes { max_message_bytes: MAX_MESSAGE_BYTES_DEFAULT, ..QueueAttributes::default() };
+    let mut attributes = QueueAttributes::from(QueueSettings {
+        max_message_bytes: MAX_MESSAGE_BYTES_DEFAULT,
+        ..QueueSettings::default()
+    });
     let changes = changes(parameters)?;
     changes.apply(&mut attributes);
-    if attributes.rewind_seconds > attributes.retention_seconds {
+    if attributes.settings.rewind_seconds > attributes.settings.retention_seconds {
         return Err(Error::REWIND_ABOVE_RETENTION);
     }
     let DeadLetterChange::Bind { queue, rule } = changes.dead_letter else { return Ok((attributes, None)) };
     if let DeadLetterRule::MaxTimeToLiveSeconds(seconds) = rule
-        && seconds >= attributes.retention_seconds
+        && seconds >= attributes.settings.retention_seconds
     {
         return Err(Error::time_to_live());
     }

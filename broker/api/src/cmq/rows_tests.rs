@@ -6,11 +6,12 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use cmq_engine::attributes::QueueAttributes;
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::attributes::{QueueAttributes, QueueSettings};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::limits::QUEUES_MAX;
+use cmq_model::QueueDefinition;
 use cmq_net::http::limits::Limits;
-use cmq_service::declare::{Leaving, Takeover, WantedQueue};
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_service::{Rates, Waits};
 use tokio::task::JoinSet;
 
@@ -141,18 +142,15 @@ async fn requests(caused: &mut Caused) {
 async fn queues(caused: &mut Caused) {
     let waits = Waits { recreate: Duration::from_secs(60), ..Waits::default() };
     let broker = Broker::start(Setup { waits, ..Setup::default() }).await;
-    let owner =
-        Owner { object: Realm::Manifests.object("default", "declared"), deletion: DeletionPolicy::Retain };
-    let (name, attributes) = ("declared".into(), QueueAttributes::default());
-    let declared = WantedQueue {
-        name,
+    let owner = Realm::Manifests.object("default", "declared");
+    let declared = QueueDeclaration {
+        name: "declared".into(),
         owner,
-        attributes,
-        dead_letter: None,
-        grants: Vec::new(),
+        declarer: None,
         takeover: Takeover::Nothing,
+        definition: QueueDefinition { deletion_policy: DeletionPolicy::Retain, ..QueueDefinition::default() },
     };
-    let outcome = broker.service.declare_queues(Realm::Manifests, &[declared.into()], Leaving::Others).await;
+    let outcome = broker.service.declare_queues(Realm::Manifests, &[declared], Leaving::Others).await;
     assert_eq!(outcome.problems, []);
     done(&broker, "Action=CreateQueue&queueName=q").await;
     done(&broker, "Action=CreateQueue&queueName=gone").await;
@@ -226,10 +224,11 @@ async fn dead_letters(caused: &mut Caused) {
 async fn messages(caused: &mut Caused) {
     let broker = Broker::open().await;
     done(&broker, "Action=CreateQueue&queueName=q&maxMsgSize=1024").await;
-    let narrow = QueueAttributes { max_in_flight: 1, max_delayed: 1, ..QueueAttributes::default() };
+    let narrow =
+        QueueAttributes::from(QueueSettings { max_in_flight: 1, max_delayed: 1, ..QueueSettings::default() });
     broker.service.create_queue("narrow", narrow, Default::default(), None).await.unwrap();
     // Fewer than a call or a manifest can ask for, so that the test needs few.
-    let shallow = QueueAttributes { max_messages: 2, ..QueueAttributes::default() };
+    let shallow = QueueAttributes::from(QueueSettings { max_messages: 2, ..QueueSettings::default() });
     broker.service.create_queue("shallow", shallow, Default::default(), None).await.unwrap();
 
     let large = "x".repeat(1_025);

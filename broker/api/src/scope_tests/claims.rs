@@ -1,6 +1,7 @@
 //! Attributes that promise a protection, on a broker with keys.
 
 use cmq_admin::problems::ProblemKind;
+use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::Labels;
 use cmq_service::problems::ProblemQuery;
 use cmq_service::topics::TopicSettings;

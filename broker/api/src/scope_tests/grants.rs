@@ -9,6 +9,7 @@ use cmq_admin::access::Right::{Manage, Receive, Send, View};
 use cmq_admin::access::{Grant, Right};
 use cmq_admin::topics::{DeclareTopicsRequest, DeclaredTopic, ObjectName, Outcome};
 use cmq_base::testing::SOON;
+use cmq_model::QueueDefinition;
 use cmq_service::Scope;
 use cmq_service::trail::Object;
 
@@ -29,21 +30,20 @@ impl Teams {
         let service = &self.broker.service;
         let entry = service.find(queue).await.unwrap();
         let team = entry.namespace().unwrap();
-        let wanted = WantedQueue {
+        let wanted = QueueDeclaration {
             name: queue.into(),
-            owner: entry.owner.clone().unwrap(),
-            attributes: entry.attributes.clone(),
-            dead_letter: entry
-                .attributes
-                .dead_letter
-                .map(|policy| (Realm::Cluster.object(team, team), policy.rule)),
+            owner: entry.owner.clone().unwrap().object,
+            declarer: None,
             takeover: Takeover::Nothing,
-            grants: to_web(rights),
+            definition: QueueDefinition {
+                deletion_policy: DeletionPolicy::Retain,
+                settings: entry.attributes.settings,
+                dead_letter: entry.attributes.dead_letter.map(|policy| policy.rule.with_target(team)),
+                grants: to_web(rights),
+                ..QueueDefinition::default()
+            },
         };
-        assert_eq!(
-            service.declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Named(&[])).await.problems,
-            []
-        );
+        assert_eq!(service.declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems, []);
         self.broker.come_level().await;
     }
 

@@ -185,15 +185,15 @@ fn shown(queue: &QueueDescription, names: &Names, service: &Service) -> BTreeMap
         ("ApproximateNumberOfMessagesDelayed", queue.counts.delayed.to_string()),
         ("ApproximateNumberOfMessagesNotVisible", queue.counts.in_flight.to_string()),
         ("CreatedTimestamp", seconds(queue.created_ms)),
-        ("DelaySeconds", attributes.delay_seconds.to_string()),
+        ("DelaySeconds", attributes.settings.delay_seconds.to_string()),
         ("LastModifiedTimestamp", seconds(queue.modified_ms)),
-        ("MaximumMessageSize", attributes.max_message_bytes.to_string()),
-        ("MessageRetentionPeriod", attributes.retention_seconds.to_string()),
+        ("MaximumMessageSize", attributes.settings.max_message_bytes.to_string()),
+        ("MessageRetentionPeriod", attributes.settings.retention_seconds.to_string()),
         ("QueueArn", names.arn(&queue.name)),
-        ("ReceiveMessageWaitTimeSeconds", attributes.polling_wait_seconds.to_string()),
+        ("ReceiveMessageWaitTimeSeconds", attributes.settings.polling_wait_seconds.to_string()),
         // Nothing is encrypted here, whatever a queue is told.
         (SSE, "false".to_owned()),
-        ("VisibilityTimeout", attributes.visibility_timeout_seconds.to_string()),
+        ("VisibilityTimeout", attributes.settings.visibility_timeout_seconds.to_string()),
     ]);
     if let QueueKind::Fifo { deduplication } = attributes.kind {
         let scope = match deduplication {

@@ -1,6 +1,6 @@
 //! `cmq.completes`: one message is done, and here is the next.
 
-use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::attributes::{GroupLimits, QueueAttributes, QueueSettings};
 use cmq_engine::catalogue::Labels;
 use serde_json::{Value, json};
 
@@ -153,7 +153,10 @@ async fn a_repetition_is_known_when_the_first_queue_is_gone() {
 #[tokio::test]
 async fn a_limited_group_stays_on_its_shard_from_queue_to_queue() {
     let broker = Broker::start(Setup { is_sharded: true, ..Setup::default() }).await;
-    let limited = QueueAttributes { group_max_in_flight: Some(1), ..QueueAttributes::default() };
+    let limited = QueueAttributes::from(QueueSettings {
+        groups: Some(GroupLimits { max_in_flight: 1 }),
+        ..QueueSettings::default()
+    });
     for (queue, attributes) in
         [("open", QueueAttributes::default()), ("scan", limited.clone()), ("bill", limited)]
     {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes};
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueSettings};
 use cmq_engine::catalogue::Labels;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -81,7 +81,11 @@ async fn the_delay_of_the_queue_must_end_before_the_time_to_live_too() {
         .await
         .unwrap();
     let dead_letter = Some(DeadLetterPolicy { queue, rule: DeadLetterRule::MaxTimeToLiveSeconds(300) });
-    let aging = QueueAttributes { dead_letter, delay_seconds: 300, ..QueueAttributes::default() };
+    let aging = QueueAttributes {
+        dead_letter,
+        settings: QueueSettings { delay_seconds: 300, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    };
     broker.service.create_queue("aging", aging, Labels::default(), Some("dead")).await.unwrap();
 
     let mut send = json!({"QueueUrl": "aging", "MessageBody": "x"});

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes,
-    QueueId, QueueKind,
+    QueueId, QueueKind, QueueSettings,
 };
 use cmq_engine::catalogue::{
     Catalogue, CatalogueCommand, Change, DeletionPolicy, Growth, Health, Member, Owner, PutMode, Realm,
@@ -161,7 +161,11 @@ fn commands() -> Vec<Command> {
             rate: Some(10),
             shards: 1,
         }),
-        attributes: QueueAttributes { kind, rewind_seconds: 3_600, ..QueueAttributes::default() },
+        attributes: QueueAttributes {
+            kind,
+            settings: QueueSettings { rewind_seconds: 3_600, ..QueueSettings::default() },
+            ..QueueAttributes::default()
+        },
     };
     let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
     let message = |at: u32| NewMessage {
@@ -268,9 +272,9 @@ pub fn catalogue_commands() -> Vec<CatalogueCommand> {
         name: name.into(),
         mode: PutMode::Create,
         attributes: QueueAttributes {
-            rewind_seconds: 60,
             dead_letter: dead_letter_queue
                 .map(|_| DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxReceiveCount(3) }),
+            settings: QueueSettings { rewind_seconds: 60, ..QueueSettings::default() },
             ..QueueAttributes::default()
         },
         labels: [("tag:team".into(), "shop".into())].into_iter().collect(),

@@ -17,7 +17,7 @@ use crate::target::Target;
 use crate::terminal::format::count;
 use crate::terminal::{Terminal, note};
 
-const BODY_BYTES_MAX: usize = cmq_crds::bounds::MAX_MESSAGE_BYTES.max as usize;
+const BODY_BYTES_MAX: usize = *cmq_model::queue::MAX_MESSAGE_BYTES.end() as usize;
 pub(super) const BATCH_MAX: usize = 16;
 const INNER_MARK: &str = "warning: a byte order mark within the input is sent as part of a body; if you joined files, send them singly";
 

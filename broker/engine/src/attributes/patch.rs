@@ -52,12 +52,12 @@ impl AttributesPatch {
     /// Changes everything but the dead-letter policy, which hangs on names.
     pub fn apply(&self, attributes: &mut QueueAttributes) {
         for (new, field) in [
-            (self.delay_seconds, &mut attributes.delay_seconds),
-            (self.visibility_timeout_seconds, &mut attributes.visibility_timeout_seconds),
-            (self.retention_seconds, &mut attributes.retention_seconds),
-            (self.rewind_seconds, &mut attributes.rewind_seconds),
-            (self.polling_wait_seconds, &mut attributes.polling_wait_seconds),
-            (self.max_message_bytes, &mut attributes.max_message_bytes),
+            (self.delay_seconds, &mut attributes.settings.delay_seconds),
+            (self.visibility_timeout_seconds, &mut attributes.settings.visibility_timeout_seconds),
+            (self.retention_seconds, &mut attributes.settings.retention_seconds),
+            (self.rewind_seconds, &mut attributes.settings.rewind_seconds),
+            (self.polling_wait_seconds, &mut attributes.settings.polling_wait_seconds),
+            (self.max_message_bytes, &mut attributes.settings.max_message_bytes),
         ] {
             *field = new.unwrap_or(*field);
         }
@@ -68,7 +68,7 @@ impl AttributesPatch {
         }
         let by_content = &mut attributes.content_based_deduplication;
         *by_content = self.content_based_deduplication.unwrap_or(*by_content);
-        attributes.max_messages = self.max_messages.unwrap_or(attributes.max_messages);
+        attributes.settings.max_messages = self.max_messages.unwrap_or(attributes.settings.max_messages);
     }
 
     pub(crate) fn encode(&self, out: &mut Writer) {

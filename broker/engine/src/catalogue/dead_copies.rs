@@ -8,7 +8,7 @@
 use super::keys::DEAD_COPIES;
 use super::topics::OUTBOX_RETENTION_SECONDS;
 use super::{Applied, Catalogue, CatalogueRefusal, Labels, QueueEntry};
-use crate::attributes::{QueueAttributes, QueueId};
+use crate::attributes::{QueueAttributes, QueueId, QueueSettings};
 
 /// Milliseconds for which the mark of dead copies stays at least. Copies that are sent well within that time need no new one.
 pub const DEAD_COPIES_LEASE_MS: u64 = 600_000;
@@ -33,8 +33,11 @@ impl QueueEntry {
     /// The attributes by which shards work.
     pub fn attributes_in_force(&self) -> QueueAttributes {
         let least = if self.keeps_dead_copies() { OUTBOX_RETENTION_SECONDS } else { 0 };
-        let retention_seconds = self.attributes.retention_seconds.max(least);
-        QueueAttributes { retention_seconds, ..self.attributes.clone() }
+        let retention_seconds = self.attributes.settings.retention_seconds.max(least);
+        QueueAttributes {
+            settings: QueueSettings { retention_seconds, ..self.attributes.settings },
+            ..self.attributes.clone()
+        }
     }
 }
 

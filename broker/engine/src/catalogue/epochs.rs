@@ -26,10 +26,10 @@ impl Catalogue {
 
     pub(super) fn rewind(&mut self, name: &str, start_ms: u64) -> Applied {
         let old = self.find(name)?;
-        if old.attributes.rewind_seconds == 0 {
+        if old.attributes.settings.rewind_seconds == 0 {
             return Err(CatalogueRefusal::RewindOff);
         }
-        let reach_ms = u64::from(old.attributes.rewind_seconds) * 1_000;
+        let reach_ms = u64::from(old.attributes.settings.rewind_seconds) * 1_000;
         // Clients count in whole seconds.
         let earliest_ms = self.stamp_ms.saturating_sub(reach_ms) / 1_000 * 1_000;
         if !(earliest_ms..=self.stamp_ms).contains(&start_ms) {

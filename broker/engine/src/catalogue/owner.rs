@@ -4,6 +4,8 @@ use std::fmt;
 
 use crate::codec::{DecodeError, Reader, Writer};
 
+pub use cmq_model::definition::DeletionPolicy;
+
 /// Where declarations come from. Each source sees to its own queues and leaves those of the other alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Realm {
@@ -58,17 +60,6 @@ impl ObjectRef {
         };
         Ok(Self { realm, namespace: from.text()?.into(), name: from.text()?.into() })
     }
-}
-
-/// What becomes of a declared queue when nobody declares it any more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DeletionPolicy {
-    /// It stays, and clients may change it.
-    Retain,
-    /// It goes with its messages.
-    Delete,
-    /// It is closed to sends, and goes when it is empty.
-    DeleteIfEmpty,
 }
 
 /// Who declares a queue.

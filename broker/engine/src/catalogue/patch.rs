@@ -4,7 +4,7 @@
 use super::{Applied, Catalogue, CatalogueCommand, CatalogueRefusal, LabelChange, PutMode, QueueEntry};
 use crate::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId,
-    check_delay,
+    QueueSettings, check_delay,
 };
 
 impl Catalogue {
@@ -65,7 +65,10 @@ impl Catalogue {
 
 /// What only the merged attributes can show.
 fn check_relations(attributes: &QueueAttributes) -> Result<(), CatalogueRefusal> {
-    let QueueAttributes { delay_seconds, retention_seconds, rewind_seconds, .. } = *attributes;
+    let QueueAttributes {
+        settings: QueueSettings { delay_seconds, retention_seconds, rewind_seconds, .. },
+        ..
+    } = *attributes;
     let rule = attributes.dead_letter.map(|policy| policy.rule);
     check_delay(delay_seconds.into(), retention_seconds, rule).map_err(CatalogueRefusal::DelayTooLong)?;
     match rule {

@@ -211,7 +211,7 @@ impl Catalogue {
 }
 
 fn check_fan_out(subscriptions: usize, topic: &QueueAttributes) -> Result<(), CatalogueRefusal> {
-    let bytes = subscriptions as u64 * u64::from(topic.max_message_bytes);
+    let bytes = subscriptions as u64 * u64::from(topic.settings.max_message_bytes);
     if subscriptions > TOPIC_SUBSCRIPTIONS_MAX || bytes > FAN_OUT_BYTES_MAX {
         return Err(TopicRefusal::TooManySubscriptions.into());
     }

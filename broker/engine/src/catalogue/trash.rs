@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::{
     Applied, Catalogue, CatalogueRefusal, Change, Health, QueueEntry, Redrive, Removal, Role, Settings,
 };
-use crate::attributes::{QueueAttributes, QueueId};
+use crate::attributes::{QueueAttributes, QueueId, QueueSettings};
 use crate::ledger::Tally;
 use crate::limits::{LABELS_ALL_BYTES_MAX, TRASH_ENTRIES_MAX};
 use crate::meaning::TrashedEpoch;
@@ -69,7 +69,11 @@ impl TrashEntry {
     fn change(&self) -> Change {
         let returns_to = self.returns_to.filter(|_| self.queue.role == Role::Queue);
         let in_force = self.queue.attributes_in_force();
-        let attributes = QueueAttributes { rewind_seconds: 0, closed: true, paused: true, ..in_force };
+        let attributes = QueueAttributes {
+            closed: true,
+            settings: QueueSettings { rewind_seconds: 0, paused: true, ..in_force.settings },
+            ..in_force
+        };
         TrashedEpoch { epoch: self.epoch(), attributes: &attributes, returns_to }.change(self.at_ms)
     }
 }
@@ -186,9 +190,13 @@ impl Catalogue {
             labels = labels.without_those_of_clients().with_grants(None);
         }
         let dead_letter_queue = queue.attributes.dead_letter.map(|policy| policy.queue);
-        let paused = queue.attributes.paused && queue.owner.is_none();
-        let attributes =
-            QueueAttributes { dead_letter: None, closed: false, paused, ..queue.attributes.clone() };
+        let paused = queue.attributes.settings.paused && queue.owner.is_none();
+        let attributes = QueueAttributes {
+            dead_letter: None,
+            closed: false,
+            settings: QueueSettings { paused, ..queue.attributes.settings },
+            ..queue.attributes.clone()
+        };
         let redrive = queue.redrive.map(|order| Redrive { is_stopped: true, ..order });
         let queue = Arc::new(QueueEntry { role, labels, attributes, redrive, owner: None, ..queue.clone() });
         self.put_in_trash(TrashEntry {

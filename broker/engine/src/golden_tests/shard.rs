@@ -2,7 +2,7 @@
 
 use super::file::cases;
 use super::{Cases, attributes, check, version, within};
-use crate::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use crate::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings};
 use crate::catalogue::{Change, Redrive, Rewind};
 use crate::command::{Command, NewMessage, Origin, StaleHandle};
 use crate::disposition::{Disposition, Fate};
@@ -136,12 +136,21 @@ fn kinds() -> Cases<QueueKind> {
 
 /// Each flag alone, and no optional field.
 fn settings() -> Cases<QueueAttributes> {
-    let bare =
-        QueueAttributes { retry_backoff: None, group_max_in_flight: None, dead_letter: None, ..attributes() };
+    let bare = QueueAttributes {
+        dead_letter: None,
+        settings: QueueSettings { retry_backoff: None, groups: None, ..attributes().settings },
+        ..attributes()
+    };
     vec![
         ("attributes.bare", bare),
         ("attributes.content-based", QueueAttributes { content_based_deduplication: true, ..attributes() }),
-        ("attributes.paused", QueueAttributes { paused: true, ..attributes() }),
+        (
+            "attributes.settings.paused",
+            QueueAttributes {
+                settings: QueueSettings { paused: true, ..attributes().settings },
+                ..attributes()
+            },
+        ),
         ("attributes.closed", QueueAttributes { closed: true, ..attributes() }),
     ]
 }

@@ -4,7 +4,7 @@ use super::catalogue::{if_owned, patch};
 use super::file::cases;
 use super::shard::{DELIVERY, message, put, send, update};
 use super::{Cases, attributes, check, version, within};
-use crate::attributes::{AttributesPatch, FORMER_MAX_DELAYED, QueueAttributes, QueueId};
+use crate::attributes::{AttributesPatch, FORMER_MAX_DELAYED, QueueAttributes, QueueId, QueueSettings};
 use crate::catalogue::CatalogueCommand;
 use crate::command::{Command, NewMessage, Origin, StaleHandle};
 use crate::meaning::{Action, QueueUpdate, TrashedEpoch};
@@ -48,11 +48,21 @@ fn action(command: &Command) -> Action<'_> {
 }
 
 fn relay() -> Command {
-    update(vec![put(QueueAttributes { is_relay: true, group_max_in_flight: None, ..attributes() })])
+    update(vec![put(QueueAttributes {
+        is_relay: true,
+        settings: QueueSettings { groups: None, ..attributes().settings },
+        ..attributes()
+    })])
 }
 
 fn trashed(returns_to: Option<QueueId>) -> Command {
-    let (live, attributes) = (put(attributes()), QueueAttributes { delay_seconds: 905, ..attributes() });
+    let (live, attributes) = (
+        put(attributes()),
+        QueueAttributes {
+            settings: QueueSettings { delay_seconds: 905, ..attributes().settings },
+            ..attributes()
+        },
+    );
     let epoch = QueueEpoch { queue: live.queue(), epoch: 306 };
     let listed = TrashedEpoch { epoch, attributes: &attributes, returns_to }.change(1_700_000_000_907);
     let changes = vec![listed, live];
@@ -67,7 +77,10 @@ fn trashed(returns_to: Option<QueueId>) -> Command {
 fn actions() -> Cases<Command> {
     use Action as A;
     let finish = Command::Delete { deliveries: vec![DELIVERY.unleased()], stale: StaleHandle::Refuse };
-    let unlimited = QueueAttributes { max_delayed: FORMER_MAX_DELAYED, ..attributes() };
+    let unlimited = QueueAttributes {
+        settings: QueueSettings { max_delayed: FORMER_MAX_DELAYED, ..attributes().settings },
+        ..attributes()
+    };
     cases! {
         by action,
         besides A::Raise(_) | A::Send { .. } | A::Receive { .. } | A::Delete { .. } | A::Expire | A::Remove(_)

@@ -26,13 +26,13 @@ impl Queue {
             _ => None,
         };
         let (retention_seconds, reach_ms) =
-            (self.attributes.retention_seconds, self.attributes.rewind_reach_ms());
+            (self.attributes.settings.retention_seconds, self.attributes.rewind_reach_ms());
         Ages { retention_seconds, floor: self.floor, time_to_live_ms, reach_ms }
     }
 
     /// See [`crate::shard::Shard::retention_seconds`].
     pub(crate) fn retention_seconds(&self) -> u32 {
-        self.floor.retention_seconds(self.attributes.retention_seconds)
+        self.floor.retention_seconds(self.attributes.settings.retention_seconds)
     }
 
     /// See [`crate::shard::Shard::expiry`].
@@ -57,7 +57,8 @@ impl Queue {
             self.floor = RetentionFloor::default();
             context.dirty.mark(RowKey::Queue(self.epoch));
         } else if let Some(oldest_ms) = self.oldest_in_line_ms() {
-            let (floor, seconds) = (self.in_force(self.floor, context), self.attributes.retention_seconds);
+            let (floor, seconds) =
+                (self.in_force(self.floor, context), self.attributes.settings.retention_seconds);
             let floor = Some(floor.following(seconds, oldest_ms))
                 .filter(|it| !it.has_ended(seconds, context.stamp_ms));
             self.set_floor(floor.unwrap_or_default(), context);
@@ -68,8 +69,9 @@ impl Queue {
     /// can set, is not. The tables have to be rebuilt afterwards.
     pub(super) fn note_retention(&mut self, next: u32) {
         let is_own = |seconds: u32| seconds <= *RETENTION_SECONDS.end();
-        let own =
-            Some(self.attributes.retention_seconds).filter(|seconds| is_own(*seconds)).or(self.own_retention);
+        let own = Some(self.attributes.settings.retention_seconds)
+            .filter(|seconds| is_own(*seconds))
+            .or(self.own_retention);
         if own.is_some_and(|own| next < own) {
             self.floor = RetentionFloor::default();
         }
@@ -79,7 +81,7 @@ impl Queue {
     /// What the engine version makes of a floor in this queue now.
     fn in_force(&self, floor: RetentionFloor, context: &Context<'_>) -> RetentionFloor {
         match context.engine.has_bounded_floors() {
-            true => floor.bounded(self.attributes.retention_seconds, context.stamp_ms),
+            true => floor.bounded(self.attributes.settings.retention_seconds, context.stamp_ms),
             false => floor,
         }
     }

@@ -59,7 +59,8 @@ impl Queue {
     pub(super) fn end_lease(&mut self, id: LaneId, sequence: u64, context: &mut Context<'_>) {
         let Some(lane) = self.lanes.get(&id) else { return };
         let (role, Some(record)) = (lane.role, lane.records.get(sequence)) else { return };
-        let backoff = self.attributes.retry_backoff.filter(|_| !faults::is_active(Fault::BackoffIgnored));
+        let backoff =
+            self.attributes.settings.retry_backoff.filter(|_| !faults::is_active(Fault::BackoffIgnored));
         match (backoff, record.state) {
             (Some(backoff), State::Leased { until_ms, .. }) if !self.is_received_too_often(&record.slot) => {
                 // The lease may have ended before anybody noticed.
@@ -88,7 +89,7 @@ impl Queue {
 
     /// Lets no message wait longer for its retry than if its lease ended now. The tables have to be rebuilt afterwards.
     pub(super) fn shorten_waits(&mut self, context: &mut Context<'_>) {
-        let backoff = self.attributes.retry_backoff;
+        let backoff = self.attributes.settings.retry_backoff;
         for (id, lane) in self.lanes.iter_mut() {
             let shortened = |(sequence, record): (u64, &Record)| {
                 let State::Waiting { until_ms } = record.state else { return None };
@@ -188,7 +189,8 @@ impl Queue {
 
     /// Whether a message has failed so often that others go first. A queue with a rule of its own for failures follows that.
     pub(super) fn parks(&self, record: &Record) -> bool {
-        let has_rule = self.attributes.dead_letter.is_some() || self.attributes.retry_backoff.is_some();
+        let has_rule =
+            self.attributes.dead_letter.is_some() || self.attributes.settings.retry_backoff.is_some();
         record.generation >= RECEIVES_IN_FRONT && !self.is_fifo() && !has_rule
     }
 

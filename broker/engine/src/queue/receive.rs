@@ -93,7 +93,7 @@ impl Queue {
 
     /// Until when a receive at a stamp hides its messages; None means the queue's own visibility timeout.
     pub(super) fn hidden_until(&self, visibility_ms: Option<u64>, stamp_ms: u64) -> u64 {
-        let own_ms = u64::from(self.attributes.visibility_timeout_seconds) * 1_000;
+        let own_ms = u64::from(self.attributes.settings.visibility_timeout_seconds) * 1_000;
         stamp_ms.saturating_add(visibility_ms.unwrap_or(own_ms))
     }
 

@@ -349,7 +349,7 @@ impl Queue {
     /// Whether it takes a message back from a queue that is FIFO or not.
     pub(crate) fn takes_redriven(&self, is_from_fifo: bool) -> bool {
         // A FIFO queue takes its own dead letters even when it is full: later ones of the group would pass one that stays.
-        let has_room = self.is_fifo() || self.stored < self.attributes.max_messages;
+        let has_room = self.is_fifo() || self.stored < self.attributes.settings.max_messages;
         self.is_fifo() == is_from_fifo && has_room && !self.attributes.closed
     }
 }

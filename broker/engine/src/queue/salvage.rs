@@ -72,7 +72,7 @@ impl Queue {
 
     /// Stores a message that had lost its place, whatever the limits say.
     pub(crate) fn take_stray(&mut self, stray: &Stray, context: &mut Context<'_>) {
-        let delay_ms = stray.delay_ms.unwrap_or(u64::from(self.attributes.delay_seconds) * 1_000);
+        let delay_ms = stray.delay_ms.unwrap_or(u64::from(self.attributes.settings.delay_seconds) * 1_000);
         let left_ms = stray.slot.sent_ms.saturating_add(delay_ms).saturating_sub(context.stamp_ms);
         let shared = self.shared_lane_for(stray.group.as_deref(), context.engine);
         let group = shared.as_deref().or(stray.group.as_deref());

@@ -55,16 +55,16 @@ impl Queue {
 
     /// Whether the limits of the queue refuse a send, and why.
     pub(crate) fn refuses(&self, load: &Load, engine: &EngineVersion) -> Option<Refusal> {
-        let max_delayed = match self.attributes.max_delayed {
+        let max_delayed = match self.attributes.settings.max_delayed {
             FORMER_MAX_DELAYED if engine.has_memory_budget() => u64::MAX,
             max_delayed => max_delayed.into(),
         };
-        if load.longest_delay_ms >= u64::from(self.attributes.retention_seconds) * 1_000 {
+        if load.longest_delay_ms >= u64::from(self.attributes.settings.retention_seconds) * 1_000 {
             Some(Refusal::DelayTooLong)
         } else if self.attributes.closed && load.messages > 0 && !faults::is_active(Fault::ClosedTakes) {
             Some(Refusal::QueueClosed)
         } else if load.messages > load.replaced
-            && self.stored + load.messages - load.replaced > self.attributes.max_messages
+            && self.stored + load.messages - load.replaced > self.attributes.settings.max_messages
         {
             Some(Refusal::HeapFull)
         } else if load.delayed > 0 && self.delayed + load.delayed > max_delayed {
@@ -79,7 +79,7 @@ impl Queue {
     }
 
     fn delay_ms(&self, message: &NewMessage) -> u64 {
-        message.delay_ms.unwrap_or(u64::from(self.attributes.delay_seconds) * 1_000)
+        message.delay_ms.unwrap_or(u64::from(self.attributes.settings.delay_seconds) * 1_000)
     }
 
     /// Stores messages whose bodies begin at `first`.

@@ -112,9 +112,9 @@ impl Queue {
     pub(crate) fn set_attributes(&mut self, attributes: QueueAttributes, context: &mut Context<'_>) {
         let before = self.ages();
         let has_other_groups = self.attributes.group_limit() != attributes.group_limit();
-        let has_other_backoff = self.attributes.retry_backoff != attributes.retry_backoff;
+        let has_other_backoff = self.attributes.settings.retry_backoff != attributes.settings.retry_backoff;
         if context.engine.has_bounded_floors() {
-            self.note_retention(attributes.retention_seconds);
+            self.note_retention(attributes.settings.retention_seconds);
         }
         self.attributes = attributes;
         if has_other_backoff {

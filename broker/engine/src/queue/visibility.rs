@@ -44,7 +44,7 @@ impl Queue {
         let Some(record) = lane.records.get(sequence) else { return VisibilityChange::Missing };
         let role = lane.role;
         let is_latest = message.generation == record.generation && message.generation > 0;
-        let has_place = self.may_lease(lane) && self.leased < self.attributes.max_in_flight;
+        let has_place = self.may_lease(lane) && self.leased < self.attributes.settings.max_in_flight;
         let since_ms = match record.state {
             State::Finished => return VisibilityChange::Missing,
             State::Leased { since_ms, until_ms } if is_latest && until_ms > context.stamp_ms => since_ms,

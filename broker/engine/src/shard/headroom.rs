@@ -18,7 +18,8 @@ impl Headroom {
     /// That of a queue on all `shards` together, by the newest attributes that one of them has; None: that one lacks the queue.
     pub fn of<'a>(queue: QueueId, shards: impl Iterator<Item = &'a Shard> + Clone) -> Option<Self> {
         let newest = shards.clone().max_by_key(|shard| shard.revision())?.queues.get(&queue)?;
-        let (mut messages, mut leases) = (newest.attributes.max_messages, newest.attributes.max_in_flight);
+        let (mut messages, mut leases) =
+            (newest.attributes.settings.max_messages, newest.attributes.settings.max_in_flight);
         // What a shard has yet to purge does not count.
         for part in
             shards.filter_map(|shard| shard.queues.get(&queue)).filter(|part| part.epoch == newest.epoch)

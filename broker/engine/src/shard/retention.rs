@@ -55,7 +55,7 @@ impl Shard {
             && let Some(source) = self.queues.get(&source)
         {
             let age_ms = self.stamp_ms.saturating_sub(sent_ms);
-            let seconds = source.attributes.retention_seconds;
+            let seconds = source.attributes.settings.retention_seconds;
             let floor = source.floor().passed_on(seconds, age_ms);
             self.on_queue(target, &Pages::default(), |queue, context| {
                 queue.raise_floor(floor, context);

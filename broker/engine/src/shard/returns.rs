@@ -62,8 +62,8 @@ impl Shard {
     pub(super) fn pass_retention_back(&mut self, epoch: QueueEpoch) {
         let Some(source) = self.trash.queues.get(&epoch) else { return };
         let Some(target) = source.returns_to().and_then(|id| self.queues.get(&id)) else { return };
-        let (floor, seconds) = (source.floor(), source.attributes.retention_seconds);
-        if floor.is_set() || seconds > target.attributes.retention_seconds {
+        let (floor, seconds) = (source.floor(), source.attributes.settings.retention_seconds);
+        if floor.is_set() || seconds > target.attributes.settings.retention_seconds {
             let raise = |queue: &mut Queue, context: &mut Context<'_>| {
                 queue.raise_floor(floor, context);
                 queue.raise_floor(RetentionFloor::of(seconds), context);

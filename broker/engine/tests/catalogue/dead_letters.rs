@@ -44,8 +44,8 @@ fn shards_keep_the_dead_letters_of_subscriptions_for_28_days_until_a_purge() {
         };
         let (_, _, changes) = catalogue.changes_since(0, usize::MAX);
         let [Change::Put { attributes, .. }] = &changes[..] else { panic!("{changes:?}") };
-        assert_eq!(attributes.retention_seconds, days * 86_400, "{command:?}");
-        assert_eq!(catalogue.attributes_of(QueueId(0)).unwrap().retention_seconds, 4 * 86_400);
+        assert_eq!(attributes.settings.retention_seconds, days * 86_400, "{command:?}");
+        assert_eq!(catalogue.attributes_of(QueueId(0)).unwrap().settings.retention_seconds, 4 * 86_400);
     }
 }
 

@@ -10,11 +10,14 @@ fn a_pause_ends_with_its_declaration() {
         let mut catalogue = Catalogue::default();
         let mut put = Put { mode: PutMode::Declare, owner: Some("one"), deletion, ..create("e") }.into();
         if let CatalogueCommand::Put { attributes, .. } = &mut put {
-            attributes.paused = true;
+            attributes.settings.paused = true;
         }
         for (command, is_paused) in [(put, true), (withdraw("e", "one", deletion), false)] {
             assert_eq!(catalogue.apply(&command, 0).0, queue(0));
-            assert_eq!(restored(&catalogue).queues().any(|entry| entry.attributes.paused), is_paused);
+            assert_eq!(
+                restored(&catalogue).queues().any(|entry| entry.attributes.settings.paused),
+                is_paused
+            );
         }
     }
 }

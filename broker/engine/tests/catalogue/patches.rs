@@ -1,6 +1,7 @@
 //! Changes of single attributes.
 
 use cmq_engine::attributes::DelayError;
+use cmq_engine::attributes::QueueSettings;
 
 use super::*;
 
@@ -69,14 +70,17 @@ fn patches() {
         );
     }
     let entry = catalogue.queues().find(|entry| &*entry.name == "a").expect("it was never deleted");
-    let due = QueueAttributes {
+    let due = QueueAttributes::from(QueueSettings {
         visibility_timeout_seconds: 2,
         retention_seconds: 60,
         rewind_seconds: 60,
-        ..QueueAttributes::default()
-    };
+        ..QueueSettings::default()
+    });
     assert_eq!((&entry.attributes, entry.modified_ms), (&due, 7));
     let fifo = catalogue.queues().find(|entry| &*entry.name == "f").expect("it was never deleted");
-    assert_eq!((fifo.attributes.content_based_deduplication, fifo.attributes.delay_seconds), (true, 9));
+    assert_eq!(
+        (fifo.attributes.content_based_deduplication, fifo.attributes.settings.delay_seconds),
+        (true, 9)
+    );
     assert_same(&catalogue, &restored(&catalogue));
 }

@@ -1,6 +1,8 @@
 //! How many queues there are, what is remembered of them, and where their messages go.
 
 use super::*;
+use cmq_engine::attributes::GroupLimits;
+use cmq_engine::attributes::QueueSettings;
 
 #[test]
 fn a_broker_takes_so_many_queues() {
@@ -45,17 +47,24 @@ fn what_must_be_on_one_shard_stays_there() {
     let mut catalogue = Catalogue::default();
     catalogue.apply(&CatalogueCommand::Grow(Growth::to(3)), 0).0.unwrap();
     let all = BTreeSet::from([Some(1), Some(2), Some(3)]);
-    for (name, kind, group_max_in_flight, due) in [
+    for (name, kind, groups, due) in [
         ("standard", QueueKind::Standard, None, BTreeSet::from([None])),
-        ("limited", QueueKind::Standard, Some(3), all.clone()),
+        ("limited", QueueKind::Standard, Some(GroupLimits { max_in_flight: 3 }), all.clone()),
         ("one", FIFO, None, BTreeSet::from([Some(3)])),
         ("by-group", FIFO_BY_GROUP, None, all),
     ] {
-        let attributes = QueueAttributes { kind, group_max_in_flight, ..QueueAttributes::default() };
+        let attributes = QueueAttributes {
+            kind,
+            settings: QueueSettings { groups, ..QueueSettings::default() },
+            ..QueueAttributes::default()
+        };
         let put = |delay_seconds| CatalogueCommand::Put {
             name: name.into(),
             mode: PutMode::Declare,
-            attributes: QueueAttributes { delay_seconds, ..attributes.clone() },
+            attributes: QueueAttributes {
+                settings: QueueSettings { delay_seconds, ..attributes.settings },
+                ..attributes.clone()
+            },
             labels: Labels::default(),
             dead_letter_queue: None,
             sources_max: 1,

@@ -1,5 +1,6 @@
 //! Topics and subscriptions.
 
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::catalogue::{DeliveryFailure, Health, Role, Settings, TopicCommand, TopicPut, TopicRefusal};
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::{SUBSCRIPTIONS_MAX, TOPIC_SUBSCRIPTIONS_MAX, TOPICS_MAX};
@@ -28,7 +29,7 @@ fn put(name: &str, topic: Option<u32>, revision: Option<u64>, max_message_bytes:
         name: name.into(),
         revision,
         topic: topic.map(QueueId),
-        attributes: QueueAttributes { max_message_bytes, ..QueueAttributes::default() },
+        attributes: QueueAttributes::from(QueueSettings { max_message_bytes, ..QueueSettings::default() }),
         settings: Settings("secret".into()),
         labels: Labels::default(),
         owner: Some(Owner { object: object("owner"), deletion: DeletionPolicy::Delete }),

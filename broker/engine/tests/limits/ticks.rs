@@ -1,5 +1,6 @@
 //! The watermarks of schedules.
 
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::limits::SCHEDULE_WATERMARKS_MAX;
 use cmq_engine::tick::{DEADLINE_SECONDS_MAX, MINUTE_MS, MISSED_MAX, Progress, Tick};
@@ -67,7 +68,11 @@ fn a_watermark_outlives_purges_restarts_and_repairs_and_no_refusal_moves_it() {
 #[test]
 fn misses_count_once_and_need_no_room() {
     let mut bench = Bench { now_ms: 10 * MINUTE_MS, ..Bench::new() };
-    bench.redefine(STANDARD, 0, QueueAttributes { max_messages: 0, ..QueueAttributes::default() });
+    bench.redefine(
+        STANDARD,
+        0,
+        QueueAttributes::from(QueueSettings { max_messages: 0, ..QueueSettings::default() }),
+    );
     for (minute, total) in [(7, 7), (7, 7), (8, 7)] {
         assert_eq!(bench.tick(at(minute).missed(minute as usize, &Progress::default())), Ok(false));
         assert_eq!(bench.progress().missed, total, "{minute}");

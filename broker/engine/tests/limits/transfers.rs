@@ -1,5 +1,6 @@
 //! Watermarks, and the order of a relay.
 
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::codec::{Reader, Writer};
 use cmq_engine::shard::Admission;
 use cmq_engine::transfer::{Sequence, Transfer};
@@ -53,7 +54,11 @@ fn a_watermark_outlives_time_purges_and_restarts_but_not_its_source() {
     assert_eq!(bench.transfer(1, &[0, 5]), Ok(2));
     assert_eq!(bench.shard.sizes().deduplication_ids, 0);
     bench.now_ms += 100 * DEDUPLICATION_WINDOW_MS;
-    bench.redefine(STANDARD, 1, QueueAttributes { max_messages: 2, ..QueueAttributes::default() });
+    bench.redefine(
+        STANDARD,
+        1,
+        QueueAttributes::from(QueueSettings { max_messages: 2, ..QueueSettings::default() }),
+    );
     bench.reopen();
     assert_eq!(bench.transfer(1, &[5, 6, 7, 8]), Err(Refusal::HeapFull));
     assert_eq!(bench.transfer(1, &[0, 5, 6]), Ok(1), "a refusal does not raise it");

@@ -3,6 +3,8 @@
 mod pressure;
 
 use cmq_engine::attributes::FORMER_MAX_DELAYED;
+use cmq_engine::attributes::GroupLimits;
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::catalogue::Redrive;
 use cmq_engine::limits::{OWN_LANES_MAX, REDRIVE_LANES_MAX, SHARED_LANES};
 use cmq_engine::row::RowKey;
@@ -156,7 +158,7 @@ fn raising_the_version_lifts_the_counts() {
     let mut bench = Bench::new();
     bench.put(
         STANDARD,
-        QueueAttributes { max_delayed: FORMER_MAX_DELAYED, ..QueueAttributes::default() },
+        QueueAttributes::from(QueueSettings { max_delayed: FORMER_MAX_DELAYED, ..QueueSettings::default() }),
         None,
     );
     bench.fill(FIFO, (LANES_MAX - QUEUES) / 2, grouped);
@@ -171,9 +173,14 @@ fn raising_the_version_lifts_the_counts() {
 
 #[test]
 fn groups_share_lanes_unless_the_source_limits_them() {
-    for (group_max_in_flight, lanes) in [(None, OWN_LANES_MAX + SHARED_LANES), (Some(1), 3 * OWN_LANES_MAX)] {
+    for (groups, lanes) in
+        [(None, OWN_LANES_MAX + SHARED_LANES), (Some(GroupLimits { max_in_flight: 1 }), 3 * OWN_LANES_MAX)]
+    {
         let mut bench = Bench::raised();
-        bench.put_source(STANDARD, QueueAttributes { group_max_in_flight, ..QueueAttributes::default() });
+        bench.put_source(
+            STANDARD,
+            QueueAttributes::from(QueueSettings { groups, ..QueueSettings::default() }),
+        );
         for (first, count) in [(0, 2 * OWN_LANES_MAX), (2 * OWN_LANES_MAX, OWN_LANES_MAX)] {
             bench.send_many(STANDARD, count, |number| grouped(first + number));
             assert!(bench.shard.sizes().lanes <= 3 + lanes + first.min(OWN_LANES_MAX));

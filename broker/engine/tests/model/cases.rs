@@ -1,7 +1,8 @@
 //! Cases that chance meets too rarely, in the same world: the model and both replicas check every step.
 
 use cmq_engine::attributes::{
-    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings,
+    RetryBackoff,
 };
 use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::limits::{CHUNK_MESSAGES, RETURNED_MAX, STEPS_MAX};
@@ -27,7 +28,11 @@ const FIFO: usize = 3;
 fn attributes(slot: usize) -> QueueAttributes {
     let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
     let kind = if is_fifo(slot) { fifo } else { QueueKind::Standard };
-    QueueAttributes { kind, retention_seconds: 60, max_in_flight: 100_000, ..QueueAttributes::default() }
+    QueueAttributes {
+        kind,
+        settings: QueueSettings { retention_seconds: 60, max_in_flight: 100_000, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    }
 }
 
 impl World {
@@ -176,7 +181,7 @@ fn expiry_gets_on_by_bounded_steps() {
     for count in [steps - 1, steps, steps + 1, 2 * steps, 5_000] {
         for is_delayed in [false, true] {
             let mut world = World::new();
-            world.put(PLAIN, |attributes| attributes.retention_seconds = 100);
+            world.put(PLAIN, |attributes| attributes.settings.retention_seconds = 100);
             for from in (0..count).step_by(1_000) {
                 let batch = plain(1_000.min(count - from));
                 world.send(PLAIN, if is_delayed { delayed(batch, 70_000) } else { batch });
@@ -223,7 +228,7 @@ fn a_receive_past_expired_messages_gets_on() {
 #[test]
 fn messages_that_end_behind_untouched_ones_are_forgotten_on_disk_too() {
     let mut world = World::new();
-    world.put(FIFO, |attributes| attributes.retention_seconds = 200);
+    world.put(FIFO, |attributes| attributes.settings.retention_seconds = 200);
     // So many groups that one expiry does not reach the untouched messages of all.
     for group in 0..40 {
         let group = format!("group {group}");
@@ -243,7 +248,7 @@ fn messages_that_end_behind_untouched_ones_are_forgotten_on_disk_too() {
 #[test]
 fn leases_that_ended_make_room_in_flight() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.max_in_flight = 3);
+    world.put(PLAIN, |attributes| attributes.settings.max_in_flight = 3);
     world.send(PLAIN, plain(10));
     assert_eq!(world.receive(PLAIN, 10).0.len(), 3);
     assert_eq!(world.receive(PLAIN, 1), (Vec::new(), false));
@@ -292,11 +297,11 @@ fn what_waits_again_in_great_numbers_costs_no_memory() {
         let mut world = World::new();
         world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxReceiveCount(2));
         let target = dead_letter_slot(SOURCE).expect("a place with one");
-        world.put(target, |attributes| attributes.retention_seconds = 4_000);
+        world.put(target, |attributes| attributes.settings.retention_seconds = 4_000);
         world.put(SOURCE, |attributes| {
             let rule = DeadLetterRule::MaxReceiveCount(2);
             attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
-            (attributes.retention_seconds, attributes.rewind_seconds) = (4_000, 4_000);
+            (attributes.settings.retention_seconds, attributes.settings.rewind_seconds) = (4_000, 4_000);
         });
         // Three sends, for the bytes grow with the place, and a receive takes only so many.
         (0..3).for_each(|_| world.send(SOURCE, plain(count / 3)));
@@ -349,7 +354,7 @@ fn delays_that_ended_cost_no_memory() {
 #[test]
 fn attributes_hold_at_once_for_messages_in_every_state() {
     let mut world = World::new();
-    let long = |attributes: &mut QueueAttributes| attributes.retention_seconds = 4_000;
+    let long = |attributes: &mut QueueAttributes| attributes.settings.retention_seconds = 4_000;
     world.put(SOURCE, long);
     world.put(dead_letter_slot(SOURCE).expect("a place with one"), long);
     // Untouched in a closed and in the open chunk, returned, leased and delayed.
@@ -376,7 +381,7 @@ fn attributes_hold_at_once_for_messages_in_every_state() {
     let (held, _) = world.receive(SOURCE, 1);
     world.put(SOURCE, |attributes| {
         long(attributes);
-        attributes.max_in_flight = 1;
+        attributes.settings.max_in_flight = 1;
         let rule = DeadLetterRule::MaxReceiveCount(1);
         attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
     });
@@ -390,7 +395,9 @@ fn attributes_hold_at_once_for_messages_in_every_state() {
 #[test]
 fn a_message_that_waits_for_its_retry_leaves_its_place_in_flight() {
     let mut world = World::new();
-    world.put(6, |attributes| (attributes.retry_backoff, attributes.max_in_flight) = (retry_backoff(6), 1));
+    world.put(6, |attributes| {
+        (attributes.settings.retry_backoff, attributes.settings.max_in_flight) = (retry_backoff(6), 1)
+    });
     world.send(6, plain(3));
     assert_eq!(world.take(6, 10), [0]);
     world.now_ms += 30_000;
@@ -406,7 +413,9 @@ fn a_shorter_back_off_holds_for_messages_that_wait() {
     for (backoff, waits_ms) in [(None, 0), (fixed(5), 5_000), (fixed(2_000), 990_000)] {
         let mut world = World::new();
         let put = |world: &mut World, backoff| {
-            world.put(FIFO, |queue| (queue.retry_backoff, queue.retention_seconds) = (backoff, 4_000));
+            world.put(FIFO, |queue| {
+                (queue.settings.retry_backoff, queue.settings.retention_seconds) = (backoff, 4_000)
+            });
             world.checkpoint_and_crash();
         };
         put(&mut world, fixed(1_000));
@@ -418,7 +427,7 @@ fn a_shorter_back_off_holds_for_messages_that_wait() {
         put(&mut world, backoff);
         if waits_ms > 0 {
             world.now_ms += waits_ms - 1;
-            assert_eq!(world.take(FIFO, 1), [], "{backoff:?}");
+            assert!(world.take(FIFO, 1).is_empty(), "{backoff:?}");
             world.now_ms += 1;
         }
         assert_eq!(world.take(FIFO, 1), [0], "{backoff:?}");
@@ -432,7 +441,7 @@ fn a_pause_stops_only_receives_and_outlives_a_crash() {
     world.put(PLAIN, |_| ());
     world.send(PLAIN, plain(1));
     let (held, _) = world.receive(PLAIN, 1);
-    world.put(PLAIN, |attributes| attributes.paused = true);
+    world.put(PLAIN, |attributes| attributes.settings.paused = true);
     world.send(PLAIN, plain(2));
     world.checkpoint_and_crash();
     assert_eq!(world.receive(PLAIN, 10), (Vec::new(), false));
@@ -447,7 +456,8 @@ fn a_message_waits_longer_after_each_receive() {
     for slot in [6, 7] {
         let mut world = World::new();
         world.put(slot, |attributes| {
-            (attributes.retry_backoff, attributes.retention_seconds) = (retry_backoff(slot), 4_000);
+            (attributes.settings.retry_backoff, attributes.settings.retention_seconds) =
+                (retry_backoff(slot), 4_000);
         });
         world.send(slot, plain(2));
         let first = world.receive(slot, 1).0;
@@ -481,7 +491,7 @@ fn a_message_waits_longer_after_each_receive() {
 #[test]
 fn a_wait_counts_from_the_end_of_the_lease() {
     let mut world = World::new();
-    world.put(6, |attributes| attributes.retry_backoff = retry_backoff(6));
+    world.put(6, |attributes| attributes.settings.retry_backoff = retry_backoff(6));
     world.send(6, plain(1));
     assert_eq!(world.take(6, 1), [0]);
     world.now_ms += 32_999;
@@ -502,7 +512,7 @@ fn a_message_does_not_wait_for_its_move() {
         world.put(6, |attributes| {
             let rule = DeadLetterRule::MaxReceiveCount(1);
             attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
-            attributes.retry_backoff = retry_backoff(6);
+            attributes.settings.retry_backoff = retry_backoff(6);
         });
         world.send(6, plain(1));
         assert_eq!(world.take(6, 1), [0]);
@@ -520,8 +530,8 @@ fn a_message_does_not_wait_for_its_move() {
 #[test]
 fn one_message_ends_and_the_next_begins() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.max_messages = 2);
-    world.put(SOURCE, |attributes| attributes.max_messages = 1);
+    world.put(PLAIN, |attributes| attributes.settings.max_messages = 2);
+    world.put(SOURCE, |attributes| attributes.settings.max_messages = 1);
     let new = |bytes| NewMessage { bytes, ..plain(1).remove(0) };
     world.send(PLAIN, vec![new(1), new(2)]);
     let taken: Vec<DeliveryId> = world.receive(PLAIN, 2).0.iter().map(|delivery| delivery.id).collect();
@@ -573,7 +583,9 @@ fn a_follower_that_comes_too_late_counts_for_the_advice() {
 #[test]
 fn a_late_receiver_cannot_hide_its_message_beyond_the_limit_in_flight() {
     let mut world = World::new();
-    world.put(6, |attributes| (attributes.retry_backoff, attributes.max_in_flight) = (retry_backoff(6), 1));
+    world.put(6, |attributes| {
+        (attributes.settings.retry_backoff, attributes.settings.max_in_flight) = (retry_backoff(6), 1)
+    });
     world.send(6, plain(2));
     let first = world.receive(6, 1).0[0].id;
     world.now_ms += 30_000;

@@ -250,7 +250,7 @@ impl Queue {
     }
 
     fn backoff_ms(&self, receive_count: u32) -> u64 {
-        let Some(backoff) = self.attributes.retry_backoff else { return 0 };
+        let Some(backoff) = self.attributes.settings.retry_backoff else { return 0 };
         u64::from((backoff.min_seconds << (receive_count - 1).min(16)).min(backoff.max_seconds)) * 1_000
     }
 
@@ -262,7 +262,7 @@ impl Queue {
 
     /// Milliseconds after the send for which a deleted message is kept.
     fn reach_ms(&self) -> u64 {
-        let seconds = self.attributes.rewind_seconds.min(self.attributes.retention_seconds);
+        let seconds = self.attributes.settings.rewind_seconds.min(self.attributes.settings.retention_seconds);
         if self.is_fifo() { 0 } else { u64::from(seconds) * 1_000 }
     }
 
@@ -343,9 +343,9 @@ impl Queue {
 
     /// Whether a message group has as many messages that count as its queue allows.
     fn is_full(&self, line: &Line, counts: impl Fn(&Message) -> bool) -> bool {
-        let limit = self.attributes.group_max_in_flight.filter(|_| matches!(line, Line::Group(_)));
+        let limit = self.attributes.settings.groups.filter(|_| matches!(line, Line::Group(_)));
         limit.is_some_and(|limit| {
-            self.count(|message| message.line == *line && counts(message)) >= limit.into()
+            self.count(|message| message.line == *line && counts(message)) >= limit.max_in_flight.into()
         })
     }
 

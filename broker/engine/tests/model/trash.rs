@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings};
 use cmq_engine::catalogue::{Catalogue, CatalogueCommand, Labels, PutMode, TrashCommand, TrashEntry};
 use cmq_engine::command::{Command, NewMessage, Origin, StaleHandle};
 use cmq_engine::ledger::RemovalCause;
@@ -176,7 +176,10 @@ impl World {
                     mode: PutMode::Create,
                     attributes: QueueAttributes {
                         kind,
-                        rewind_seconds: 600 * (1 - queue as u32),
+                        settings: QueueSettings {
+                            rewind_seconds: 600 * (1 - queue as u32),
+                            ..QueueSettings::default()
+                        },
                         ..Default::default()
                     },
                     labels: Labels::default(),
@@ -457,7 +460,7 @@ fn messages_in_the_trash_take_no_budget_and_expire_without_a_second_count() {
     world.settle();
     assert_eq!(world.replica.shard.sizes(), empty);
     assert_eq!(world.bodies.len(), 5);
-    world.now_ms += u64::from(QueueAttributes::default().retention_seconds) * 1_000;
+    world.now_ms += u64::from(QueueAttributes::default().settings.retention_seconds) * 1_000;
     world.model.clear();
     world.settle();
     assert_eq!(world.bodies.len(), 0);

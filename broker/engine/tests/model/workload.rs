@@ -1,7 +1,8 @@
 //! What is done to a shard at random: operations whose numbers are read against the state of the moment.
 
 use cmq_engine::attributes::{
-    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, GroupLimits, QueueAttributes, QueueId, QueueKind,
+    QueueSettings, RetryBackoff,
 };
 use cmq_engine::command::{NewMessage, Origin, StaleHandle};
 use proptest::prelude::*;
@@ -353,16 +354,21 @@ fn attributes(slot: usize) -> impl Strategy<Value = QueueAttributes> {
                 let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
                 QueueAttributes {
                     kind: if is_fifo(slot) { fifo } else { QueueKind::Standard },
-                    delay_seconds,
-                    visibility_timeout_seconds: visibility,
-                    retention_seconds,
-                    rewind_seconds: if is_fifo(slot) { 0 } else { rewind_seconds },
-                    max_messages,
-                    max_in_flight,
-                    group_max_in_flight: group_max_in_flight.filter(|_| !is_fifo(slot)),
-                    max_delayed,
-                    retry_backoff,
                     dead_letter: rule.map(|rule| DeadLetterPolicy { queue: QueueId(u32::MAX), rule }),
+                    settings: QueueSettings {
+                        delay_seconds,
+                        visibility_timeout_seconds: visibility,
+                        retention_seconds,
+                        rewind_seconds: if is_fifo(slot) { 0 } else { rewind_seconds },
+                        max_messages,
+                        max_in_flight,
+                        groups: group_max_in_flight
+                            .filter(|_| !is_fifo(slot))
+                            .map(|max_in_flight| GroupLimits { max_in_flight }),
+                        max_delayed,
+                        retry_backoff,
+                        ..QueueSettings::default()
+                    },
                     ..QueueAttributes::default()
                 }
             },

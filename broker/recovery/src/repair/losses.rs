@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_base::output::Progress;
-use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueAttributes, QueueId, RETENTION_SECONDS};
+use cmq_engine::attributes::{MAX_MESSAGE_BYTES, QueueAttributes, QueueId, QueueSettings, RETENTION_SECONDS};
 use cmq_engine::browse::{MessageState, MessageView, Seen};
 use cmq_engine::catalogue::Catalogue;
 use cmq_engine::chunk::ChunkKey;
@@ -200,7 +200,7 @@ impl Search<'_> {
     fn keeps(&self, group: &GroupImage, queue: QueueId, sent_ms: u64, now_ms: u64) -> bool {
         let floor = group.shard().map(|shard| shard.retention_floor(queue)).unwrap_or_default();
         let attributes = self.catalogue.attributes_in_force(queue);
-        attributes.is_some_and(|of| now_ms < floor.expires_ms(of.retention_seconds, sent_ms))
+        attributes.is_some_and(|of| now_ms < floor.expires_ms(of.settings.retention_seconds, sent_ms))
     }
 
     /// Takes readable messages from places where they would expire at once. A lost row may have said that they moved, or are kept longer.
@@ -286,11 +286,11 @@ impl Search<'_> {
                 format!("message {}: its body and its place cannot be read", group.message_id(body))
             });
         }
-        let roomy = QueueAttributes {
+        let roomy = QueueAttributes::from(QueueSettings {
             retention_seconds: *RETENTION_SECONDS.end(),
             max_message_bytes: *MAX_MESSAGE_BYTES.end(),
-            ..QueueAttributes::default()
-        };
+            ..QueueSettings::default()
+        });
         let mut counts: BTreeMap<QueueId, u64> = BTreeMap::new();
         for stray in &mut strays {
             if let Some(queue) = stray.queue.filter(|queue| self.catalogue.name_of(*queue).is_none()) {

@@ -139,7 +139,7 @@ fn damaged(detail: &str) -> StoreError {
 fn is_past_retention(shard: &Shard, id: QueueId, now_ms: u64) -> bool {
     let oldest_ms = shard.counts(id).and_then(|counts| counts.oldest_ms);
     oldest_ms.zip(shard.attributes(id)).is_some_and(|(oldest_ms, attributes)| {
-        shard.retention_floor(id).expires_ms(attributes.retention_seconds, oldest_ms) <= now_ms
+        shard.retention_floor(id).expires_ms(attributes.settings.retention_seconds, oldest_ms) <= now_ms
     })
 }
 

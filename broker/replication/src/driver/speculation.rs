@@ -37,7 +37,7 @@ impl<T: Token> Driver<T> {
             Some(DeadLetterRule::MaxReceiveCount(_)) => 2 * CALL_WITHIN_MS,
             _ => 0,
         };
-        let visibility_ms = u64::from(attributes.visibility_timeout_seconds) * 1_000;
+        let visibility_ms = u64::from(attributes.settings.visibility_timeout_seconds) * 1_000;
         while arriving > 0
             && self.has_leases_left(queue)
             && self.shared.forwarder.has_spare_room(0)

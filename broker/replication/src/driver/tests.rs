@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use bytes::Bytes;
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings};
 use cmq_engine::catalogue::{CatalogueCommand, DeletionPolicy, Owner, PutMode, Realm};
 use cmq_engine::command::{NewMessage, Origin, StaleHandle};
 use cmq_storage::committer::SyncSpeed;
@@ -111,7 +111,10 @@ fn creation(name: &str) -> CatalogueCommand {
     CatalogueCommand::Put {
         name: name.into(),
         mode: PutMode::Create,
-        attributes: QueueAttributes { max_delayed: u32::MAX, ..QueueAttributes::default() },
+        attributes: QueueAttributes::from(QueueSettings {
+            max_delayed: u32::MAX,
+            ..QueueSettings::default()
+        }),
         labels: Default::default(),
         dead_letter_queue: None,
         sources_max: 1,

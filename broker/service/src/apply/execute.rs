@@ -60,7 +60,7 @@ impl Service {
                 problems = self.declare_queues(REALM, &queues, Leaving::Named(&[])).await.problems;
             }
         }
-        run.fail_queues(&queues.into_iter().map(|queue| queue.base.name).zip(steps).collect(), problems);
+        run.fail_queues(&queues.into_iter().map(|queue| queue.name).zip(steps).collect(), problems);
         Ok(run.outcome)
     }
 }

@@ -40,12 +40,12 @@ impl Service {
         let index = self.directory.topics();
         let (queues, topics, subscriptions) = (self.queues(), index.topics(), index.subscriptions());
         let by_name: HashMap<_, _> =
-            wanted.queues.iter().map(|it| (&it.base.name, &it.base.attributes)).collect();
+            wanted.queues.iter().map(|it| (&it.name, &it.definition.settings)).collect();
         let is_at_risk = |queue: &&Arc<QueueEntry>| match (&queue.attributes, by_name.get(&queue.name)) {
             (old, Some(new)) => {
                 old.closed
-                    || new.retention_seconds < old.retention_seconds
-                    || new.rewind_seconds < old.rewind_seconds
+                    || new.retention_seconds < old.settings.retention_seconds
+                    || new.rewind_seconds < old.settings.rewind_seconds
             }
             (_, None) => queue.owner.as_ref().is_some_and(|owner| owner.object.realm == REALM),
         };

@@ -1,15 +1,17 @@
 use std::time::Duration;
 
 use cmq_base::testing::share;
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind, RetryBackoff};
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::attributes::{DeduplicationScope, GroupLimits, QueueSettings, RetryBackoff};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::head::MessageHead;
+use cmq_model::QueueDefinition;
+use cmq_model::definition::Fifo;
 use cmq_replication::driver::Config;
 use tempfile::TempDir;
 
 use super::*;
 use crate::Rules;
-use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover};
 use crate::testing::TestNode;
 use crate::types::Outgoing;
 
@@ -25,10 +27,12 @@ const fn policy(messages_per_worker: u64, target_age_seconds: u64) -> ScalingPol
     }
 }
 
-fn fifo(attributes: &mut QueueAttributes) {
-    attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    attributes.content_based_deduplication = true;
-    attributes.retry_backoff = Some(RetryBackoff { min_seconds: 600, max_seconds: 600 });
+fn fifo(queue: &mut QueueDefinition) {
+    queue.fifo = Some(Fifo {
+        deduplication_scope: DeduplicationScope::MessageGroup,
+        content_based_deduplication: true,
+    });
+    queue.settings.retry_backoff = Some(RetryBackoff { min_seconds: 600, max_seconds: 600 });
 }
 
 /// The queue `q` on three shards, under a manual clock.
@@ -38,7 +42,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    async fn start(change: fn(&mut QueueAttributes)) -> Self {
+    async fn start(change: fn(&mut QueueDefinition)) -> Self {
         let dir = TempDir::new().unwrap();
         let config = Config { is_clock_manual: true, ..Config::standalone(3, (1, [7; 32])) };
         let fixture =
@@ -47,21 +51,24 @@ impl Fixture {
         fixture
     }
 
-    async fn declare(&self, change: fn(&mut QueueAttributes)) {
-        let mut queue = WantedQueue {
+    async fn declare(&self, change: fn(&mut QueueDefinition)) {
+        let mut queue = QueueDeclaration {
             name: "q".into(),
-            owner: Owner { object: Realm::Cluster.object("shop", "q"), deletion: DeletionPolicy::Retain },
-            attributes: QueueAttributes {
-                visibility_timeout_seconds: LEASE_SECONDS,
-                ..QueueAttributes::default()
-            },
-            dead_letter: None,
+            owner: Realm::Cluster.object("shop", "q"),
+            declarer: None,
             takeover: Takeover::Undeclared,
-            grants: Vec::new(),
+            definition: QueueDefinition {
+                deletion_policy: DeletionPolicy::Retain,
+                settings: QueueSettings {
+                    visibility_timeout_seconds: LEASE_SECONDS,
+                    ..QueueSettings::default()
+                },
+                ..QueueDefinition::default()
+            },
         };
-        change(&mut queue.attributes);
+        change(&mut queue.definition);
         assert_eq!(
-            self.node.service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Others).await.problems,
+            self.node.service.declare_queues(Realm::Cluster, &[queue], Leaving::Others).await.problems,
             []
         );
     }
@@ -155,7 +162,7 @@ async fn a_paused_queue_keeps_only_its_busy_workers() {
     let queue = Fixture::start(|_| ()).await;
     queue.send(None, 9).await;
     queue.receive(2).await;
-    queue.declare(|it| it.paused = true).await;
+    queue.declare(|it| it.settings.paused = true).await;
     assert_eq!(queue.workers(EAGER).await, 2);
     queue.advance(LEASE_SECONDS + 1).await;
     assert_eq!(queue.workers(EAGER).await, 0);
@@ -185,7 +192,7 @@ async fn a_fifo_group_needs_one_worker_and_none_while_it_waits_for_a_retry() {
 
 #[tokio::test]
 async fn delayed_messages_need_workers_when_they_are_due() {
-    let queue = Fixture::start(|it| it.delay_seconds = 60).await;
+    let queue = Fixture::start(|it| it.settings.delay_seconds = 60).await;
     queue.send(None, 2).await;
     assert_eq!(queue.workers(EAGER).await, 0);
     queue.advance(61).await;
@@ -195,7 +202,10 @@ async fn delayed_messages_need_workers_when_they_are_due() {
 
 #[tokio::test]
 async fn the_limits_in_flight_bound_the_workers() {
-    let queue = Fixture::start(|it| (it.max_in_flight, it.group_max_in_flight) = (8, Some(2))).await;
+    let queue = Fixture::start(|it| {
+        (it.settings.max_in_flight, it.settings.groups) = (8, Some(GroupLimits { max_in_flight: 2 }))
+    })
+    .await;
     queue.send(Some("large"), 9).await;
     queue.receive(1).await;
     queue.send(Some("small"), 1).await;
@@ -209,7 +219,8 @@ async fn the_limits_in_flight_bound_the_workers() {
 
 #[tokio::test]
 async fn groups_beyond_the_examined_ones_still_count() {
-    let kinds: [fn(&mut QueueAttributes); 2] = [fifo, |it| it.group_max_in_flight = Some(1)];
+    let kinds: [fn(&mut QueueDefinition); 2] =
+        [fifo, |it| it.settings.groups = Some(GroupLimits { max_in_flight: 1 })];
     for kind in kinds {
         let queue = Fixture::start(kind).await;
         for group in 0..9 {

@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use cmq_base::chains;
-use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, QueueId};
+use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes, QueueId};
 use cmq_engine::catalogue::{ObjectRef, Owner, QueueEntry, Realm};
 
-use super::{Change, DeclaredLabels, Leaving, Problem, QueueDeclaration, Takeover, WantedQueue};
+use super::{Change, Leaving, Problem, QueueDeclaration, Takeover};
 use crate::types::ServiceError;
 use step::Bound;
 
@@ -63,7 +63,7 @@ impl<'a> Present<'a> {
     }
 
     /// Why a queue cannot become the wanted one.
-    fn refusal(&self, realm: Realm, queue: &WantedQueue) -> Option<ServiceError> {
+    fn refusal(&self, realm: Realm, queue: &QueueDeclaration) -> Option<ServiceError> {
         let declared = |entry: &QueueEntry, by: &Owner| {
             Some(ServiceError::Declared(entry.name.to_string(), by.object.to_string()))
         };
@@ -71,21 +71,19 @@ impl<'a> Present<'a> {
         let Some(entry) = self.by_name.get(&*queue.name) else {
             // On a shared broker, a name that differs from somebody else's only in case is more likely a typo than another queue.
             let variant = self.folded.get(&queue.name.to_lowercase());
-            let is_foreign = |entry: &QueueEntry| entry.namespace() != Some(&queue.owner.object.namespace);
+            let is_foreign = |entry: &QueueEntry| entry.namespace() != Some(&queue.owner.namespace);
             let variant = variant.filter(|entry| queue.takeover != Takeover::Realm && is_foreign(entry))?;
             return variant.owner.as_ref().map_or_else(|| exists(variant), |by| declared(variant, by));
         };
         match &entry.owner {
-            Some(owner) if owner.object == queue.owner.object => None,
+            Some(owner) if owner.object == queue.owner => None,
             // Another team's consumers are draining it.
-            Some(owner)
-                if entry.attributes.closed && owner.object.namespace != queue.owner.object.namespace =>
-            {
+            Some(owner) if entry.attributes.closed && owner.object.namespace != queue.owner.namespace => {
                 declared(entry, owner)
             }
             Some(owner) if owner.object.realm == realm && queue.takeover == Takeover::Realm => None,
             Some(owner) => declared(entry, owner),
-            None => match entry.namespace().filter(|own| *own != &*queue.owner.object.namespace) {
+            None => match entry.namespace().filter(|own| *own != &*queue.owner.namespace) {
                 Some(other) => Some(ServiceError::Declared(
                     entry.name.to_string(),
                     format!("a program of namespace {other}"),
@@ -101,22 +99,22 @@ impl<'a> Present<'a> {
 pub(super) fn steps(
     realm: Realm,
     present: &[Arc<QueueEntry>],
-    declarations: &[QueueDeclaration],
+    wanted: &[QueueDeclaration],
     leaving: Leaving<'_>,
 ) -> Steps {
     let mut steps = Steps::default();
     let present = Present::new(present);
-    let wanted = Vec::from_iter(declarations.iter().map(|it| &it.base));
     let (mut early, mut without) = (Vec::new(), Vec::new());
     // Both by the length of the chain behind the queue.
     let (mut with, mut late) = (BTreeMap::<_, Vec<Step>>::new(), BTreeMap::<_, Vec<Step>>::new());
     let links =
         present.by_id.iter().filter_map(|(id, entry)| Some((*id, entry.attributes.dead_letter?.queue)));
     let present_lengths = chains::lengths(&links.collect());
-    let links = wanted.iter().filter_map(|queue| Some((&queue.owner.object, &queue.dead_letter.as_ref()?.0)));
-    let wanted_lengths = chains::lengths(&links.collect());
+    let links =
+        Vec::from_iter(wanted.iter().filter_map(|queue| Some((&queue.owner, queue.dead_letter_owner()?))));
+    let wanted_lengths = chains::lengths(&links.iter().map(|(source, target)| (*source, target)).collect());
 
-    for (entry, owner, revision) in leaving_queues(realm, &present, &wanted, leaving) {
+    for (entry, owner, revision) in leaving_queues(realm, &present, wanted, leaving) {
         let stage = if present.sources.contains_key(&entry.id) {
             late.entry(present_lengths.get(&entry.id)).or_default()
         } else {
@@ -125,60 +123,49 @@ pub(super) fn steps(
         stage.push(Step::Withdraw { entry: entry.clone(), owner, revision });
     }
 
-    let has_its_queue = |queue: &WantedQueue| {
+    let has_its_queue = |queue: &QueueDeclaration| {
         let owner = present.by_name.get(&*queue.name).and_then(|entry| entry.owner.as_ref());
-        owner.is_some_and(|owner| owner.object == queue.owner.object)
+        owner.is_some_and(|owner| owner.object == queue.owner)
     };
     // Of two that want one name, the one that has it keeps it; else the first one gets it.
-    let mut in_turn = Vec::from_iter(declarations);
-    in_turn.sort_by_key(|it| !has_its_queue(&it.base));
-    let mut taken: HashMap<&str, &WantedQueue> = HashMap::new();
-    let mut by_owner: HashMap<&ObjectRef, &WantedQueue> = HashMap::new();
-    let mut refuse = |queue: &WantedQueue, error| {
-        let (name, owner) = (queue.name.clone(), queue.owner.object.clone());
+    let mut in_turn = Vec::from_iter(wanted);
+    in_turn.sort_by_key(|queue| !has_its_queue(queue));
+    let mut taken: HashMap<&str, &QueueDeclaration> = HashMap::new();
+    let mut by_owner: HashMap<&ObjectRef, &QueueDeclaration> = HashMap::new();
+    let mut refuse = |queue: &QueueDeclaration, error| {
+        let (name, owner) = (queue.name.clone(), queue.owner.clone());
         steps.refused.push(Problem { queue: name, owner, error });
     };
-    for queue in in_turn.iter().map(|it| &it.base) {
+    for &queue in &in_turn {
         let first = taken.get(&*queue.name);
-        let first = first.map(|it| ServiceError::Declared(it.name.to_string(), it.owner.object.to_string()));
+        let first = first.map(|it| ServiceError::Declared(it.name.to_string(), it.owner.to_string()));
         if let Some(error) = first.or_else(|| present.refusal(realm, queue)) {
             refuse(queue, error);
         } else {
             taken.insert(&queue.name, queue);
-            by_owner.insert(&queue.owner.object, queue);
+            by_owner.insert(&queue.owner, queue);
         }
     }
 
-    for declaration in in_turn.iter().filter(|it| by_owner.contains_key(&it.base.owner.object)) {
-        let (queue, labels) = (&declaration.base, DeclaredLabels::of(declaration));
-        let bound = match &queue.dead_letter {
+    for queue in in_turn.into_iter().filter(|queue| by_owner.contains_key(&queue.owner)) {
+        let bound = match queue.dead_letter_owner().zip(queue.definition.dead_letter.as_ref()) {
             None => None,
-            Some((owner, rule)) => {
-                let wanted = by_owner.get(owner).map(|target| &target.name);
-                let target = wanted.or_else(|| present.by_owner.get(owner).map(|entry| &entry.name));
+            Some((owner, policy)) => {
+                let wanted = by_owner.get(&owner).map(|target| &target.name);
+                let target = wanted.or_else(|| present.by_owner.get(&owner).map(|entry| &entry.name));
                 let Some(target) = target else {
                     refuse(queue, ServiceError::DeadLetterQueueMissing(owner.to_string()));
                     continue;
                 };
-                Some((target.clone(), *rule))
+                Some((target.clone(), DeadLetterRule::of(policy)))
             }
         };
+        let put = |bound, change| Step::Put { queue: Box::new(queue.clone()), bound, change, start_ms: None };
         let entry = present.by_name.get(&*queue.name);
         let had = entry.and_then(|entry| present.bound(entry));
-        if let Some(entry) = entry
-            && is_as_wanted(entry, queue, &had, &bound)
-            && labels.has_settings_of(&entry.labels)
-        {
-            if labels.changes_declarer(&entry.labels) {
-                let (owner, attributes) = (queue.owner.clone(), queue.attributes.clone());
-                early.push(Step::Put {
-                    queue: queue.name.clone(),
-                    owner,
-                    attributes,
-                    labels,
-                    bound,
-                    change: None,
-                });
+        if let Some(entry) = entry.filter(|entry| had == bound && is_as_wanted(entry, queue)) {
+            if queue.changes_declarer(&entry.labels) {
+                early.push(put(bound, None));
             }
             continue;
         }
@@ -187,26 +174,18 @@ pub(super) fn steps(
             Some(entry) if entry.owner.is_none() => Change::Adopted,
             Some(_) => Change::Updated,
         };
-        let put = |bound: Option<Bound>| Step::Put {
-            queue: queue.name.clone(),
-            owner: queue.owner.clone(),
-            attributes: queue.attributes.clone(),
-            labels: labels.clone(),
-            bound,
-            change: Some(change),
-        };
         let target = bound.as_ref().map(|(target, _)| target);
         // Otherwise it keeps the old one until it has the new one, which may be refused.
         let is_in_the_way = |had: &str| {
             let is_full = present.sources[&present.by_name[had].id] >= DEAD_LETTER_SOURCES_MAX;
-            is_full || taken.get(had).is_some_and(|old| old.dead_letter.is_some())
+            is_full || taken.get(had).is_some_and(|old| old.definition.dead_letter.is_some())
         };
         if target.is_none() || had.as_ref().is_some_and(|(had, _)| target != Some(had) && is_in_the_way(had))
         {
-            without.push(put(None));
+            without.push(put(None, Some(change)));
         }
         if bound.is_some() {
-            with.entry(wanted_lengths[&queue.owner.object]).or_default().push(put(bound));
+            with.entry(wanted_lengths[&queue.owner]).or_default().push(put(bound, Some(change)));
         }
     }
     steps.stages =
@@ -219,7 +198,7 @@ pub(super) fn steps(
 fn leaving_queues<'a>(
     realm: Realm,
     present: &Present<'a>,
-    wanted: &[&WantedQueue],
+    wanted: &[QueueDeclaration],
     leaving: Leaving<'_>,
 ) -> Vec<(&'a Arc<QueueEntry>, Owner, u64)> {
     let owned = |entry: &'a Arc<QueueEntry>| {
@@ -244,11 +223,10 @@ fn leaving_queues<'a>(
     }
 }
 
-/// Whether nothing is to be done.
-fn is_as_wanted(entry: &QueueEntry, queue: &WantedQueue, had: &Option<Bound>, bound: &Option<Bound>) -> bool {
-    let mut attributes = queue.attributes.clone();
-    attributes.dead_letter = entry.attributes.dead_letter;
-    entry.attributes == attributes && entry.owner.as_ref() == Some(&queue.owner) && had == bound
+/// Whether nothing is to be done, except perhaps about the dead-letter queue.
+fn is_as_wanted(entry: &QueueEntry, queue: &QueueDeclaration) -> bool {
+    let wanted = QueueAttributes { dead_letter: entry.attributes.dead_letter, ..(&queue.definition).into() };
+    entry.attributes == wanted && entry.owner == Some(queue.stored_owner()) && queue.is_in(&entry.labels)
 }
 
 #[cfg(test)]

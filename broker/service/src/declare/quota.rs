@@ -12,9 +12,9 @@ impl Service {
     pub(super) fn refuse_beyond_quota(&self, steps: &mut Vec<Step>) -> Vec<(Step, Result<(), ServiceError>)> {
         let mut counts: HashMap<Box<str>, u64> = HashMap::new();
         let mut admit = |step: &Step| -> Result<(), ServiceError> {
-            let Step::Put { queue, owner, .. } = step else { return Ok(()) };
-            let namespace = &*owner.object.namespace;
-            if self.directory.find(queue).is_some_and(|existing| existing.tenant() == Some(namespace)) {
+            let Step::Put { queue, .. } = step else { return Ok(()) };
+            let namespace = &*queue.owner.namespace;
+            if self.directory.find(&queue.name).is_some_and(|existing| existing.tenant() == Some(namespace)) {
                 return Ok(());
             }
             let count =

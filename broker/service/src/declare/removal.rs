@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
 
-use super::{Change, DeclaredLabels, Problem, Step, in_parallel};
+use super::{Problem, Step, in_parallel};
 use crate::Service;
 use crate::types::ServiceError;
 
@@ -21,8 +20,9 @@ impl Service {
     pub async fn retentions_of(&self, queues: &[Arc<QueueEntry>]) -> Result<Vec<u32>, ServiceError> {
         let ids = Vec::from_iter(queues.iter().map(|queue| queue.id));
         let longest = self.core.replica.retentions(&ids);
-        let in_force =
-            |(queue, seconds): (&Arc<QueueEntry>, u32)| seconds.max(queue.attributes.retention_seconds);
+        let in_force = |(queue, seconds): (&Arc<QueueEntry>, u32)| {
+            seconds.max(queue.attributes.settings.retention_seconds)
+        };
         Ok(queues.iter().zip(longest.await?).map(in_force).collect())
     }
 
@@ -30,22 +30,16 @@ impl Service {
     pub async fn close_declared(&self, queues: &[Arc<QueueEntry>]) -> Result<(), ServiceError> {
         let close = |queue: &Arc<QueueEntry>| {
             let policy = queue.attributes.dead_letter;
-            Some(Step::Put {
-                queue: queue.name.clone(),
+            Some(Step::Close {
+                entry: queue.clone(),
                 owner: queue.owner.clone()?,
-                attributes: QueueAttributes { closed: true, ..queue.attributes.clone() },
-                labels: DeclaredLabels::in_force(&queue.labels).without_schedules(),
                 bound: policy.and_then(|it| Some((self.directory.find_id(it.queue)?.name.clone(), it.rule))),
-                change: Some(Change::Updated),
             })
         };
         let steps = queues.iter().filter_map(close).collect();
         for (step, result) in self.carry_out_all(steps).await {
             result?;
-            tracing::info!(
-                queue = step.queue(),
-                "nobody declares the queue any more: it accepts no messages"
-            );
+            step.log();
         }
         Ok(())
     }

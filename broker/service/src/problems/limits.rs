@@ -24,16 +24,16 @@ impl Findings {
                 another queue's dead-letter queue.";
             self.add(ProblemKind::Closed, queue, held, summary, remedy);
         // A batch is refused as a whole, so a full queue may stay just below its limit.
-        } else if held > 0 && held + BATCH_MESSAGES_MAX as u64 > attributes.max_messages {
+        } else if held > 0 && held + BATCH_MESSAGES_MAX as u64 > attributes.settings.max_messages {
             let summary = format!("{queue} is full and refuses sends. It holds {}.", messages());
             let remedy = "Consume its messages, or raise its `maxMessages`.";
             self.add(ProblemKind::LimitReached, queue, u64::MAX, summary, remedy);
         }
-        if counts.active > 0 && counts.in_flight >= attributes.max_in_flight.into() {
+        if counts.active > 0 && counts.in_flight >= attributes.settings.max_in_flight.into() {
             let in_flight = count(counts.in_flight, "message");
             let summary = format!("{queue} has {in_flight} in flight, and its `maxInFlight` allows no more.");
             // A lower limit is how a queue protects what its consumers call.
-            let (kind, remedy) = match attributes.max_in_flight < *MAX_IN_FLIGHT.end() {
+            let (kind, remedy) = match attributes.settings.max_in_flight < *MAX_IN_FLIGHT.end() {
                 true => (ProblemKind::InFlightLimit, "Raise it, unless it is meant to slow the consumers."),
                 false => (ProblemKind::LimitReached, "Have its consumers delete what they have handled."),
             };

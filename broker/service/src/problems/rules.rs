@@ -101,7 +101,7 @@ impl Findings {
                 "Raise the visibility timeout.",
             );
         }
-        if attributes.paused {
+        if attributes.settings.paused {
             let summary = format!("{queue} is paused: it accepts sends, but delivers nothing.");
             self.add(ProblemKind::Paused, queue, held, summary, "Resume it before its messages expire.");
         }
@@ -114,14 +114,14 @@ impl Findings {
         QueueReading { counts, .. }: &QueueReading,
     ) {
         let age_ms = counts.oldest_ms.map_or(0, |sent_ms| self.since(sent_ms));
-        let waited_ms = age_ms.saturating_sub(u64::from(attributes.delay_seconds) * 1_000);
+        let waited_ms = age_ms.saturating_sub(u64::from(attributes.settings.delay_seconds) * 1_000);
         // The oldest message may be a delayed one, so its age says nothing against consumers that are at work.
         let may_be_delay = counts.delayed > 0 && counts.in_flight > 0;
         if counts.active == 0 || waited_ms < BACKLOG_AGE_MAX_MS || may_be_delay {
             return;
         }
         let (cause, remedy) = match counts.in_flight {
-            _ if attributes.paused => ("the queue is paused", "Resume it."),
+            _ if attributes.settings.paused => ("the queue is paused", "Resume it."),
             0 => ("nothing is in flight", "Start its consumers."),
             _ => ("consumers are behind", "Add consumers, or find the slow ones."),
         };

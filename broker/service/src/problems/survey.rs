@@ -61,7 +61,7 @@ impl Holder {
         now_ms: u64,
     ) -> Self {
         let expires_ms = parts.iter().filter_map(|part| Some(part.expiry?.at_ms)).min();
-        let retention_ms = u64::from(attributes.retention_seconds) * 1_000;
+        let retention_ms = u64::from(attributes.settings.retention_seconds) * 1_000;
         Self {
             id,
             subject,

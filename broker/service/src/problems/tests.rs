@@ -2,16 +2,17 @@ use std::time::Duration;
 
 use cmq_admin::problems::{ListedProblem, ProblemKind, Severity, Subject};
 use cmq_admin::removals::RemovalCause as ShownCause;
-use cmq_admin::schedules::{QueueSchedules, Schedule, ScheduleStatus};
+use cmq_admin::schedules::{QueueSchedules, ScheduleStatus};
 use cmq_admin::topics::SubscriptionStatus;
 use cmq_admin::{Cluster, ClusterMember, MemberHealth};
 use cmq_base::testing::share;
-use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes};
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueSettings};
 use cmq_engine::catalogue::Labels;
 use cmq_engine::head::MessageHead;
 use cmq_engine::ledger::RemovalCause;
 use cmq_engine::shard::Counts;
 use cmq_metrics::quotas::{QuotaStats, Resource};
+use cmq_model::schedule::Schedule;
 use cmq_replication::driver::Config;
 use cmq_replication::figures::SURVEY_QUEUES;
 use futures_util::future::join_all;
@@ -56,7 +57,10 @@ impl Stage {
 
     /// Creates a queue that keeps messages for four days, and sends to it.
     async fn fill(&self, name: &str, messages: usize) -> QueueId {
-        let attributes = QueueAttributes { retention_seconds: 4 * 86_400, ..QueueAttributes::default() };
+        let attributes = QueueAttributes::from(QueueSettings {
+            retention_seconds: 4 * 86_400,
+            ..QueueSettings::default()
+        });
         let id = self.node.service.create_queue(name, attributes, Labels::default(), None).await.unwrap();
         for _ in 0..messages {
             self.node.service.send(name, vec![Outgoing::text("m")]).await.unwrap();
@@ -134,8 +138,11 @@ async fn dead_letters_are_no_old_backlog_but_expire_too() {
     let stage = Stage::start().await;
     let (service, dead) = (&stage.node.service, stage.fill("dead", 0).await);
     let dead_letter = Some(DeadLetterPolicy { queue: dead, rule: DeadLetterRule::MaxReceiveCount(1) });
-    let attributes =
-        QueueAttributes { dead_letter, retention_seconds: 4 * 86_400, ..QueueAttributes::default() };
+    let attributes = QueueAttributes {
+        dead_letter,
+        settings: QueueSettings { retention_seconds: 4 * 86_400, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    };
     service.create_queue("orders", attributes, Labels::default(), Some("dead")).await.unwrap();
     service.send("orders", vec![Outgoing::text("m")]).await.unwrap();
     for _ in 0..2 {
@@ -271,11 +278,17 @@ fn a_delay_is_no_old_backlog() {
         (QueueAttributes::default, Counts { active: 1, oldest_ms: Some(0), ..Counts::default() });
     assert_eq!(of(plain(), old), [ProblemKind::OldBacklog]);
     assert_eq!(of(plain(), Counts { oldest_ms: Some(1), ..old }), []);
-    assert_eq!(of(QueueAttributes { delay_seconds: 900, ..plain() }, old), []);
+    assert_eq!(
+        of(
+            QueueAttributes { settings: QueueSettings { delay_seconds: 900, ..plain().settings }, ..plain() },
+            old
+        ),
+        []
+    );
     assert_eq!(of(plain(), Counts { active: 0, delayed: 1, ..old }), []);
     assert_eq!(of(plain(), Counts { delayed: 1, in_flight: 1, ..old }), []);
     assert_eq!(
-        of(QueueAttributes { paused: true, ..plain() }, old),
+        of(QueueAttributes { settings: QueueSettings { paused: true, ..plain().settings }, ..plain() }, old),
         [ProblemKind::OldBacklog, ProblemKind::Paused]
     );
     assert_eq!(

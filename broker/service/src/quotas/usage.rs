@@ -90,7 +90,7 @@ impl Core {
             let Some(namespace) = queue.tenant() else { continue };
             let footprint = footprints.entry(namespace.to_owned()).or_default();
             footprint.queues += 1;
-            footprint.can_rewind |= queue.attributes.rewind_seconds > 0;
+            footprint.can_rewind |= queue.attributes.settings.rewind_seconds > 0;
             charge(queue.id, Some(namespace));
         }
         let mut to_measure = Vec::new();

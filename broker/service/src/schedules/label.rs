@@ -5,8 +5,8 @@
 //! ```
 //! A change of the first array starts the schedule anew.
 
-use cmq_admin::schedules::Schedule;
 use cmq_engine::tick::DEADLINE_SECONDS_MAX;
+use cmq_model::schedule::Schedule;
 use serde_json::json;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -1,8 +1,8 @@
 //! The message of a tick.
 
-use cmq_admin::schedules::Schedule;
 use cmq_engine::attributes::{QueueAttributes, QueueKind};
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
+use cmq_model::schedule::Schedule;
 
 use super::rfc3339;
 use crate::types::Outgoing;

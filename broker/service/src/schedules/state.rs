@@ -1,9 +1,9 @@
 //! A schedule as this broker's replicas see it, and the tick that follows from that.
 
-use cmq_admin::schedules::{CATCH_UP_SECONDS, Schedule};
 use cmq_engine::attributes::{QueueId, QueueKind};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::tick::{MINUTE_MS, MISSED_MAX, Progress, Tick};
+use cmq_model::schedule::{CATCH_UP_SECONDS, Schedule};
 use cmq_replication::GroupId;
 use xxhash_rust::xxh3::xxh3_64;
 

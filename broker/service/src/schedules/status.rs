@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use cmq_admin::QUEUES_PAGE_MAX;
-use cmq_admin::schedules::{QueueSchedules, Schedule, SchedulePage, ScheduleStatus};
+use cmq_admin::schedules::{QueueSchedules, SchedulePage, ScheduleStatus};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_metrics::schedules::ScheduleFigures;
+use cmq_model::schedule::Schedule;
 
 use super::state::State;
 use crate::directory::Directory;

@@ -1,15 +1,18 @@
 use std::time::Duration;
 
-use cmq_admin::schedules::{BODIES_BYTES_MAX, Schedule, ScheduleStatus};
+use cmq_admin::schedules::ScheduleStatus;
 use cmq_base::testing::share;
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueSettings};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::tick::{MINUTE_MS, MISSED_MAX};
+use cmq_model::QueueDefinition;
+use cmq_model::definition::Fifo;
+use cmq_model::schedule::{BODIES_BYTES_MAX, Schedule};
 use cmq_replication::driver::Config;
 use tempfile::TempDir;
 
 use super::*;
-use crate::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover};
 use crate::quotas::Policy;
 use crate::testing::TestNode;
 use crate::types::{Outgoing, ReceivedMessage, ServiceError};
@@ -18,7 +21,7 @@ use crate::{Rules, Scope};
 /// One queue under a manual clock, which is a second past a minute.
 struct Stage {
     node: TestNode,
-    queue: WantedQueue,
+    queue: QueueDeclaration,
     _dir: TempDir,
 }
 
@@ -29,13 +32,16 @@ impl Stage {
         let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
         let to_minute_ms = MINUTE_MS - node.service.clock().0 % MINUTE_MS;
         node.service.advance_clock(Duration::from_millis(to_minute_ms + 1_000)).await.unwrap();
-        let queue = WantedQueue {
+        let queue = QueueDeclaration {
             name: "q".into(),
-            owner: Owner { object: Realm::Cluster.object("shop", "q"), deletion: DeletionPolicy::Retain },
-            attributes: QueueAttributes { visibility_timeout_seconds: 43_200, ..QueueAttributes::default() },
-            dead_letter: None,
+            owner: Realm::Cluster.object("shop", "q"),
+            declarer: None,
             takeover: Takeover::Undeclared,
-            grants: Vec::new(),
+            definition: QueueDefinition {
+                deletion_policy: DeletionPolicy::Retain,
+                settings: QueueSettings { visibility_timeout_seconds: 43_200, ..QueueSettings::default() },
+                ..QueueDefinition::default()
+            },
         };
         Self { node, queue, _dir: dir }
     }
@@ -43,7 +49,8 @@ impl Stage {
     async fn declare(&self, change: impl FnOnce(&mut Schedule)) -> Result<(), ServiceError> {
         let mut schedule = Schedule::new("each", "* * * * *", "${time}");
         change(&mut schedule);
-        let wanted = QueueDeclaration { schedules: vec![schedule], ..self.queue.clone().into() };
+        let mut wanted = self.queue.clone();
+        wanted.definition.schedules = vec![schedule];
         let mut declared = self.node.service.declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
         declared.problems.pop().map_or(Ok(()), |problem| Err(problem.error))
     }
@@ -122,8 +129,8 @@ async fn without_a_deadline_the_latest_tick_is_sent_however_late() {
 #[tokio::test]
 async fn a_tick_waits_for_weeks_while_its_queue_is_full() {
     let mut stage = Stage::start().await;
-    stage.queue.attributes.max_messages = 1;
-    stage.queue.attributes.retention_seconds = 1_209_600;
+    stage.queue.definition.settings.max_messages = 1;
+    stage.queue.definition.settings.retention_seconds = 1_209_600;
     stage.go_to_next("0 0 20 * *").await;
     stage.declare(|it| it.cron = "0 0 21 * *".into()).await.unwrap();
     stage.node.service.send("q", vec![Outgoing::text("fills it")]).await.unwrap();
@@ -174,17 +181,17 @@ async fn advancing_the_clock_by_days_stops_at_each_nightly_tick() {
 #[tokio::test]
 async fn a_full_queue_keeps_ticks_waiting_until_their_timing_changes() {
     let mut stage = Stage::start().await;
-    stage.queue.attributes.max_messages = 1;
+    stage.queue.definition.settings.max_messages = 1;
     stage.declare(|_| ()).await.unwrap();
     assert_eq!(stage.after(3).await.len(), 1);
     let status = stage.status().await;
     assert!(status.problem.is_some() && status.next_tick_ms == Some(stage.minutes_ago(1)), "{status:?}");
 
-    stage.queue.attributes.max_messages = 2;
+    stage.queue.definition.settings.max_messages = 2;
     stage.declare(|it| it.body = "new\tbody\n".into()).await.unwrap();
     assert_eq!(stage.after(0).await[0].body, "new\tbody\n");
 
-    stage.queue.attributes.max_messages = 10;
+    stage.queue.definition.settings.max_messages = 10;
     stage.declare(|it| it.time_zone = "Asia/Tokyo".into()).await.unwrap();
     assert_eq!((stage.after(0).await.len(), stage.status().await.problem), (0, None));
     stage.node.end().await;
@@ -194,7 +201,7 @@ async fn a_full_queue_keeps_ticks_waiting_until_their_timing_changes() {
 async fn nothing_is_owed_for_a_time_of_suspension_or_withdrawal() {
     let mut stage = Stage::start().await;
     for policy in [None, Some(DeletionPolicy::Retain), Some(DeletionPolicy::DeleteIfEmpty)] {
-        stage.queue.owner.deletion = policy.unwrap_or(DeletionPolicy::Delete);
+        stage.queue.definition.deletion_policy = policy.unwrap_or(DeletionPolicy::Delete);
         stage.declare(|it| it.suspend = policy.is_none()).await.unwrap();
         assert_eq!(stage.status().await.next_tick_ms.is_none(), policy.is_none());
         if policy.is_some() {
@@ -210,8 +217,10 @@ async fn nothing_is_owed_for_a_time_of_suspension_or_withdrawal() {
 #[tokio::test]
 async fn a_fifo_queue_takes_equal_bodies_in_the_group_of_their_schedule() {
     let mut stage = Stage::start().await;
-    stage.queue.attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    stage.queue.attributes.content_based_deduplication = true;
+    stage.queue.definition.fifo = Some(Fifo {
+        deduplication_scope: DeduplicationScope::MessageGroup,
+        content_based_deduplication: true,
+    });
     stage.declare(|it| it.body = "same".into()).await.unwrap();
     let (head, time) = (stage.after(2).await.remove(1).head, rfc3339(stage.minutes_ago(0)));
     assert_eq!(
@@ -242,7 +251,8 @@ async fn ticks_obey_the_backlog_quota_and_not_the_rate() {
 
 #[test]
 fn a_schedule_that_could_never_send_is_refused() {
-    let attributes = QueueAttributes { max_message_bytes: 1_024, ..QueueAttributes::default() };
+    let attributes =
+        QueueAttributes::from(QueueSettings { max_message_bytes: 1_024, ..QueueSettings::default() });
     for (name, body, cause) in [
         ("first", "x", "clashes"),
         ("second", "", "is empty"),

@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::fmt::Display;
 
-use cmq_admin::schedules::{BODIES_BYTES_MAX, Schedule};
 use cmq_base::text::escape;
 use cmq_engine::attributes::QueueAttributes;
+use cmq_model::schedule::{BODIES_BYTES_MAX, Schedule};
 
 use super::Cron;
 use super::label::key;
@@ -52,7 +52,7 @@ pub fn check(schedules: &[Schedule], attributes: &QueueAttributes) -> Vec<Invali
 
 fn body_error(schedule: &Schedule, attributes: &QueueAttributes, bytes_so_far: usize) -> Option<Invalid> {
     let is_allowed = |c| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
-    let (size, limit) = (message(schedule, attributes, 0).size(), attributes.max_message_bytes);
+    let (size, limit) = (message(schedule, attributes, 0).size(), attributes.settings.max_message_bytes);
     let (problem, allowed) = if schedule.body.is_empty() {
         ("is empty".into(), "at least one character".into())
     } else if !schedule.body.chars().all(is_allowed) {

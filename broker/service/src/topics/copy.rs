@@ -140,7 +140,7 @@ impl MessageCopy {
 
     /// Whether the message, as it was published, is within the size limits of a queue. No protocol lets consumers expect an empty body.
     pub(super) fn fits(&self, queue: &QueueEntry) -> bool {
-        let limit = queue.attributes.max_message_bytes as usize;
+        let limit = queue.attributes.settings.max_message_bytes as usize;
         !self.message.body.is_empty()
             && (self.counted_size() <= limit
                 || self.contents().is_some_and(|contents| contents.size() <= limit))

@@ -50,7 +50,9 @@ impl Core {
     }
 
     async fn needs_mark(&self, queue: &QueueEntry, age_ms: u64) -> Result<bool, TriageError> {
-        if age_ms - DEAD_COPIES_LEASE_MS >= u64::from(queue.attributes_in_force().retention_seconds) * 1_000 {
+        if age_ms - DEAD_COPIES_LEASE_MS
+            >= u64::from(queue.attributes_in_force().settings.retention_seconds) * 1_000
+        {
             return Ok(false);
         }
         // In most such queues, the first message is a dead copy.

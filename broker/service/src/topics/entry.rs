@@ -4,7 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use cmq_admin::access::Grant;
-use cmq_engine::attributes::{self, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::attributes::{QueueAttributes, QueueId, QueueKind, QueueSettings};
 use cmq_engine::catalogue::{
     DeletionPolicy, Labels, ObjectRef, Owner, PARKED_PREFIX, QueueEntry, Settings, TopicPut,
 };
@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::activity::Activity;
 use super::labels::SubscriptionState;
-use super::{DeduplicationScope, PublishId, SubscriptionSettings, TopicSettings, validate};
+use super::{PublishId, SubscriptionSettings, TopicSettings, validate};
 use crate::filter::{Candidate, Filter};
 use crate::grants;
 
@@ -231,19 +231,18 @@ impl Subscription {
 impl Draft<TopicSettings> {
     /// The command that creates the topic, or replaces `old`.
     pub(super) fn into_put(self, name: &str, old: Option<&Topic>) -> TopicPut {
-        let fifo = |deduplication| QueueKind::Fifo { deduplication };
-        let kind = match self.settings.fifo {
-            None => QueueKind::Standard,
-            Some(DeduplicationScope::Queue) => fifo(attributes::DeduplicationScope::Queue),
-            Some(DeduplicationScope::MessageGroup) => fifo(attributes::DeduplicationScope::MessageGroup),
-        };
+        let kind =
+            self.settings.fifo.map_or(QueueKind::Standard, |deduplication| QueueKind::Fifo { deduplication });
         TopicPut {
             name: format!("{TOPIC_PREFIX}{name}").into(),
             revision: old.map(|old| old.entry.revision),
             topic: None,
             attributes: QueueAttributes {
                 kind,
-                max_message_bytes: self.settings.max_message_bytes,
+                settings: QueueSettings {
+                    max_message_bytes: self.settings.max_message_bytes,
+                    ..hidden_queue().settings
+                },
                 ..hidden_queue()
             },
             settings: stored(&self.settings),
@@ -261,7 +260,10 @@ impl Draft<SubscriptionSettings> {
             name: format!("{SUBSCRIPTION_PREFIX}{}:{name}", topic.name).into(),
             revision: old.map(|old| old.entry.revision),
             topic: Some(topic.id),
-            attributes: QueueAttributes { max_in_flight: OUTBOX_IN_FLIGHT_MAX, ..hidden_queue() },
+            attributes: QueueAttributes {
+                settings: QueueSettings { max_in_flight: OUTBOX_IN_FLIGHT_MAX, ..hidden_queue().settings },
+                ..hidden_queue()
+            },
             settings: stored(&StoredSubscription { uuid, settings: self.settings }),
             labels: self.labels,
             owner: self.owner.map(owner),
@@ -270,11 +272,11 @@ impl Draft<SubscriptionSettings> {
 }
 
 pub(super) fn hidden_queue() -> QueueAttributes {
-    QueueAttributes {
+    QueueAttributes::from(QueueSettings {
         retention_seconds: BACKLOG_RETENTION.as_secs() as u32,
         max_messages: BACKLOG_MESSAGES_MAX,
-        ..QueueAttributes::default()
-    }
+        ..QueueSettings::default()
+    })
 }
 
 fn stored(settings: &impl Serialize) -> Settings {

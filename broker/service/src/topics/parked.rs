@@ -144,7 +144,7 @@ impl Service {
         let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(TriageError::CannotGo)?;
         let copy = self.core.in_current_format(&subscription, copy, original.view.slot.sent_ms);
         if let Some(target) = self.core.target_queue(&subscription).filter(|target| !copy.fits(target)) {
-            let (size, limit) = (copy.size(), target.attributes.max_message_bytes);
+            let (size, limit) = (copy.size(), target.attributes.settings.max_message_bytes);
             return Err(ServiceError::MessageTooLarge { size, limit }.into());
         }
         if self.core.target_obstacle(&subscription, &copy).is_some() {

@@ -220,7 +220,7 @@ impl Core {
         });
         let failure = hold.or_else(|| self.target_failure(subscription));
         let usage = self.usage(subscription, backlogs);
-        let is_topic_full = backlogs.messages(topic.id) >= topic.entry.attributes.max_messages;
+        let is_topic_full = backlogs.messages(topic.id) >= topic.entry.attributes.settings.max_messages;
         let (_, allowance) = subscription.activity.measurement();
         let is_mostly_parked = usage.backlog_percent(&allowance) < 100
             || usage.misses_nothing() && usage.parked.bytes > usage.backlog.bytes;

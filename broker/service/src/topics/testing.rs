@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use cmq_base::testing::{SOON, share};
-use cmq_engine::attributes::{self, QueueAttributes, QueueKind};
+use cmq_engine::attributes::{self, QueueAttributes, QueueKind, QueueSettings};
 use cmq_engine::catalogue::Labels;
 use cmq_engine::command::StaleHandle;
 use tokio::time::timeout;
@@ -32,8 +32,11 @@ pub async fn topic(service: &Service, name: &str) {
 pub async fn queue(service: &Service, name: &str, max_messages: u64) {
     let fifo = QueueKind::Fifo { deduplication: attributes::DeduplicationScope::Queue };
     let kind = if validate::is_fifo_name(name) { fifo } else { QueueKind::Standard };
-    let attributes =
-        QueueAttributes { kind, max_messages, max_message_bytes: 4_096, ..QueueAttributes::default() };
+    let attributes = QueueAttributes {
+        kind,
+        settings: QueueSettings { max_messages, max_message_bytes: 4_096, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    };
     service.create_queue(name, attributes, Labels::default(), None).await.unwrap();
 }
 

@@ -1,9 +1,9 @@
 //! The trash on whole nodes.
 
 use cmq_base::testing::SOON;
-use cmq_engine::attributes::QueueAttributes;
-use cmq_engine::catalogue::{DeletionPolicy, Labels, Owner, Realm};
+use cmq_engine::catalogue::{DeletionPolicy, Labels, Realm};
 use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
+use cmq_model::QueueDefinition;
 use cmq_replication::driver::Config;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use super::eviction::{Limit, evictions};
 use super::sweep::DRAINED_ENTRY_STAYS;
 use super::*;
-use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover};
 use crate::problems::ProblemQuery;
 use crate::testing::TestNode;
 use crate::topics::testing::{bodies, message, publish, queue, set_quotas, subscribe, topic};
@@ -50,21 +50,14 @@ async fn declare(service: &Service, namespace: &str, name: &str) {
 }
 
 async fn declare_taking(service: &Service, namespace: &str, name: &str, takeover: Takeover) {
-    let wanted = WantedQueue {
+    let wanted = QueueDeclaration {
         name: name.into(),
-        owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
-        attributes: QueueAttributes::default(),
-        dead_letter: None,
+        owner: Realm::Cluster.object(namespace, name),
+        declarer: None,
         takeover,
-        grants: Vec::new(),
+        definition: QueueDefinition { deletion_policy: DeletionPolicy::Delete, ..QueueDefinition::default() },
     };
-    assert!(
-        service
-            .declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Named(&[]))
-            .await
-            .problems
-            .is_empty()
-    );
+    assert!(service.declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems.is_empty());
 }
 
 fn team(service: &Service, namespace: &str) -> Service {

@@ -1,6 +1,7 @@
 //! Changes that would drop messages.
 
 use cmq_admin::problems::ProblemKind;
+use cmq_engine::attributes::QueueSettings;
 
 use super::problems::listed;
 use super::*;
@@ -46,13 +47,18 @@ async fn changes_during_downtime_wait_and_then_apply() {
     place.write("a.yaml", &queue("a", "  retentionSeconds: 3600\n  delaySeconds: 1\n"));
     let broker = place.start().await;
     assert_eq!(broker.names(), ["a", "b"]);
-    assert_eq!(attributes(&broker), QueueAttributes { delay_seconds: 1, ..QueueAttributes::default() });
+    assert_eq!(
+        attributes(&broker),
+        QueueAttributes::from(QueueSettings { delay_seconds: 1, ..QueueSettings::default() })
+    );
     assert_eq!(broker.metrics.held.get(), 2);
     broker.end().await;
 
     place.grace = Duration::from_secs(1);
     let broker = place.start().await;
-    broker.until("both changes", |it| it.names() == ["a"] && attributes(it).retention_seconds == 3_600).await;
+    broker
+        .until("both changes", |it| it.names() == ["a"] && attributes(it).settings.retention_seconds == 3_600)
+        .await;
     broker.end().await;
 }
 
@@ -71,17 +77,21 @@ async fn a_takeover_keeps_the_retention_until_somebody_writes_one() {
     let place = Place::new();
     place.write("a.yaml", "# none");
     let broker = place.start().await;
-    let long = QueueAttributes { retention_seconds: 1_209_600, ..QueueAttributes::default() };
+    let long =
+        QueueAttributes::from(QueueSettings { retention_seconds: 1_209_600, ..QueueSettings::default() });
     broker.service.create_queue("a", long.clone(), Default::default(), None).await.unwrap();
     broker.send("a").await.unwrap();
     place.write("a.yaml", &queue("a", "  delaySeconds: 1\n  retentionSeconds:\n"));
-    broker.until("the rest of the spec", |it| attributes(it).delay_seconds == 1).await;
+    broker.until("the rest of the spec", |it| attributes(it).settings.delay_seconds == 1).await;
     broker.receive_and_delete("a").await;
     broker.end().await;
 
     // Neither a restart, an empty queue nor a grace period of 0 is consent.
     let broker = place.start().await;
-    assert_eq!(attributes(&broker), QueueAttributes { delay_seconds: 1, ..long });
+    assert_eq!(
+        attributes(&broker),
+        QueueAttributes { settings: QueueSettings { delay_seconds: 1, ..long.settings }, ..long }
+    );
     let problem = listed(&broker.service, &[ProblemKind::NotAsDeclared]).await.remove(0);
     assert!(problem.summary.contains("without retentionSeconds it lowers"), "{problem}");
     assert_eq!((broker.metrics.pending.get(), broker.metrics.held.get()), (1, 0));
@@ -97,7 +107,7 @@ async fn messages_for_a_rewind_are_protected_too() {
     let (place, broker) = with_a_message(&queue("a", "  rewindSeconds: 3600\n")).await;
     broker.receive_and_delete("a").await;
     place.write("a.yaml", &queue("a", "  retentionSeconds: 60\n  delaySeconds: 1\n"));
-    broker.until("the harmless part", |it| attributes(it).delay_seconds == 1).await;
+    broker.until("the harmless part", |it| attributes(it).settings.delay_seconds == 1).await;
     assert_eq!(attributes(&broker).rewind_reach_ms(), 3_600_000);
     place.write("a.yaml", "# truncated");
     broker.until("closing", |it| it.metrics.closing.get() == 1).await;

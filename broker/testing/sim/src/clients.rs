@@ -7,7 +7,7 @@ mod sends;
 
 use std::collections::BTreeMap;
 
-use cmq_engine::attributes::{QueueAttributes, QueueKind};
+use cmq_engine::attributes::{QueueAttributes, QueueKind, QueueSettings};
 use cmq_replication::Received;
 use fastrand::Rng;
 
@@ -141,7 +141,13 @@ pub(crate) fn remove_again(history: &History) -> Option<Action> {
 /// Turns rewinding off, for the end.
 pub(crate) fn turn_off_rewinding(queue: QueueNumber, history: &History) -> Action {
     let attributes = history.queues[queue].attributes.clone();
-    Action::Change(queue, QueueAttributes { rewind_seconds: 0, ..attributes })
+    Action::Change(
+        queue,
+        QueueAttributes {
+            settings: QueueSettings { rewind_seconds: 0, ..attributes.settings },
+            ..attributes
+        },
+    )
 }
 
 /// What decides the shard of a message: the queue, or its message group.
@@ -149,7 +155,7 @@ fn home_of(queue: QueueNumber, attributes: &QueueAttributes, group: Option<&str>
     use cmq_engine::attributes::DeduplicationScope::{MessageGroup, Queue};
     let key = match attributes.kind {
         QueueKind::Standard => {
-            attributes.group_max_in_flight?;
+            attributes.settings.groups?;
             group?.to_owned()
         }
         QueueKind::Fifo { deduplication: Queue } => format!("{queue}"),

@@ -71,7 +71,7 @@ impl KnownQueue {
 
     /// Whether messages of a group wait for others of it.
     pub fn locks_groups(&self) -> bool {
-        self.is_fifo() || self.attributes.group_max_in_flight.is_some()
+        self.is_fifo() || self.attributes.settings.groups.is_some()
     }
 
     /// Whether it was closed, and not deleted yet.
@@ -91,12 +91,12 @@ impl KnownQueue {
 
     /// Whether it can be rewound.
     pub fn keeps_deleted(&self) -> bool {
-        self.attributes.rewind_seconds > 0
+        self.attributes.settings.rewind_seconds > 0
     }
 
     /// Whether no message that was deleted in a run gets out of the reach of a rewind in it.
     pub fn keeps_all(&self) -> bool {
-        self.attributes.rewind_seconds >= LONG_REWIND_SECONDS && !self.is_changing()
+        self.attributes.settings.rewind_seconds >= LONG_REWIND_SECONDS && !self.is_changing()
     }
 
     /// Receives after which a message moves away.

@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueId, QueueKind, QueueSettings};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::{BodyRef, DEFAULT_LANE, DeliveryId, QueueEpoch};
 use cmq_engine::outcome::{Deleted, Delivery};
@@ -79,7 +79,10 @@ impl Reader {
         let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
         let attributes = QueueAttributes {
             kind: if name.ends_with(".fifo") { fifo } else { QueueKind::Standard },
-            visibility_timeout_seconds: visibility_s as u32,
+            settings: QueueSettings {
+                visibility_timeout_seconds: visibility_s as u32,
+                ..QueueSettings::default()
+            },
             ..QueueAttributes::default()
         };
         let id = Some(QueueId(self.history.queues.len() as u32));
@@ -92,7 +95,7 @@ impl Reader {
             self.stops.iter().any(|(from_us, to_us)| *from_us <= line.answered_us && line.asked_us <= *to_us);
         let messages = messages.filter(|messages| !messages.is_empty() || !meets_stop);
         let visibility_ms =
-            u64::from(self.history.queues[queue].attributes.visibility_timeout_seconds) * 1_000;
+            u64::from(self.history.queues[queue].attributes.settings.visibility_timeout_seconds) * 1_000;
         let (earliest_ms, latest_ms) = lease_end_ms(line, messages.unwrap_or_default(), visibility_ms);
         self.history.margins_ms.insert(self.next_id(), latest_ms - earliest_ms);
         let received = messages

@@ -38,8 +38,8 @@ fn what_changes_under_a_queue_that_was_in_sync_is_drift() {
 #[test]
 fn a_queue_without_its_dead_letter_queue_waits() {
     let orders = queue("orders", 0, dead_letters("dead"));
-    assert!(request(&orders, true).spec.dead_letter.is_some());
-    assert!(fallback(&request(&orders, true), None).spec.dead_letter.is_none());
+    assert!(request(&orders, true).spec.definition.dead_letter.is_some());
+    assert!(fallback(&request(&orders, true), None).spec.definition.dead_letter.is_none());
     let missing = Some("Queue shop/dead does not exist".into());
     let waits = outcome(&orders, true, missing, &Declared::Changed(Change::Created));
     assert_eq!((waits.verdict.kind, waits.verdict.reason), (Kind::Waiting, Reason::DeadLetterQueueMissing));

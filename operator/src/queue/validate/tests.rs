@@ -19,7 +19,8 @@ fn world(queues: &[Queue]) -> World {
         neighbours.note_queue(&mut part, &Event::Apply(queue.clone()));
     }
     let (first, key) = (&queues[0], Key::of(&queues[0]));
-    let target = first.spec.dead_letter.as_ref().map(|rule| Key::new("shop", rule.queue_ref.name.clone()));
+    let target =
+        first.spec.definition.dead_letter.as_ref().map(|rule| Key::new("shop", rule.queue_ref.name.clone()));
     let others = |found: Vec<(Key, Facts)>| found.into_iter().filter(|(other, _)| *other != key).collect();
     World {
         broker: Some(Arc::new(broker("main"))),

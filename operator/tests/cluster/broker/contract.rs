@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use cmq_admin::names::Naming;
 use cmq_admin::{DeclareAnswer, QueueList, WaitReason};
 use cmq_base::testing::SOON;
-use cmq_crds::bounds::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::CatalogueCommand;
+use cmq_model::queue::DEAD_LETTER_SOURCES_MAX;
 use cmq_operator::admin::{DeclareRequest, DeclaredQueue, Withdrawal};
 use cmq_service::types::IfInUse;
 use fastrand::Rng;
@@ -105,8 +105,8 @@ fn withdrawal(object: &DeclaredQueue) -> Withdrawal {
         namespace: object.namespace.clone(),
         name: object.name.clone(),
         queue_name: Some(object.spec.queue_name.as_ref().unwrap_or(&object.name).clone()),
-        deduplication_scope: object.spec.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
-        deletion_policy: Some(object.spec.deletion_policy),
+        deduplication_scope: object.spec.definition.fifo.as_ref().map(|fifo| fifo.deduplication_scope),
+        deletion_policy: Some(object.spec.definition.deletion_policy),
         revision: None,
     }
 }
@@ -134,7 +134,7 @@ fn random_object(rng: &mut Rng, name: &str, queues: &Queues) -> DeclaredQueue {
     let declared = queues.all().into_iter().find(|(_, queue)| queue.is_declared_by(namespace, name));
     if let Some((wire_name, has)) = declared.filter(|_| rng.u8(..4) > 0) {
         object.spec.queue_name = Some(wire_name);
-        object.spec.fifo = match has.attributes.kind {
+        object.spec.definition.fifo = match has.attributes.kind {
             QueueKind::Standard => None,
             QueueKind::Fifo { deduplication } => {
                 serde_json::from_value(json!({ "deduplicationScope": format!("{deduplication:?}") })).unwrap()
@@ -158,7 +158,8 @@ fn random_request(rng: &mut Rng, queues: &Queues) -> DeclareRequest {
         }
     }
     // Chains within one call may close a cycle, of which a broker may refuse any link.
-    let target = |it: &DeclaredQueue| it.spec.dead_letter.as_ref().map(|rule| rule.queue_ref.name.clone());
+    let target =
+        |it: &DeclaredQueue| it.spec.definition.dead_letter.as_ref().map(|rule| rule.queue_ref.name.clone());
     let targets: Vec<_> = request.queues.iter().filter_map(target).collect();
     request.queues.retain(|it| target(it).is_none() || !targets.contains(&it.name));
     request

@@ -133,7 +133,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         &[|world| set(world, "Queue", "orders", "/spec/visibilityTimeoutSeconds", json!(60))],
         |world| {
             ready(world, "Queue", &["orders"]);
-            assert_eq!(world.brokers().contents()[0].1["orders"].attributes.visibility_timeout_seconds, 60);
+            assert_eq!(
+                world.brokers().contents()[0].1["orders"].attributes.settings.visibility_timeout_seconds,
+                60
+            );
             assert!(same_pod(world, "orders-cmq-0"), "attributes need no new pod");
         },
     )

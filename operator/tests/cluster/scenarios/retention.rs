@@ -72,7 +72,11 @@ fn a_shorter_retention_is_announced_and_can_be_cancelled_or_confirmed() {
         orders(world, 60);
         set(world, "Queue", "orders", "/spec/delaySeconds", json!(5));
         is_held(world).await;
-        assert_eq!(world.brokers().contents()[0].1["orders"].attributes.delay_seconds, 5, "the rest applies");
+        assert_eq!(
+            world.brokers().contents()[0].1["orders"].attributes.settings.delay_seconds,
+            5,
+            "the rest applies"
+        );
         let is_announced = |event: &std::sync::Arc<serde_json::Value>| event["reason"] == "ConsentRequired";
         assert!(world.server.read().list(named("Event"), None).any(is_announced));
 
@@ -224,7 +228,7 @@ fn orders(world: &World, retention: u32) {
 }
 
 fn in_force(world: &World) -> u32 {
-    world.brokers().contents()[0].1["orders"].attributes.retention_seconds
+    world.brokers().contents()[0].1["orders"].attributes.settings.retention_seconds
 }
 
 fn encrypted(world: &World, replicas: i32) {

@@ -110,7 +110,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         |world| {
             says(world, "Queue", "work", "Queue shop/daed does not exist; dead letters still go to dead.");
             let work = world.brokers().contents()[0].1["work"].clone();
-            assert_eq!((work.dead_letter.as_deref(), work.attributes.delay_seconds), (Some("dead"), 5));
+            assert_eq!(
+                (work.dead_letter.as_deref(), work.attributes.settings.delay_seconds),
+                (Some("dead"), 5)
+            );
         },
     )
     .after(&[shared]),

@@ -33,7 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         .after(&[|world| broker(world, "bus", json!({ "image": OLD_IMAGE })), name_per_namespace]),
     Scenario::new("teams: only grants change below engine version 5", OLD_ENGINE, |world| {
         is_ready(world);
-        assert!(world.brokers().contents()[0].1["jobs"].attributes.paused);
+        assert!(world.brokers().contents()[0].1["jobs"].attributes.settings.paused);
     })
     .after(&[shared, |world| base(world, SHOP), |world| world.brokers().engine.version = 4]),
     Scenario::new(
@@ -152,7 +152,7 @@ const OLD_ENGINE: &[Act] = &[
     },
     |world| {
         assert_eq!(grants(world), [false; 2]);
-        assert!(!world.brokers().contents()[0].1["jobs"].attributes.paused);
+        assert!(!world.brokers().contents()[0].1["jobs"].attributes.settings.paused);
         for (kind, name) in NAMED.into_iter().chain([("Broker", "bus")]) {
             assert_eq!(condition(world, kind, name, "Reconciling"), "True EngineWaits");
         }

@@ -48,9 +48,7 @@ impl Declaration {
     /// What became of the objects that were taken.
     pub(super) fn add_outcome(&mut self, declared: Declared) {
         let Declared { changes, problems, withdrawn } = declared;
-        let target = |QueueDeclaration { base: queue, .. }: &QueueDeclaration| {
-            Some((queue.owner.object.clone(), queue.dead_letter.as_ref()?.0.name.clone()))
-        };
+        let target = |queue: &QueueDeclaration| Some((queue.owner.clone(), queue.dead_letter_owner()?.name));
         let targets: HashMap<ObjectRef, Box<str>> = self.wanted.iter().filter_map(target).collect();
         self.answer.changed = changes.into_iter().map(changed).collect();
         let problems = problems.into_iter().map(|it| problem(targets.get(&it.owner).map(|name| &**name), it));

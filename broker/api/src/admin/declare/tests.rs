@@ -243,7 +243,7 @@ async fn names_may_differ_only_in_case_within_a_namespace() {
 #[tokio::test]
 async fn queues_of_calls_are_adopted_only_when_asked() {
     let broker = Broker::start(1, true).await;
-    broker.queue("orders", |attributes| attributes.visibility_timeout_seconds = 77).await;
+    broker.queue("orders", |attributes| attributes.settings.visibility_timeout_seconds = 77).await;
     broker.send("orders", &[b"kept"], None).await;
     let mut wanted = queue("orders", json!({ "delaySeconds": 3 }));
     assert_eq!(problems(&broker.declare(&queues(&[wanted.clone()])).await), ["orders: exists"]);
@@ -252,7 +252,7 @@ async fn queues_of_calls_are_adopted_only_when_asked() {
     let answer = broker.declare(&queues(&[wanted.clone()])).await;
     assert_eq!(changed(&answer), ["orders: orders adopted"]);
     let described = broker.service.describe_queue("orders").await.unwrap();
-    assert_eq!((described.attributes.visibility_timeout_seconds, described.counts.active), (30, 1));
+    assert_eq!((described.attributes.settings.visibility_timeout_seconds, described.counts.active), (30, 1));
     // From then on it is its own, whatever it says of adopting; another one gets it in no case.
     wanted["adopt"] = json!(false);
     assert_eq!(broker.declare(&queues(&[wanted])).await["changed"], json!([]));

@@ -2,7 +2,9 @@
 
 use cmq_admin::triage::Deleted;
 use cmq_admin::{MessageCounts, QueueDetails, QueueSettings};
-use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, DeadLetterPolicy, QueueAttributes, QueueId};
+use cmq_engine::attributes::{
+    AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId,
+};
 use cmq_engine::catalogue::Labels;
 use cmq_manifests::Queue;
 use cmq_service::types::IfInUse;
@@ -112,13 +114,14 @@ fn read_changes(queue: &QueueDetails, changes: &Spec) -> Result<AttributesPatch,
     let (new, target) = read_spec("queue".into(), spec.collect())?;
     let has = |field| changes.contains_key(field);
     Ok(AttributesPatch {
-        delay_seconds: has("delaySeconds").then_some(new.delay_seconds),
-        max_message_bytes: has("maxMessageBytes").then_some(new.max_message_bytes),
-        max_messages: has("maxMessages").then_some(new.max_messages),
-        polling_wait_seconds: has("pollingWaitSeconds").then_some(new.polling_wait_seconds),
-        retention_seconds: has("retentionSeconds").then_some(new.retention_seconds),
-        rewind_seconds: has("rewindSeconds").then_some(new.rewind_seconds),
-        visibility_timeout_seconds: has("visibilityTimeoutSeconds").then_some(new.visibility_timeout_seconds),
+        delay_seconds: has("delaySeconds").then_some(new.settings.delay_seconds),
+        max_message_bytes: has("maxMessageBytes").then_some(new.settings.max_message_bytes),
+        max_messages: has("maxMessages").then_some(new.settings.max_messages),
+        polling_wait_seconds: has("pollingWaitSeconds").then_some(new.settings.polling_wait_seconds),
+        retention_seconds: has("retentionSeconds").then_some(new.settings.retention_seconds),
+        rewind_seconds: has("rewindSeconds").then_some(new.settings.rewind_seconds),
+        visibility_timeout_seconds: has("visibilityTimeoutSeconds")
+            .then_some(new.settings.visibility_timeout_seconds),
         dead_letter: match target.zip(new.dead_letter) {
             Some((queue, policy)) => DeadLetterChange::Bind { queue: queue.into(), rule: policy.rule },
             None if has("deadLetter") => DeadLetterChange::Unbind,
@@ -154,7 +157,8 @@ pub(in crate::admin) fn read_spec(
         let first = &errors[0];
         ApiError::body(format!("{}: {}", first.path, first.problem), &first.allowed)
     })?;
+    let rule = queue.definition().dead_letter.as_ref().map(DeadLetterRule::of);
     // The catalogue fills in the id that belongs to the name.
-    let dead_letter = queue.dead_letter().map(|(_, rule)| DeadLetterPolicy { queue: QueueId(0), rule });
-    Ok((QueueAttributes { dead_letter, ..queue.attributes() }, target))
+    let dead_letter = rule.map(|rule| DeadLetterPolicy { queue: QueueId(0), rule });
+    Ok((QueueAttributes { dead_letter, ..queue.definition().into() }, target))
 }

@@ -1,7 +1,7 @@
 //! Answers as clients read them, to the byte.
 
 use bytes::Bytes;
-use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes};
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueSettings};
 use cmq_engine::head::MessageHead;
 use cmq_engine::shard::Counts;
 use cmq_service::types::{QueueSummary, ServiceError};
@@ -54,7 +54,7 @@ fn description() -> QueueDescription {
     QueueDescription {
         id: QueueId(3),
         name: "orders".to_owned(),
-        attributes: QueueAttributes { rewind_seconds: 60, ..QueueAttributes::default() },
+        attributes: QueueAttributes::from(QueueSettings { rewind_seconds: 60, ..QueueSettings::default() }),
         labels: Default::default(),
         dead_letter_queue: None,
         created_ms: 1_700_000_000_500,

@@ -1,5 +1,6 @@
 //! Forms to calls: every action, every range, every refusal. A call is compared by its debug text.
 
+use cmq_engine::attributes::QueueSettings;
 use proptest::prelude::*;
 
 use super::super::action::SERVED;
@@ -173,7 +174,7 @@ fn new_queues_have_the_defaults_of_the_protocol() {
     else {
         panic!("a name is all that is needed");
     };
-    let due = QueueAttributes { max_message_bytes: 65_536, ..QueueAttributes::default() };
+    let due = QueueAttributes::from(QueueSettings { max_message_bytes: 65_536, ..QueueSettings::default() });
     assert_eq!((queue.as_str(), attributes, dead_letter_queue), ("q", due, None));
 }
 

@@ -120,7 +120,7 @@ impl Read<'_> {
             "DeadLetterPolicy": self.dead_letter_policy(&queue),
         });
         if !self.action.is_legacy() {
-            own["MaxUnackedMsgNum"] = queue.attributes.max_in_flight.into();
+            own["MaxUnackedMsgNum"] = queue.attributes.settings.max_in_flight.into();
             own["MaxMsgBacklogSize"] = 0.into();
             own["RetentionSizeInMB"] = 0.into();
         }

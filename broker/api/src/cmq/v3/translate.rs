@@ -128,8 +128,8 @@ fn raise_retention(fields: &mut Parameters<'_>, present: &QueueAttributes) -> Re
     let (least, most) = RETENTION_SECONDS.into_inner();
     let asked = fields.integer_in("msgRetentionSeconds", &(RETENTION_SECONDS_MIN..=most.into()))?;
     let rewind = fields.integer_in("rewindSeconds", &(0..=i64::from(*REWIND_SECONDS.end())))?;
-    let needed = rewind.unwrap_or(present.rewind_seconds.into()).max(least.into());
-    if asked.unwrap_or(present.retention_seconds.into()) < needed {
+    let needed = rewind.unwrap_or(present.settings.rewind_seconds.into()).max(least.into());
+    if asked.unwrap_or(present.settings.retention_seconds.into()) < needed {
         fields.replace("msgRetentionSeconds", needed);
     }
     Ok(())

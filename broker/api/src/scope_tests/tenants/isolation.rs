@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cmq_admin::topics::Outcome;
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX};
+use cmq_model::QueueDefinition;
 use cmq_service::topics::testing::set_bounds;
 use proptest::collection::vec;
 use proptest::prelude::{Strategy, any};
@@ -282,19 +283,12 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     }
     assert!(delay_all(service, "prod__jobs").await >= 64);
 
-    let queues = Vec::from_iter((0..QUEUES_MAX).map(|number| {
-        WantedQueue {
-            name: format!("staging__q{number}").into(),
-            owner: Owner {
-                object: Realm::Cluster.object("staging", &format!("q{number}")),
-                deletion: DeletionPolicy::Delete,
-            },
-            attributes: QueueAttributes::default(),
-            dead_letter: None,
-            takeover: Takeover::Nothing,
-            grants: Vec::new(),
-        }
-        .into()
+    let queues = Vec::from_iter((0..QUEUES_MAX).map(|number| QueueDeclaration {
+        name: format!("staging__q{number}").into(),
+        owner: Realm::Cluster.object("staging", &format!("q{number}")),
+        declarer: None,
+        takeover: Takeover::Nothing,
+        definition: QueueDefinition { deletion_policy: DeletionPolicy::Delete, ..QueueDefinition::default() },
     }));
     assert!(!service.declare_queues(Realm::Cluster, &queues, Leaving::Named(&[])).await.problems.is_empty());
     let named = |number: usize| object("staging", &format!("n{number}"));

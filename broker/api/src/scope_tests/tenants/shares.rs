@@ -1,5 +1,6 @@
 //! Nothing lifts a quota, and no lack of room keeps a right alive.
 
+use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::Labels;
 use cmq_service::quotas::QuotaFile;
 

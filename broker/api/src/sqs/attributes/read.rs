@@ -85,7 +85,9 @@ impl Changes {
     ) -> Result<QueueAttributes, Error> {
         let mut attributes = present.clone();
         self.patch.apply(&mut attributes);
-        if check_delay(attributes.delay_seconds.into(), attributes.retention_seconds, None).is_err() {
+        if check_delay(attributes.settings.delay_seconds.into(), attributes.settings.retention_seconds, None)
+            .is_err()
+        {
             return Err(invalid_value("DelaySeconds", "it must be less than MessageRetentionPeriod."));
         }
         if throughput == Some("perMessageGroupId") && attributes.kind == FIFO {

@@ -1,8 +1,8 @@
 //! What provisioning tools and frameworks set, and expect to read back.
 
-use cmq_engine::attributes::QueueAttributes;
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
-use cmq_service::declare::{Leaving, Takeover, WantedQueue};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
+use cmq_model::QueueDefinition;
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
 
 use super::*;
 
@@ -123,15 +123,14 @@ async fn names_that_differ_in_case_are_two_queues_except_for_cmq() {
 #[tokio::test]
 async fn a_declared_queue_takes_the_values_that_it_has() {
     let broker = Broker::open().await;
-    let wanted = WantedQueue {
+    let wanted = QueueDeclaration {
         name: "q".into(),
-        owner: Owner { object: Realm::Cluster.object("shop", "q"), deletion: DeletionPolicy::Retain },
-        attributes: QueueAttributes::default(),
-        dead_letter: None,
-        grants: Vec::new(),
+        owner: Realm::Cluster.object("shop", "q"),
+        declarer: None,
         takeover: Takeover::Nothing,
+        definition: QueueDefinition { deletion_policy: DeletionPolicy::Retain, ..QueueDefinition::default() },
     };
-    broker.service.declare_queues(Realm::Cluster, &[wanted.into()], Leaving::Others).await;
+    broker.service.declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
     let queue = Queue { broker: &broker, name: "q".to_owned() };
     for (name, value) in [("VisibilityTimeout", "30"), ("RedrivePolicy", ""), ("Policy", "")] {
         set(&queue, name, value).await.unwrap();

@@ -1,6 +1,6 @@
 //! Receives that wait although the queue has messages.
 
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
+use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind, QueueSettings};
 use cmq_engine::catalogue::{CatalogueCommand, Labels, PutMode};
 use cmq_replication::{Reply, Request};
 
@@ -49,7 +49,7 @@ async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
         let attributes = QueueAttributes {
             kind,
             content_based_deduplication: kind == fifo,
-            max_in_flight: 1,
+            settings: QueueSettings { max_in_flight: 1, ..QueueSettings::default() },
             ..QueueAttributes::default()
         };
         let queue = Queue::declare(&broker, name, attributes).await;
@@ -72,8 +72,13 @@ async fn at_the_limit_only_a_short_poll_of_a_standard_queue_fails() {
 #[tokio::test]
 async fn the_end_of_a_pause_wakes_long_polls() {
     let broker = Broker::open().await;
-    let pause =
-        |paused| Queue::declare(&broker, "q", QueueAttributes { paused, ..QueueAttributes::default() });
+    let pause = |paused| {
+        Queue::declare(
+            &broker,
+            "q",
+            QueueAttributes::from(QueueSettings { paused, ..QueueSettings::default() }),
+        )
+    };
     let queue = pause(true).await;
     queue.send("m").await;
     assert!(queue.receive().await.is_empty());

@@ -2,11 +2,13 @@
 
 use std::collections::HashMap;
 use std::iter::successors;
+use std::ops::RangeInclusive;
 
 use anyhow::{Context, Result, bail, ensure};
 use cmq_base::filter_policy::Policy;
-use cmq_crds::bounds::{self, Bounds};
+use cmq_crds::bounds;
 use cmq_crds::{GROUP, VERSION};
+use cmq_model::queue;
 use http::Uri;
 use serde_json::{Value, json};
 
@@ -22,15 +24,15 @@ const LABELS_BYTES_MAX: usize = 48 << 10;
 const _: () = assert!(LABELS_BYTES_MAX == cmq_engine::limits::LABELS_BYTES_MAX);
 
 /// A numeric attribute, its field, and what the field allows.
-type Number = (&'static str, &'static str, Bounds<i32>);
+type Number = (&'static str, &'static str, &'static RangeInclusive<u32>);
 
-const MESSAGE_SIZE: Number = ("MaximumMessageSize", "maxMessageBytes", bounds::MAX_MESSAGE_BYTES);
+const MESSAGE_SIZE: Number = ("MaximumMessageSize", "maxMessageBytes", &queue::MAX_MESSAGE_BYTES);
 const QUEUE_NUMBERS: [Number; 5] = [
-    ("DelaySeconds", "delaySeconds", bounds::DELAY_SECONDS),
+    ("DelaySeconds", "delaySeconds", &queue::DELAY_SECONDS),
     MESSAGE_SIZE,
-    ("MessageRetentionPeriod", "retentionSeconds", bounds::RETENTION_SECONDS),
-    ("ReceiveMessageWaitTimeSeconds", "pollingWaitSeconds", bounds::POLLING_WAIT_SECONDS),
-    ("VisibilityTimeout", "visibilityTimeoutSeconds", bounds::VISIBILITY_TIMEOUT_SECONDS),
+    ("MessageRetentionPeriod", "retentionSeconds", &queue::RETENTION_SECONDS),
+    ("ReceiveMessageWaitTimeSeconds", "pollingWaitSeconds", &queue::POLLING_WAIT_SECONDS),
+    ("VisibilityTimeout", "visibilityTimeoutSeconds", &queue::VISIBILITY_TIMEOUT_SECONDS),
 ];
 /// What a subscription stores beside its filter policy and its endpoint, at most.
 const OTHER_SETTINGS_BYTES: usize = 1_024;
@@ -141,7 +143,7 @@ impl Manifests {
             let receives = receives.context("invalid maxReceiveCount")?;
             spec["deadLetter"] = self.queue_ref(&queue);
             spec["deadLetter"]["maxReceiveCount"] =
-                self.clamp(&label, "maxReceiveCount", receives, bounds::MAX_RECEIVE_COUNT);
+                self.clamp(&label, "maxReceiveCount", receives, &queue::MAX_RECEIVE_COUNT);
             self.dead_letter_queues.insert(name.into(), queue);
         }
         self.warn_of_dropped(&label, attributes);
@@ -237,8 +239,8 @@ impl Manifests {
         Ok(())
     }
 
-    fn clamp(&mut self, label: &str, field: &str, value: u64, bounds: Bounds<i32>) -> Value {
-        let allowed = value.clamp(bounds.min as u64, bounds.max as u64);
+    fn clamp(&mut self, label: &str, field: &str, value: u64, bounds: &RangeInclusive<u32>) -> Value {
+        let allowed = value.clamp(u64::from(*bounds.start()), u64::from(*bounds.end()));
         if allowed != value {
             self.warnings.push(format!("{label}: {field} is {allowed}, because {value} is out of range"));
         }

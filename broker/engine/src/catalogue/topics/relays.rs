@@ -55,12 +55,13 @@ impl Catalogue {
         if !self.engine.has_relays() {
             return attributes;
         }
-        (attributes.is_relay, attributes.group_max_in_flight) = (true, None);
+        (attributes.is_relay, attributes.settings.groups) = (true, None);
         let Some(parent) = parent.and_then(|id| self.find_hidden(id).ok()) else { return attributes };
         // The service bounds backlogs before a publish. A refusal here would come in the middle of a fan-out.
-        (attributes.max_messages, attributes.max_in_flight) = (*MAX_MESSAGES.end(), *MAX_IN_FLIGHT.end());
+        (attributes.settings.max_messages, attributes.settings.max_in_flight) =
+            (*MAX_MESSAGES.end(), *MAX_IN_FLIGHT.end());
         if let Role::Topic(_) = parent.role {
-            attributes.retention_seconds = OUTBOX_RETENTION_SECONDS;
+            attributes.settings.retention_seconds = OUTBOX_RETENTION_SECONDS;
             // Engine version 2 leaves the outboxes of FIFO topics empty, so their kind can change.
             if parent.attributes.kind != QueueKind::Standard {
                 attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };

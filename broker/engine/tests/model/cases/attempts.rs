@@ -26,7 +26,7 @@ fn handles(deliveries: &[Delivery]) -> Vec<DeliveryId> {
 fn a_repeated_receive_hides_its_messages_anew() {
     let mut world = World::new();
     // As many are out as may be.
-    world.put(FIFO, |attributes| attributes.max_in_flight = 3);
+    world.put(FIFO, |attributes| attributes.settings.max_in_flight = 3);
     world.send(FIFO, [in_group("a", 2), in_group("b", 3)].concat());
     let first = world.attempt(3, 10_000);
     assert_eq!(first.len(), 3);
@@ -65,7 +65,7 @@ fn what_a_receiver_does_ends_the_attempt() {
 #[test]
 fn an_attempt_id_can_be_used_again_after_its_window() {
     let mut world = World::new();
-    world.put(FIFO, |attributes| attributes.retention_seconds = 10_000);
+    world.put(FIFO, |attributes| attributes.settings.retention_seconds = 10_000);
     world.send(FIFO, [in_group("a", 1), in_group("b", 1)].concat());
     let first = world.attempt(1, 1_000_000);
     world.now_ms += DEDUPLICATION_WINDOW_MS - 1;

@@ -137,7 +137,7 @@ fn a_message_that_a_redrive_puts_behind_the_others_shows_its_age() {
 #[test]
 fn a_rewind_shows_an_old_message_that_was_deleted_a_chunk_later() {
     let mut world = World::newest();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     let sent_ms = world.now_ms;
     world.send_plain(PLAIN, 1);
     let (old, _) = world.receive(PLAIN, 1);

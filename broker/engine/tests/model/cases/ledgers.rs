@@ -37,8 +37,8 @@ impl World {
         let dead = dead_letter_slot(SOURCE).expect("a place with one");
         self.put_plain(dead);
         self.put(SOURCE, |attributes| {
-            attributes.retention_seconds = 14 * 86_400;
-            attributes.visibility_timeout_seconds = 0;
+            attributes.settings.retention_seconds = 14 * 86_400;
+            attributes.settings.visibility_timeout_seconds = 0;
             attributes.dead_letter =
                 Some(DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxReceiveCount(1) });
         });
@@ -70,7 +70,7 @@ fn expiry_purge_and_discard_are_counted_by_cause() {
 #[test]
 fn a_lowered_retention_expires_older_messages_and_counts_them() {
     let mut world = World::with_ledgers();
-    world.put(PLAIN, |attributes| attributes.retention_seconds = 3_600);
+    world.put(PLAIN, |attributes| attributes.settings.retention_seconds = 3_600);
     world.send_plain(PLAIN, 3);
     world.wait(60_000);
     world.send_plain(PLAIN, 1);
@@ -102,13 +102,13 @@ fn the_latest_deleted_queues_that_held_messages_are_remembered() {
     world.checkpoint_and_crash();
     let shard = &world.replica.shard;
     assert!(shard.deleted_queues().map(|queue| queue.messages).eq(71 - DELETED_QUEUES_MAX as u64..=70));
-    assert_eq!(shard.removals().of(RemovalCause::QueueDeleted).messages, (1..=70).sum());
+    assert_eq!(shard.removals().of(RemovalCause::QueueDeleted).messages, (1..=70).sum::<u64>());
 }
 
 #[test]
 fn history_goes_oldest_segment_first_and_spares_undeleted_messages() {
     let mut world = World::with_ledgers();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     for _ in 0..2 {
         world.send_plain(PLAIN, CHUNK_MESSAGES);
         while !world.take_and_delete(PLAIN, 16).is_empty() {}
@@ -125,7 +125,7 @@ fn history_goes_oldest_segment_first_and_spares_undeleted_messages() {
 #[test]
 fn a_rewind_that_comes_first_saves_the_whole_segment() {
     let mut world = World::with_ledgers();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     world.send_plain(PLAIN, 3);
     world.take_and_delete(PLAIN, 2);
     let (_, message) = world.replica.shard.oldest_history(world.queue(PLAIN)).unwrap();
@@ -216,13 +216,13 @@ fn a_restore_gives_each_message_one_retention_also_as_a_later_dead_letter() {
 fn a_lowered_retention_clears_the_floor() {
     let mut world = World::with_ledgers();
     let dead = world.put_long_lived_source();
-    world.put(dead, |attributes| attributes.retention_seconds = 4 * 86_400);
+    world.put(dead, |attributes| attributes.settings.retention_seconds = 4 * 86_400);
     world.send_plain(SOURCE, 1);
     world.drain(SOURCE, 16);
     world.wait(DAY_MS);
-    world.put(dead, |attributes| attributes.retention_seconds = 5 * 86_400);
+    world.put(dead, |attributes| attributes.settings.retention_seconds = 5 * 86_400);
     assert_eq!(world.retention_days(dead), 14);
-    world.put(dead, |attributes| attributes.retention_seconds = 3_600);
+    world.put(dead, |attributes| attributes.settings.retention_seconds = 3_600);
     world.wait(0);
     assert_eq!(world.removed(dead, RemovalCause::Expired).0, 1);
 }
@@ -233,12 +233,12 @@ fn the_end_of_the_retention_of_dead_copies_keeps_the_floor_unless_it_is_a_lowere
         let mut world = World::with_ledgers();
         let dead = world.put_long_lived_source();
         for days in [4, 28] {
-            world.put(dead, |attributes| attributes.retention_seconds = days * 86_400);
+            world.put(dead, |attributes| attributes.settings.retention_seconds = days * 86_400);
         }
         world.send_plain(SOURCE, 1);
         world.drain(SOURCE, 16);
         world.checkpoint_and_crash();
-        world.put(dead, |attributes| attributes.retention_seconds = own_days * 86_400);
+        world.put(dead, |attributes| attributes.settings.retention_seconds = own_days * 86_400);
         assert_eq!(world.retention_days(dead), in_force_days);
     }
 }
@@ -251,7 +251,8 @@ fn a_floor_ends_in_a_queue_that_is_never_empty_and_shorter_retentions_do_not_ren
         world.send_plain(SOURCE, 1);
         world.drain(SOURCE, 16);
         world.put(SOURCE, |attributes| {
-            (attributes.retention_seconds, attributes.visibility_timeout_seconds) = (2 * 86_400, 0);
+            (attributes.settings.retention_seconds, attributes.settings.visibility_timeout_seconds) =
+                (2 * 86_400, 0);
             attributes.dead_letter =
                 Some(DeadLetterPolicy { queue: QueueId(0), rule: DeadLetterRule::MaxReceiveCount(1) });
         });
@@ -266,7 +267,7 @@ fn a_floor_ends_in_a_queue_that_is_never_empty_and_shorter_retentions_do_not_ren
 #[test]
 fn redrives_that_move_nothing_keep_a_message_for_two_retentions_at_most() {
     let mut world = World::with_ledgers();
-    world.put(PLAIN, |attributes| attributes.retention_seconds = 4 * 86_400);
+    world.put(PLAIN, |attributes| attributes.settings.retention_seconds = 4 * 86_400);
     // A message that is no dead letter has nowhere to go.
     world.send_plain(PLAIN, 1);
     for _ in 0..8 {

@@ -13,7 +13,7 @@ impl World {
         let mut world = Self::new();
         world.raise_to(engine);
         for slot in [PLAIN, FIFO, OTHER_FIFO] {
-            world.put(slot, |attributes| attributes.retention_seconds = 3_600);
+            world.put(slot, |attributes| attributes.settings.retention_seconds = 3_600);
         }
         world
     }
@@ -131,7 +131,7 @@ fn a_job_comes_back_from_a_dead_letter_queue() {
 #[test]
 fn a_refusal_leaves_the_job_where_it_is() {
     let mut world = World::with_jobs(6);
-    world.put(FIFO, |attributes| attributes.max_messages = 1);
+    world.put(FIFO, |attributes| attributes.settings.max_messages = 1);
     world.send(FIFO, job(FIFO, 1));
     assert!(world.hand_on(FIFO, FIFO, 1), "it takes its own place");
     assert!(world.hand_on(FIFO, PLAIN, 0));

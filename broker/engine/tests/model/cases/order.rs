@@ -1,11 +1,12 @@
 //! Whose turn it is: message groups and priorities.
 
 use super::*;
+use cmq_engine::attributes::GroupLimits;
 
 #[test]
 fn a_fifo_group_waits_for_its_delayed_messages_across_chunks() {
     let mut world = World::new();
-    world.put(FIFO, |attributes| attributes.retention_seconds = 1_000);
+    world.put(FIFO, |attributes| attributes.settings.retention_seconds = 1_000);
     // One that is untouched, so that the ones behind it lie in chunks, and one behind them.
     world.send(FIFO, plain(1));
     for _ in 0..3 {
@@ -119,9 +120,10 @@ fn a_group_with_a_slow_message_keeps_its_turn() {
 #[test]
 fn a_group_has_only_so_many_in_flight() {
     let mut world = World::new();
-    let limit = |limit| {
+    let limit = |limit: Option<u32>| {
+        let limit = limit.map(|max_in_flight| GroupLimits { max_in_flight });
         move |attributes: &mut QueueAttributes| {
-            (attributes.group_max_in_flight, attributes.retry_backoff) = (limit, retry_backoff(6));
+            (attributes.settings.groups, attributes.settings.retry_backoff) = (limit, retry_backoff(6));
         }
     };
     world.put(6, limit(Some(2)));
@@ -270,7 +272,7 @@ fn a_group_of_a_fifo_queue_and_a_queue_with_dead_letters_try_again_first() {
 fn a_queue_with_a_back_off_tries_again_first() {
     let mut world = World::new();
     world.put(PLAIN, |attributes| {
-        (attributes.retry_backoff, attributes.retention_seconds) = (retry_backoff(6), 1_000)
+        (attributes.settings.retry_backoff, attributes.settings.retention_seconds) = (retry_backoff(6), 1_000)
     });
     world.send(PLAIN, plain(2));
     for _ in 0..5 {
@@ -299,7 +301,7 @@ fn a_redrive_takes_a_message_that_waits_behind_newer_ones() {
 #[test]
 fn between_shards_rewound_messages_come_before_the_highest_priority() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     world.send(
         PLAIN,
         vec![NewMessage {
@@ -322,7 +324,7 @@ fn between_shards_rewound_messages_come_before_the_highest_priority() {
 #[test]
 fn rewound_messages_that_keep_failing_take_turns_with_the_others() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     world.send(PLAIN, plain(4));
     world.take_and_delete(PLAIN, 4);
     world.run(&Op::Rewind { slot: PLAIN, back_ms: 10_000 });
@@ -353,7 +355,7 @@ fn parked_messages_take_no_places_from_those_that_failed_once() {
 #[test]
 fn more_failing_messages_of_a_rewind_than_can_be_parked_let_others_pass() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     world.send(PLAIN, plain(RETURNED_MAX as u64 + 16));
     let all = world.drain(PLAIN, 16);
     world.delete(&all, StaleHandle::Refuse);

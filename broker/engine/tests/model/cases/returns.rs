@@ -1,6 +1,7 @@
 //! Messages that go to another queue, and those that come back: dead letters, redrives, purges and rewinds.
 
 use super::*;
+use cmq_engine::attributes::QueueSettings;
 
 #[test]
 fn a_message_moves_at_the_receive_that_would_be_once_too_often() {
@@ -23,11 +24,14 @@ fn a_message_moves_at_the_receive_that_would_be_once_too_often() {
                 // Retention counts from the first send: a longer one, for 90 s pass here.
                 let queue = Op::Put {
                     slot: target,
-                    attributes: QueueAttributes { retention_seconds: 600, ..attributes(target) },
+                    attributes: QueueAttributes {
+                        settings: QueueSettings { retention_seconds: 600, ..attributes(target).settings },
+                        ..attributes(target)
+                    },
                 };
                 world.run(&queue);
                 world.put(slot, |attributes| {
-                    attributes.retention_seconds = 600;
+                    attributes.settings.retention_seconds = 600;
                     let rule = DeadLetterRule::MaxReceiveCount(3);
                     attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
                 });
@@ -159,7 +163,7 @@ fn a_fifo_group_goes_back_to_a_full_queue_in_its_order() {
     world.run(&Op::Receive { slot: FIFO, max: 16, max_bytes: u32::MAX, visibility_ms: Some(0) });
     assert!(world.drain(FIFO, 16).is_empty());
     // The second finds the queue full, and a consumer makes room before the third.
-    world.put(FIFO, |attributes| attributes.max_messages = 1);
+    world.put(FIFO, |attributes| attributes.settings.max_messages = 1);
     world.run(&Op::Redrive { slot: target, to: None, rate: Some(30) });
     let mut bodies = Vec::new();
     for _ in 0..3 {
@@ -240,7 +244,7 @@ fn a_redrive_leaves_what_is_deleted() {
     let mut world = World::new();
     world.put_with_dead_letters(SOURCE, DeadLetterRule::MaxReceiveCount(1));
     let target = dead_letter_slot(SOURCE).expect("a place with one");
-    world.put(target, |attributes| attributes.rewind_seconds = 60);
+    world.put(target, |attributes| attributes.settings.rewind_seconds = 60);
     for count in [10, 7] {
         world.run(&Op::Wait { ms: 10_000 });
         world.send(SOURCE, plain(count));
@@ -298,7 +302,7 @@ fn consume(world: &mut World, slot: usize, count: u64) {
 #[test]
 fn a_rewind_brings_closed_chunks_back_in_order() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     let count = 2 * CHUNK_MESSAGES + 100;
     consume(&mut world, PLAIN, count);
     world.checkpoint_and_crash();
@@ -328,7 +332,7 @@ fn a_rewind_brings_closed_chunks_back_in_order() {
 #[test]
 fn a_rewind_puts_back_what_was_sent_before_its_start() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     consume(&mut world, PLAIN, 10);
     world.run(&Op::Wait { ms: 10_000 });
     consume(&mut world, PLAIN, 7);
@@ -346,7 +350,7 @@ fn a_rewind_puts_back_what_was_sent_before_its_start() {
 #[test]
 fn what_is_kept_ends_with_its_time_or_with_rewinding() {
     let mut world = World::new();
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 20);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 20);
     consume(&mut world, PLAIN, 10);
     world.run(&Op::Wait { ms: 19_999 });
     world.quiesce();
@@ -358,7 +362,7 @@ fn what_is_kept_ends_with_its_time_or_with_rewinding() {
     consume(&mut world, PLAIN, 10);
     world.put(PLAIN, |_| ());
     assert_eq!(world.counts(PLAIN).rewindable, 0);
-    world.put(PLAIN, |attributes| attributes.rewind_seconds = 60);
+    world.put(PLAIN, |attributes| attributes.settings.rewind_seconds = 60);
     world.run(&Op::Wait { ms: 1 });
     consume(&mut world, PLAIN, 3);
     world.run(&Op::Rewind { slot: PLAIN, back_ms: 50_000 });
@@ -371,11 +375,11 @@ fn what_is_kept_ends_with_its_time_or_with_rewinding() {
 fn what_came_back_has_its_time_to_the_dead_letter_queue_again() {
     let mut world = World::new();
     let target = dead_letter_slot(SOURCE).expect("a place with one");
-    world.put(target, |attributes| attributes.retention_seconds = 4_000);
+    world.put(target, |attributes| attributes.settings.retention_seconds = 4_000);
     world.put(SOURCE, |attributes| {
         let rule = DeadLetterRule::MaxTimeToLiveSeconds(10);
         attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
-        (attributes.rewind_seconds, attributes.retention_seconds) = (60, 4_000);
+        (attributes.settings.rewind_seconds, attributes.settings.retention_seconds) = (60, 4_000);
     });
     consume(&mut world, SOURCE, 5);
     world.run(&Op::Wait { ms: 30_000 });
@@ -427,7 +431,7 @@ fn a_fifo_group_moves_in_its_order_after_a_long_pause() {
 fn what_is_delayed_under_a_new_time_to_live_moves_at_its_own_age() {
     let mut world = World::new();
     let target = dead_letter_slot(SOURCE).expect("a place with one");
-    world.put(target, |attributes| attributes.retention_seconds = 4_000);
+    world.put(target, |attributes| attributes.settings.retention_seconds = 4_000);
     world.put(SOURCE, |_| ());
     world.send(SOURCE, delayed(plain(1), 1_000));
     world.run(&Op::Wait { ms: 1_000 });
@@ -491,12 +495,12 @@ fn what_waits_for_its_retry_moves_at_its_own_age() {
     for slot in [SOURCE, FIFO] {
         let mut world = World::new();
         let target = dead_letter_slot(slot).expect("a place with one");
-        world.put(target, |attributes| attributes.retention_seconds = 4_000);
+        world.put(target, |attributes| attributes.settings.retention_seconds = 4_000);
         // The wait would end after the retention.
         world.put(slot, |attributes| {
             let rule = DeadLetterRule::MaxTimeToLiveSeconds(40);
             attributes.dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
-            attributes.retry_backoff = Some(RetryBackoff { min_seconds: 100, max_seconds: 100 });
+            attributes.settings.retry_backoff = Some(RetryBackoff { min_seconds: 100, max_seconds: 100 });
         });
         world.send(slot, in_group("a", 1));
         assert_eq!(world.take(slot, 1), [0]);

@@ -32,7 +32,7 @@ fn each_queue_of_a_chain_counts_its_own_receives() {
             world.put(slot, |attributes| {
                 let rule = max.map(DeadLetterRule::MaxReceiveCount);
                 attributes.dead_letter = rule.map(|rule| DeadLetterPolicy { queue: QueueId(0), rule });
-                attributes.visibility_timeout_seconds = 0;
+                attributes.settings.visibility_timeout_seconds = 0;
             });
         }
         world.send_plain(first, 1);

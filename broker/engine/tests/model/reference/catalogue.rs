@@ -36,12 +36,12 @@ impl Model {
             queue.rewinds = rewind.number;
         }
         let reach_ms = queue.reach_ms();
-        let has_other_backoff = queue.attributes.retry_backoff != attributes.retry_backoff;
+        let has_other_backoff = queue.attributes.settings.retry_backoff != attributes.settings.retry_backoff;
         // A retention above 15 days is that of dead copies.
-        if queue.attributes.retention_seconds <= 15 * 86_400 {
-            queue.own_retention_seconds = queue.attributes.retention_seconds;
+        if queue.attributes.settings.retention_seconds <= 15 * 86_400 {
+            queue.own_retention_seconds = queue.attributes.settings.retention_seconds;
         }
-        if self.is_version_5 && attributes.retention_seconds < queue.own_retention_seconds {
+        if self.is_version_5 && attributes.settings.retention_seconds < queue.own_retention_seconds {
             queue.floor = super::Floor::default();
         }
         queue.attributes = attributes.clone();
@@ -53,8 +53,9 @@ impl Model {
                 queue.messages[at].waits_ms = waits_ms.min(now - until_ms + queue.backoff_ms(receive_count));
             }
         }
-        queue.could_park |=
-            !queue.is_fifo() && attributes.dead_letter.is_none() && attributes.retry_backoff.is_none();
+        queue.could_park |= !queue.is_fifo()
+            && attributes.dead_letter.is_none()
+            && attributes.settings.retry_backoff.is_none();
         let lower_ms = queue.reach_ms();
         if lower_ms < reach_ms {
             queue.kept.iter_mut().for_each(|kept| kept.is_lost |= kept.sent_ms + lower_ms <= now);

@@ -84,8 +84,8 @@ impl Model {
             let (was_crowded, reach_ms) = (queue.was_crowded, 43_200_000);
             let line = &queue.messages[at].line;
             let is_out = |other: &Message| matches!(other.state, State::Leased(_));
-            let may_be_full =
-                queue.is_full(line, is_out) || queue.count(is_out) >= queue.attributes.max_in_flight.into();
+            let may_be_full = queue.is_full(line, is_out)
+                || queue.count(is_out) >= queue.attributes.settings.max_in_flight.into();
             let message = &mut queue.messages[at];
             let is_live = message.is_leased(now);
             if message.delivery != Some(*id) || !is_live && stale == StaleHandle::Refuse {

@@ -46,7 +46,7 @@ fn removed_of(removals: Removals) -> Removed {
 
 impl Queue {
     pub(super) fn own_retention_ms(&self) -> u64 {
-        u64::from(self.attributes.retention_seconds) * 1_000
+        u64::from(self.attributes.settings.retention_seconds) * 1_000
     }
 
     fn retention_ms(&self) -> u64 {

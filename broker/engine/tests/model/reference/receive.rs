@@ -33,7 +33,7 @@ impl Model {
             queue.notice(now);
         }
         let visibility_ms =
-            visibility_ms.unwrap_or(u64::from(queue.attributes.visibility_timeout_seconds) * 1_000);
+            visibility_ms.unwrap_or(u64::from(queue.attributes.settings.visibility_timeout_seconds) * 1_000);
         if let Some(attempt) = attempt
             && self.receive_again(id, (attempt, max_bytes), visibility_ms, now, outcome)
         {
@@ -42,12 +42,12 @@ impl Model {
         let shares_lanes = self.shares_lanes();
         let queue = self.queues.get_mut(&id).expect("it was there above");
         let is_leased = |message: &Message| message.is_leased(now);
-        let room = u64::from(queue.attributes.max_in_flight).saturating_sub(queue.count(is_leased));
+        let room = u64::from(queue.attributes.settings.max_in_flight).saturating_sub(queue.count(is_leased));
         let (deliveries, next_bytes) = match outcome {
             Outcome::Received { deliveries, next_bytes, .. } => (deliveries, u64::from(*next_bytes)),
             other => panic!("a receive answered {other:?}"),
         };
-        let most = if queue.attributes.paused { 0 } else { room.min(u64::from(max)) as usize };
+        let most = if queue.attributes.settings.paused { 0 } else { room.min(u64::from(max)) as usize };
         assert!(deliveries.len() <= most);
         let bytes: u64 = deliveries.iter().map(|delivery| u64::from(delivery.bytes)).sum();
         assert!(bytes <= u64::from(max_bytes));

@@ -24,22 +24,23 @@ impl Model {
             assert_eq!(*outcome, Outcome::Refused(Refusal::QueueMissing));
             return self.free(&bodies, &effects.dead_bodies);
         };
-        let own_delay_ms = u64::from(queue.attributes.delay_seconds) * 1_000;
+        let own_delay_ms = u64::from(queue.attributes.settings.delay_seconds) * 1_000;
         let delays = messages.iter().map(|new| new.delay_ms.unwrap_or(own_delay_ms));
         // A duplicate of an earlier send needs no room.
         let added = Vec::from_iter(messages.iter().filter(|new| queue.original(new, now).is_none()));
         let delayed = added.iter().filter(|new| new.delay_ms.unwrap_or(own_delay_ms) > 0).count() as u64;
-        let expires_first = |delay_ms| delay_ms >= u64::from(queue.attributes.retention_seconds) * 1_000;
+        let expires_first =
+            |delay_ms| delay_ms >= u64::from(queue.attributes.settings.retention_seconds) * 1_000;
         let is_too_long = delays.max().is_some_and(expires_first);
         assert_eq!(*outcome == Outcome::Refused(Refusal::DelayTooLong), is_too_long);
         let heap = (queue.messages.len() + added.len()) as u64;
         let replaces = finished.is_some_and(|it| it.queue == QueueEpoch { queue: id, epoch: queue.epoch });
-        let has_room = added.is_empty() || replaces || heap <= queue.attributes.max_messages;
+        let has_room = added.is_empty() || replaces || heap <= queue.attributes.settings.max_messages;
         let delayed_before = (
             queue.count(|message| matches!(message.state, State::Delayed(until) if until > now)),
             queue.count(|message| matches!(message.state, State::Delayed(_))),
         );
-        let max_delayed = u64::from(queue.attributes.max_delayed);
+        let max_delayed = u64::from(queue.attributes.settings.max_delayed);
         match outcome {
             Outcome::Refused(Refusal::DelayTooLong) => {}
             Outcome::Refused(Refusal::HeapFull) => assert!(!has_room),

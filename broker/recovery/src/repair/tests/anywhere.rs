@@ -50,7 +50,7 @@ fn create(node: &NodeHandle, queue: QueueId) {
     match queue {
         WITH_DEAD_LETTERS => attributes.dead_letter = Some(DeadLetterPolicy { queue: DEAD_LETTERS, rule }),
         FIFO => attributes.kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue },
-        WITH_REWIND => attributes.rewind_seconds = 3_600,
+        WITH_REWIND => attributes.settings.rewind_seconds = 3_600,
         _ => {}
     }
     let put = CatalogueCommand::Put {

@@ -1,5 +1,6 @@
 //! A damaged log whose oldest rows were moved to the tables, or were being moved.
 
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::ledger::RemovalCause;
 use cmq_storage::offline::Image;
@@ -362,7 +363,7 @@ fn messages_after_gap(dir: &Path, key: Bytes, old: Bytes) -> usize {
 fn an_old_retention_in_the_catalogue_lets_no_message_expire() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
-    let short = QueueAttributes { retention_seconds: 60, ..QueueAttributes::default() };
+    let short = QueueAttributes::from(QueueSettings { retention_seconds: 60, ..QueueSettings::default() });
     run_by_manual_clock(dir, |node| create_queue_with(node, short));
     let key = CATALOGUE.row(&RowKey::Queue(EPOCH));
     let old = store(dir).get(Tree::State, &key).unwrap().unwrap();
@@ -399,7 +400,11 @@ fn an_old_lane_of_their_source_lets_no_dead_letters_expire() {
         declare(node, "dead", QueueAttributes::default(), None);
         let rule = DeadLetterRule::MaxTimeToLiveSeconds(300);
         let dead_letter = Some(DeadLetterPolicy { queue: QueueId(1), rule });
-        let short = QueueAttributes { retention_seconds: 600, dead_letter, ..QueueAttributes::default() };
+        let short = QueueAttributes {
+            dead_letter,
+            settings: QueueSettings { retention_seconds: 600, ..QueueSettings::default() },
+            ..QueueAttributes::default()
+        };
         declare(node, "orders", short, Some("dead"));
         send(node, 0..BATCH);
     });

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cmq_base::testing::SOON;
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::message::LaneId;
 use cmq_service::testing::TestNode;
@@ -35,7 +36,8 @@ async fn wait_for_redrive(service: &Service, queue: &str) {
 /// A node with the queues `orders`, which can be rewound, and `other`.
 async fn with_two_queues(dir: &Path) -> TestNode {
     let node = TestNode::start_in(dir, 1, Rules::default()).await;
-    let attributes = QueueAttributes { rewind_seconds: 3_600, ..QueueAttributes::default() };
+    let attributes =
+        QueueAttributes::from(QueueSettings { rewind_seconds: 3_600, ..QueueSettings::default() });
     for name in ["orders", "other"] {
         node.service.create_queue(name, attributes.clone(), Default::default(), None).await.unwrap();
     }

@@ -1,5 +1,6 @@
 //! Rows of our own damaged inside a database that is whole: what the broker says, and what a repair saves.
 
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::attributes::{DeduplicationScope, QueueKind};
 use cmq_engine::chunk::ChunkKey;
 use cmq_engine::command::StaleHandle;
@@ -96,7 +97,10 @@ fn a_lost_body_that_only_a_rewind_needs_is_told_as_such() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let node = start(dir).unwrap();
-    create_queue_with(&node, QueueAttributes { rewind_seconds: 3_600, ..QueueAttributes::default() });
+    create_queue_with(
+        &node,
+        QueueAttributes::from(QueueSettings { rewind_seconds: 3_600, ..QueueSettings::default() }),
+    );
     send(&node, 0..BATCH);
     let one = Receive { queue: QUEUE, max: 1, wait_ms: 0, visibility_ms: Some(LEASE_MS), attempt: None };
     let Reply::Received(received) = ask(node.handle().receive(one, &mut share())) else { panic!("refused") };
@@ -119,7 +123,14 @@ fn delayed_messages_of_a_lost_chunk_are_there_once_and_stay_delayed() {
     let dir = dir.path();
     let node = start(dir).unwrap();
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::Queue };
-    create_queue_with(&node, QueueAttributes { kind, delay_seconds: 900, ..QueueAttributes::default() });
+    create_queue_with(
+        &node,
+        QueueAttributes {
+            kind,
+            settings: QueueSettings { delay_seconds: 900, ..QueueSettings::default() },
+            ..QueueAttributes::default()
+        },
+    );
     send(&node, 0..MESSAGES);
     // The delays that have begun stay.
     put_queue(&node, PutMode::Declare, QueueAttributes { kind, ..QueueAttributes::default() });
@@ -319,7 +330,7 @@ fn a_message_that_is_too_old_for_its_last_known_queue_goes_to_a_new_one() {
     let dir = dir.path();
     fill(dir);
     edit(dir, bad(Tree::State, SHARD.row(&RowKey::Lane(EPOCH, DEFAULT_LANE))));
-    let retention_ms = u64::from(QueueAttributes::default().retention_seconds) * 1_000;
+    let retention_ms = u64::from(QueueAttributes::default().settings.retention_seconds) * 1_000;
     for (later_ms, place) in [(0, "the end of queue orders"), (retention_ms, "the new queue recovered-")] {
         let mut volume = Volume::open(dir, &std::env::temp_dir()).unwrap();
         let saved = losses::find(&mut volume, wall_clock::now_ms() + later_ms).unwrap().saved;

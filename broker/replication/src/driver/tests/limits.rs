@@ -35,7 +35,8 @@ fn delete(held: &Received) -> Request {
 
 #[test]
 fn stored_messages_count_over_all_shards() {
-    let mut bench = with_queue(QueueAttributes { max_messages: 4, ..QueueAttributes::default() });
+    let mut bench =
+        with_queue(QueueAttributes::from(QueueSettings { max_messages: 4, ..QueueSettings::default() }));
     (0..4).for_each(|_| bench.send(QUEUE, 1, 0));
     for home in [None, Some(GroupId(1))] {
         assert_eq!(bench.ask(send(0, home)), Reply::Refused(Refusal::HeapFull));
@@ -48,7 +49,11 @@ fn stored_messages_count_over_all_shards() {
 #[test]
 fn a_repeated_send_to_a_full_queue_gets_the_first_answer() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    let mut bench = with_queue(QueueAttributes { kind, max_messages: 2, ..QueueAttributes::default() });
+    let mut bench = with_queue(QueueAttributes {
+        kind,
+        settings: QueueSettings { max_messages: 2, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    });
     let send = |id, shard| {
         let messages =
             vec![NewMessage { origin: Origin::Client { priority: 0, deduplication: Some(id) }, ..MESSAGE }];
@@ -64,7 +69,8 @@ fn a_repeated_send_to_a_full_queue_gets_the_first_answer() {
 
 #[test]
 fn messages_in_flight_count_over_all_shards() {
-    let mut bench = with_queue(QueueAttributes { max_in_flight: 3, ..QueueAttributes::default() });
+    let mut bench =
+        with_queue(QueueAttributes::from(QueueSettings { max_in_flight: 3, ..QueueSettings::default() }));
     (0..3).for_each(|_| bench.send(QUEUE, 2, 0));
     let held = [bench.receive(QUEUE), bench.receive(QUEUE)];
     let replies = bench.settle(vec![receive(1, 0), receive(2, 0), receive(3, 10_000)]);
@@ -82,7 +88,8 @@ fn messages_in_flight_count_over_all_shards() {
 
 #[test]
 fn a_send_goes_to_the_shard_that_has_room() {
-    let mut bench = with_queue(QueueAttributes { max_delayed: 2, ..QueueAttributes::default() });
+    let mut bench =
+        with_queue(QueueAttributes::from(QueueSettings { max_delayed: 2, ..QueueSettings::default() }));
     for shard in [1, 1, 2, 2] {
         bench.ask(send(1_000, Some(GroupId(shard))));
     }
@@ -95,7 +102,11 @@ fn a_send_goes_to_the_shard_that_has_room() {
 #[test]
 fn receives_of_one_turn_keep_the_limit_of_a_fifo_queue() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    let mut bench = with_queue(QueueAttributes {
+        kind,
+        settings: QueueSettings { max_in_flight: 10, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    });
     for shard in 1..=3 {
         let messages = vec![NewMessage { group: Some(shard.to_string().into()), ..MESSAGE }; 10];
         let bodies = vec![Bytes::from_static(b"x"); 10];
@@ -107,7 +118,8 @@ fn receives_of_one_turn_keep_the_limit_of_a_fifo_queue() {
 
 #[test]
 fn receives_keep_the_limit_when_delays_have_just_ended() {
-    let mut bench = with_queue(QueueAttributes { max_in_flight: 10, ..QueueAttributes::default() });
+    let mut bench =
+        with_queue(QueueAttributes::from(QueueSettings { max_in_flight: 10, ..QueueSettings::default() }));
     (0..3).for_each(|_| bench.send(QUEUE, 10, 1_000));
     bench.world.monotonic_ms += 1_000;
     bench.world.wall_ms += 1_000;
@@ -118,7 +130,8 @@ fn receives_keep_the_limit_when_delays_have_just_ended() {
 
 #[test]
 fn receives_keep_the_limit_when_sends_are_on_their_way_to_the_disk() {
-    let mut bench = with_queue(QueueAttributes { max_in_flight: 10, ..QueueAttributes::default() });
+    let mut bench =
+        with_queue(QueueAttributes::from(QueueSettings { max_in_flight: 10, ..QueueSettings::default() }));
     (1..=3).for_each(|shard| _ = bench.ask(send(0, Some(GroupId(shard)))));
     let sends = (0..30).map(|number| Input::Request(0, send(0, Some(GroupId(1 + number % 3)))));
     let (batch, _) = bench.turn(sends.collect()).batch.unwrap();
@@ -131,7 +144,11 @@ fn receives_keep_the_limit_when_sends_are_on_their_way_to_the_disk() {
 #[test]
 fn a_repeated_receive_keeps_the_limit_if_its_messages_are_deleted_first() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    let mut bench = with_queue(QueueAttributes {
+        kind,
+        settings: QueueSettings { max_in_flight: 10, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    });
     let first = Receive { queue: QUEUE, max: 10, wait_ms: 0, visibility_ms: None, attempt: Some(7) };
     bench.ask(send(0, Some(GroupId(1))));
     let held = receive_at_once(&mut bench, &[first]);
@@ -157,7 +174,11 @@ fn receives_of_one_turn_go_to_all_shards_that_have_messages() {
 #[test]
 fn a_receive_from_a_fifo_queue_claims_no_more_than_its_shard_has() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    let mut bench = with_queue(QueueAttributes {
+        kind,
+        settings: QueueSettings { max_in_flight: 10, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    });
     (1..=3).for_each(|shard| _ = bench.ask(send(0, Some(GroupId(shard)))));
     bench.settle((1..=3).map(|ticket| receive(ticket, 0)).collect());
     assert_eq!(bench.driver.counts(QUEUE).in_flight, 3);
@@ -165,7 +186,10 @@ fn a_receive_from_a_fifo_queue_claims_no_more_than_its_shard_has() {
 
 #[test]
 fn a_send_goes_by_the_retention_that_was_set_a_moment_ago() {
-    let mut bench = with_queue(QueueAttributes { retention_seconds: 60, ..QueueAttributes::default() });
+    let mut bench = with_queue(QueueAttributes::from(QueueSettings {
+        retention_seconds: 60,
+        ..QueueSettings::default()
+    }));
     assert_eq!(bench.ask(send(120_000, None)), Reply::Refused(Refusal::DelayTooLong));
     let mut longer = creation("q");
     if let CatalogueCommand::Put { mode, .. } = &mut longer {
@@ -211,7 +235,11 @@ fn receives_of_one_turn_take_the_urgent_messages_of_all_shards() {
 fn a_repeat_is_not_kept_out_by_the_claim_of_its_first_try() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
     for wait_ms in [0, 10_000] {
-        let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 1, ..QueueAttributes::default() });
+        let mut bench = with_queue(QueueAttributes {
+            kind,
+            settings: QueueSettings { max_in_flight: 1, ..QueueSettings::default() },
+            ..QueueAttributes::default()
+        });
         bench.ask(send(0, Some(GroupId(1))));
         let receives = [7, 8, 7].map(|attempt| Receive {
             queue: QUEUE,
@@ -241,7 +269,11 @@ fn long_polls_take_the_groups_of_a_fifo_queue_with_one_commit() {
 #[test]
 fn receives_claim_the_fifo_groups_whose_leases_have_just_ended() {
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-    let mut bench = with_queue(QueueAttributes { kind, max_in_flight: 10, ..QueueAttributes::default() });
+    let mut bench = with_queue(QueueAttributes {
+        kind,
+        settings: QueueSettings { max_in_flight: 10, ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    });
     for shard in 1..=2 {
         (0..20).for_each(|_| _ = bench.ask(send(0, Some(GroupId(shard)))));
         bench.receive(QUEUE);

@@ -88,10 +88,10 @@ impl<'a> Planner<'a> {
 
     /// The links from a queue to its present dead-letter queue that no declaration of this plan replaces.
     fn remaining_dead_letter_links(&self) -> HashMap<QueueId, QueueId> {
-        let declared = || self.plan.work.queues.iter().map(|(_, queue)| &queue.base);
-        let owners: HashSet<_> = declared().map(|queue| &queue.owner.object).collect();
+        let declared = || self.plan.work.queues.iter().map(|(_, queue)| queue);
+        let owners: HashSet<_> = declared().map(|queue| &queue.owner).collect();
         let replaced: HashSet<_> = declared()
-            .filter(|queue| queue.dead_letter.as_ref().is_none_or(|(target, _)| owners.contains(target)))
+            .filter(|queue| queue.dead_letter_owner().is_none_or(|target| owners.contains(&target)))
             .map(|queue| &queue.name)
             .collect();
         let others = self.present.queues.iter().filter(|queue| !replaced.contains(&queue.name));

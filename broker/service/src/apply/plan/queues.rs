@@ -5,23 +5,25 @@ use std::collections::HashMap;
 use cmq_admin::{ApplyAction, DeadLetterPolicy, Shortening};
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry};
+use cmq_model::QueueSettings;
+use cmq_model::schedule::Schedule;
 use serde_json::{Value, json};
 
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
-use crate::declare::{DeclaredLabels, QueueDeclaration, WantedQueue, differences};
+use crate::declare::{QueueDeclaration, differences};
 use crate::omission::Guarded;
-use crate::{grants, view};
+use crate::{grants, schedules, view};
 
 impl Planner<'_> {
     pub(super) fn declare_queues(&mut self) {
         let (present, wanted) = (&self.present.queues, &self.wanted.queues);
         let by_name: HashMap<_, _> = present.iter().map(|queue| (&queue.name, &**queue)).collect();
         let by_id: HashMap<_, _> = present.iter().map(|queue| (queue.id, &**queue)).collect();
-        let owners: HashMap<_, _> = wanted.iter().map(|it| (&it.base.name, &it.base.owner.object)).collect();
+        let owners: HashMap<_, _> = wanted.iter().map(|it| (&it.name, &it.owner)).collect();
         let mut differences = differences(REALM, present, wanted);
-        for declaration @ QueueDeclaration { base: queue, .. } in wanted {
-            let step = self.add_queue_step(&queue.owner.object, &queue.name);
+        for queue in wanted {
+            let step = self.add_queue_step(&queue.owner, &queue.name);
             let old = by_name.get(&queue.name).copied();
             if old.is_some_and(|old| blocks_name(old, queue)) {
                 let remedy =
@@ -30,8 +32,8 @@ impl Planner<'_> {
                 continue;
             }
             self.claimed.extend(old.map(|old| old.id));
-            let mut kept = declaration.clone();
-            match (differences.remove(&queue.owner.object), old) {
+            let mut kept = queue.clone();
+            match (differences.remove(&queue.owner), old) {
                 (None, _) => {}
                 (Some(Err(error)), _) => {
                     self.refuse(step, error.to_string());
@@ -40,10 +42,10 @@ impl Planner<'_> {
                 (Some(Ok(_)), None) => self.set_action(step, ApplyAction::Create),
                 (Some(Ok(policy)), Some(old)) => {
                     let target = old.attributes.dead_letter.and_then(|it| by_id.get(&it.queue).copied());
-                    self.compare_queue(step, (old, target), (declaration, policy));
-                    self.guard_messages(step, old, &mut kept.base.attributes);
+                    self.compare_queue(step, (old, target), (queue, policy));
+                    self.guard_messages(step, old, &mut kept.definition.settings);
                     let target = target.and_then(|it| owners.get(&it.name).copied().or(object(it)));
-                    if !self.guard_protections(step, old, target, &mut kept.base) {
+                    if !self.guard_protections(step, old, target, &mut kept) {
                         continue;
                     }
                 }
@@ -60,24 +62,27 @@ impl Planner<'_> {
     ) {
         let old_target = old_target.map(|target| target.name.to_string());
         let old_policy = old.attributes.dead_letter.map(|policy| view::dead_letter(policy.rule, old_target));
-        let (old_labels, new_labels) = (DeclaredLabels::in_force(&old.labels), DeclaredLabels::of(new));
+        let lines = old.labels.schedules().into_iter().flat_map(str::lines);
+        let (had, kept) = (Vec::from_iter(lines.filter_map(schedules::decode)), &new.definition.schedules);
+        let new_attributes = QueueAttributes::from(&new.definition);
         let mut changes = changes(
-            &compared(&old.attributes, old.owner.as_ref(), old_policy, &old_labels),
-            &compared(&new.base.attributes, Some(&new.base.owner), new_policy, &new_labels),
+            &compared(&old.attributes, old.owner.as_ref(), old_policy, old.labels.is_traced(), &had),
+            &compared(&new_attributes, Some(&new.stored_owner()), new_policy, new.definition.trace, kept),
         );
-        changes.extend(grants::change(old_labels.grants(), new_labels.grants()));
+        let new_grants = new.grants_label();
+        changes.extend(grants::change(old.labels.grants(), new_grants.as_deref()));
         self.set_changes(step, object(old), changes);
-        self.list_revoked(step, &grants::revoked(old_labels.grants(), new_labels.grants()));
-        let kept = new_labels.schedules();
-        for gone in old_labels.schedules().iter().filter(|old| kept.iter().all(|new| new.name != old.name)) {
+        self.list_revoked(step, &grants::revoked(old.labels.grants(), new_grants.as_deref()));
+        for gone in had.iter().filter(|old| kept.iter().all(|new| new.name != old.name)) {
             self.list_minor(step, format!("loses its schedule {}", gone.name));
         }
     }
 
     /// Keeps the old times where shorter ones are not accepted.
-    fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueAttributes) {
+    fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueSettings) {
         let in_force = self.present.retentions.get(&old.id).copied().unwrap_or_default();
-        let (counts, old) = (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes);
+        let (counts, old) =
+            (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes.settings);
         let counts = view::counts(&counts, 0);
         let mut is_held = |field, change: Option<Shortening>| match change {
             None => false,
@@ -95,7 +100,7 @@ impl Planner<'_> {
             // A rewind window must fit into the retention, and excludes limits for message groups.
             new.rewind_seconds = old.rewind_seconds;
             new.retention_seconds = new.retention_seconds.max(old.rewind_seconds);
-            new.group_max_in_flight = old.group_max_in_flight;
+            new.groups = old.groups;
         }
     }
 
@@ -105,23 +110,26 @@ impl Planner<'_> {
         step: StepId,
         old: &QueueEntry,
         dead_letter_owner: Option<&ObjectRef>,
-        new: &mut WantedQueue,
+        new: &mut QueueDeclaration,
     ) -> bool {
         let mut is_possible = true;
-        if let (Some(policy), None) = (old.attributes.dead_letter, &new.dead_letter)
+        if let (Some(policy), None) = (old.attributes.dead_letter, &new.definition.dead_letter)
             && !self.may_lose_by(step, Guarded::DeadLetter, "loses its dead-letter queue", 0)
         {
-            new.dead_letter = dead_letter_owner.map(|owner| (owner.clone(), policy.rule));
-            is_possible = new.dead_letter.is_some();
+            // A definition names only objects beside its own.
+            let target = ours(dead_letter_owner).filter(|target| target.namespace == new.owner.namespace);
+            new.definition.dead_letter = target.map(|target| policy.rule.with_target(&target.name));
+            is_possible = target.is_some();
         }
         let Some(Owner { object, deletion }) = &old.owner else { return is_possible };
         // `Delete` is never a default, so writing it is consent.
-        if (*deletion, new.owner.deletion) == (DeletionPolicy::Retain, DeletionPolicy::DeleteIfEmpty)
+        if (*deletion, new.definition.deletion_policy)
+            == (DeletionPolicy::Retain, DeletionPolicy::DeleteIfEmpty)
             && !self.may_lose(step, "loses deletionPolicy: Retain", 0)
         {
-            new.owner.deletion = *deletion;
+            new.definition.deletion_policy = *deletion;
         }
-        if object.namespace != new.owner.object.namespace {
+        if object.namespace != new.owner.namespace {
             let effect =
                 format!("takes queue {} and its messages from namespace {}", old.name, object.namespace);
             is_possible &= self.may_lose(step, effect, 0);
@@ -135,9 +143,10 @@ pub(super) fn object(queue: &QueueEntry) -> Option<&ObjectRef> {
 }
 
 /// Whether a removed queue cannot open again as the wanted one, which then waits until it is gone.
-fn blocks_name(old: &QueueEntry, new: &WantedQueue) -> bool {
+fn blocks_name(old: &QueueEntry, new: &QueueDeclaration) -> bool {
     let is_other = |owner: &ObjectRef| {
-        owner.namespace != new.owner.object.namespace || old.attributes.kind != new.attributes.kind
+        owner.namespace != new.owner.namespace
+            || old.attributes.kind != QueueAttributes::from(&new.definition).kind
     };
     old.attributes.closed && ours(object(old)).is_some_and(is_other)
 }
@@ -146,11 +155,13 @@ fn compared(
     attributes: &QueueAttributes,
     owner: Option<&Owner>,
     policy: Option<DeadLetterPolicy>,
-    labels: &DeclaredLabels,
+    trace: bool,
+    schedules: &[Schedule],
 ) -> Value {
     let mut fields = json!(view::attributes(attributes));
     fields["closed"] = json!(attributes.closed);
-    labels.show(&mut fields);
+    fields["trace"] = json!(trace);
+    fields["schedules"] = schedules.iter().map(|it| (it.name.clone(), json!(it))).collect();
     fields["deadLetter"] = json!(policy);
     fields["declaredBy"] = json!(owner.map(|owner| path(&owner.object)));
     fields["deletionPolicy"] = json!(owner.map(|owner| format!("{:?}", owner.deletion)));

@@ -2,24 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
-use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy, Owner};
+use cmq_engine::attributes::{DEAD_LETTER_SOURCES_MAX, DeadLetterRule};
+use cmq_engine::catalogue::{Catalogue, CatalogueCommand, DeletionPolicy};
 use cmq_engine::version::EngineVersion;
+use cmq_model::QueueDefinition;
 use proptest::prelude::*;
 
 use super::*;
 
 const REALM: Realm = Realm::Manifests;
 
-fn queue(name: &str, target: Option<&str>, deletion: DeletionPolicy) -> WantedQueue {
-    WantedQueue {
+fn queue(name: &str, target: Option<&str>, deletion: DeletionPolicy) -> QueueDeclaration {
+    QueueDeclaration {
         name: name.into(),
-        owner: Owner { object: REALM.object("default", name), deletion },
-        attributes: QueueAttributes::default(),
-        dead_letter: target
-            .map(|target| (REALM.object("default", target), DeadLetterRule::MaxReceiveCount(3))),
-        grants: Vec::new(),
+        owner: REALM.object("default", name),
+        declarer: None,
         takeover: Takeover::Realm,
+        definition: QueueDefinition {
+            deletion_policy: deletion,
+            dead_letter: target.map(|target| DeadLetterRule::MaxReceiveCount(3).with_target(target)),
+            ..QueueDefinition::default()
+        },
     }
 }
 
@@ -27,12 +30,12 @@ fn present(catalogue: &Catalogue) -> Vec<Arc<QueueEntry>> {
     catalogue.queues().cloned().collect()
 }
 
-fn steps_to(realm: Realm, present: &[Arc<QueueEntry>], wanted: &[WantedQueue]) -> Steps {
-    steps(realm, present, &Vec::from_iter(wanted.iter().cloned().map(Into::into)), Leaving::Others)
+fn steps_to(realm: Realm, present: &[Arc<QueueEntry>], wanted: &[QueueDeclaration]) -> Steps {
+    steps(realm, present, wanted, Leaving::Others)
 }
 
 /// Carries out the steps once and gives the refusals.
-fn declare(catalogue: &mut Catalogue, wanted: &[WantedQueue]) -> Vec<String> {
+fn declare(catalogue: &mut Catalogue, wanted: &[QueueDeclaration]) -> Vec<String> {
     carry_out(catalogue, &steps_to(REALM, &present(catalogue), wanted))
 }
 
@@ -93,7 +96,7 @@ fn a_chain_is_built_reversed_and_deleted_in_one_pass_each() {
 fn full_dead_letter_queues_exchange_sources() {
     let mut catalogue = Catalogue::default();
     let keep = DeletionPolicy::Retain;
-    let declared = |one: &str, other: &str| -> Vec<WantedQueue> {
+    let declared = |one: &str, other: &str| -> Vec<QueueDeclaration> {
         let sources = (0..DEAD_LETTER_SOURCES_MAX).flat_map(|n| {
             [queue(&format!("x{n}"), Some(one), keep), queue(&format!("y{n}"), Some(other), keep)]
         });
@@ -166,10 +169,8 @@ fn a_late_withdrawal_leaves_a_later_queue() {
 fn queues_of_others_are_left_alone() {
     let mut catalogue = Catalogue::default();
     let keep = DeletionPolicy::Delete;
-    let theirs = WantedQueue {
-        owner: Owner { object: Realm::Cluster.object("default", "theirs"), deletion: keep },
-        ..queue("theirs", None, keep)
-    };
+    let theirs =
+        QueueDeclaration { owner: Realm::Cluster.object("default", "theirs"), ..queue("theirs", None, keep) };
     let theirs = [theirs];
     let declared = steps_to(Realm::Cluster, &[], &theirs);
     assert!(carry_out(&mut catalogue, &declared).is_empty());
@@ -184,7 +185,7 @@ fn queues_of_others_are_left_alone() {
     assert_eq!(state(&catalogue).len(), 1);
 }
 
-fn declarations() -> impl Strategy<Value = Vec<WantedQueue>> {
+fn declarations() -> impl Strategy<Value = Vec<QueueDeclaration>> {
     const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
     let deletion = prop_oneof![Just(DeletionPolicy::Retain), Just(DeletionPolicy::Delete)];
     let each = (0_usize..3, 0_usize..6, 0_u32..3, deletion);
@@ -199,7 +200,7 @@ fn declarations() -> impl Strategy<Value = Vec<WantedQueue>> {
             .map(|(name, (kind, target, delay_seconds, deletion))| {
                 let target = (*kind == 2 && !plain.is_empty()).then(|| plain[*target % plain.len().max(1)]);
                 let mut wanted = queue(name, target, *deletion);
-                wanted.attributes.delay_seconds = *delay_seconds;
+                wanted.definition.settings.delay_seconds = *delay_seconds;
                 wanted
             })
             .collect()
@@ -222,10 +223,10 @@ proptest! {
             if refused.is_empty() {
                 for queue in wanted {
                     let entry = catalogue.queues().find(|entry| entry.name == queue.name).unwrap();
-                    prop_assert_eq!(entry.attributes.delay_seconds, queue.attributes.delay_seconds);
+                    prop_assert_eq!(entry.attributes.settings.delay_seconds, queue.definition.settings.delay_seconds);
                     let target = state(&catalogue)[&*queue.name].0.clone();
                     let target = target.map(|target| REALM.object("default", &target));
-                    prop_assert_eq!(target.as_ref(), queue.dead_letter.as_ref().map(|(target, _)| target));
+                    prop_assert_eq!(target, queue.dead_letter_owner());
                 }
                 let steps = steps_to(REALM, &present(&catalogue), wanted);
                 prop_assert!(steps.stages.iter().all(Vec::is_empty), "{steps:?}");

@@ -1,11 +1,12 @@
 use cmq_base::testing::until;
-use cmq_engine::attributes::{DeadLetterRule, QueueAttributes};
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::attributes::DeadLetterRule;
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::limits::REDRIVES_MAX;
+use cmq_model::QueueDefinition;
 use serde_json::json;
 
 use super::*;
-use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover};
 use crate::testing::TestNode;
 use crate::types::Outgoing;
 use crate::{Rules, Scope, dispatch};
@@ -15,18 +16,19 @@ const BOTH: [&str; 2] = ["manage", "send"];
 /// Declares `dead` and its source `jobs`, each with one right for all of `shop`.
 async fn grant(service: &Service, [on_dead, on_jobs]: [&str; 2]) {
     let object = |name: &str| Realm::Cluster.object("shop", name);
-    let queues = [("dead", on_dead), ("jobs", on_jobs)].map(|(name, right)| WantedQueue {
+    let queues = [("dead", on_dead), ("jobs", on_jobs)].map(|(name, right)| QueueDeclaration {
         name: name.into(),
-        owner: Owner { object: object(name), deletion: DeletionPolicy::Delete },
-        attributes: QueueAttributes::default(),
-        dead_letter: (name == "jobs").then(|| (object("dead"), DeadLetterRule::MaxReceiveCount(1))),
-        grants: serde_json::from_value(json!([{"serviceAccount": "*", "rights": [right]}])).unwrap(),
+        owner: object(name),
+        declarer: None,
         takeover: Takeover::Nothing,
+        definition: QueueDefinition {
+            deletion_policy: DeletionPolicy::Delete,
+            dead_letter: (name == "jobs").then(|| DeadLetterRule::MaxReceiveCount(1).with_target("dead")),
+            grants: serde_json::from_value(json!([{"serviceAccount": "*", "rights": [right]}])).unwrap(),
+            ..QueueDefinition::default()
+        },
     });
-    assert_eq!(
-        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
-        []
-    );
+    assert_eq!(service.declare_queues(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
 }
 
 /// Stores enough for a redrive to outlast the test.

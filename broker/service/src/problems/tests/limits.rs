@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU32;
 
+use cmq_engine::attributes::QueueSettings;
 use cmq_engine::limits::{QUEUES_MAX, TOPICS_MAX};
 
 use super::*;
@@ -15,10 +16,11 @@ fn the_state_of_a_queue_tells_what_it_refuses() {
     };
     let plain = QueueAttributes::default;
     assert_eq!(of(QueueAttributes { closed: true, ..plain() }, 0, 0), [ProblemKind::Closed]);
-    assert_eq!(of(plain(), plain().max_messages - 16, 0), []);
-    assert_eq!(of(plain(), plain().max_messages - 5, 0), [ProblemKind::LimitReached]);
+    assert_eq!(of(plain(), plain().settings.max_messages - 16, 0), []);
+    assert_eq!(of(plain(), plain().settings.max_messages - 5, 0), [ProblemKind::LimitReached]);
     assert_eq!(of(plain(), 1, 120_000), [ProblemKind::LimitReached]);
-    let narrow = || QueueAttributes { max_in_flight: 2, ..plain() };
+    let narrow =
+        || QueueAttributes { settings: QueueSettings { max_in_flight: 2, ..plain().settings }, ..plain() };
     assert_eq!(of(narrow(), 1, 2), [ProblemKind::InFlightLimit]);
     assert_eq!([of(narrow(), 0, 2), of(narrow(), 1, 1)], [[], []]);
 }
@@ -33,7 +35,11 @@ fn a_full_catalogue_is_a_problem() {
 async fn a_refused_delay_is_listed_for_five_minutes() {
     let stage = Stage::start().await;
     let service = &stage.node.service;
-    let attributes = QueueAttributes { max_delayed: 1, delay_seconds: 900, ..QueueAttributes::default() };
+    let attributes = QueueAttributes::from(QueueSettings {
+        max_delayed: 1,
+        delay_seconds: 900,
+        ..QueueSettings::default()
+    });
     service.create_queue("later", attributes, Labels::default(), None).await.unwrap();
     while service.send("later", vec![Outgoing::text("m")]).await.is_ok() {}
     service.advance_clock(Duration::from_mins(4)).await.unwrap();

@@ -102,13 +102,13 @@ async fn a_dead_letter_of_a_subscription_lives_as_long_as_its_backlog_would_have
     let (service, _node) = start_with_clock("t").await;
     queue(&service, "dead", ROOMY).await;
     subscribe(&service, "t", "missing", |settings| settings.dead_letter_queue = Some("dead".into())).await;
-    let own_retention = service.find("dead").await.unwrap().attributes.retention_seconds;
+    let own_retention = service.find("dead").await.unwrap().attributes.settings.retention_seconds;
     publish_numbers(&service, "t", 2).await;
     service.advance_clock(DELIVER_WITHIN).await.unwrap();
     service.core.measure_backlogs().await.unwrap();
     service.core.copy_sender().dead_letter_overflows().await;
     assert_eq!(status(&service, "t", "missing").await.dead_lettered, 2);
-    assert_eq!(service.find("dead").await.unwrap().attributes.retention_seconds, own_retention);
+    assert_eq!(service.find("dead").await.unwrap().attributes.settings.retention_seconds, own_retention);
 
     service.core.catch_up().await.unwrap();
     service.advance_clock(2 * BACKLOG_RETENTION - DELIVER_WITHIN).await.unwrap();

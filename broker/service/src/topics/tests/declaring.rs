@@ -1,11 +1,12 @@
 //! Declared topics and subscriptions, and the keys of teams.
 
 use cmq_admin::topics::Outcome;
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
+use cmq_model::QueueDefinition;
 
 use super::*;
 use crate::Scope;
-use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover};
 
 fn object(namespace: &str) -> Value {
     json!({"namespace": namespace, "name": "orders"})
@@ -31,18 +32,14 @@ async fn declare(service: &Service, request: Value) -> Vec<String> {
 /// A node with [`orders`], whose target queue belongs to `queue_owner`.
 async fn start_declared(queue_owner: &str) -> (Service, TestNode) {
     let (service, node) = start(1, "undeclared").await;
-    let queue = WantedQueue {
+    let queue = QueueDeclaration {
         name: "q".into(),
-        owner: Owner { object: Realm::Cluster.object(queue_owner, "q"), deletion: DeletionPolicy::Delete },
-        attributes: Default::default(),
-        dead_letter: None,
-        grants: Vec::new(),
+        owner: Realm::Cluster.object(queue_owner, "q"),
+        declarer: None,
         takeover: Takeover::Nothing,
+        definition: QueueDefinition { deletion_policy: DeletionPolicy::Delete, ..QueueDefinition::default() },
     };
-    assert_eq!(
-        service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Named(&[])).await.problems,
-        []
-    );
+    assert_eq!(service.declare_queues(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems, []);
     assert!(declare(&service, orders()).await.is_empty());
     (service, node)
 }

@@ -1,6 +1,6 @@
 //! What a publish to a standard topic stores, and when it fails.
 
-use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::attributes::{QueueAttributes, QueueSettings};
 use cmq_engine::head::{Attribute, AttributeValue};
 use cmq_replication::driver::Config;
 
@@ -122,7 +122,7 @@ async fn a_target_beyond_the_memory_budget_counts_as_full() {
     let node = TestNode::start_as(&dir.path().join("data"), config, Rules::default()).await;
     let service = &node.service;
     topic(service, "t").await;
-    let attributes = QueueAttributes { delay_seconds: 60, ..QueueAttributes::default() };
+    let attributes = QueueAttributes::from(QueueSettings { delay_seconds: 60, ..QueueSettings::default() });
     service.create_queue("q", attributes, Default::default(), None).await.unwrap();
     subscribe(service, "t", "q", |_| ()).await;
     publish(service, "t", message("m")).await.unwrap();

@@ -1,6 +1,6 @@
 //! Redrives of parked copies and dead letters: each copy once, in the current format, and never counted as a loss.
 
-use cmq_engine::attributes::{AttributesPatch, QueueAttributes};
+use cmq_engine::attributes::{AttributesPatch, QueueAttributes, QueueSettings};
 use cmq_engine::head::{Attribute, AttributeValue};
 
 use super::parking::everything;
@@ -76,7 +76,7 @@ async fn two_redrives_through_two_brokers_deliver_each_copy_once() {
 async fn a_redrive_waits_for_a_delayed_dead_letter_and_deletes_one_that_was_received_meanwhile() {
     for delay_seconds in [0, 900] {
         let (service, _node) = start_with_clock("t").await;
-        let attributes = QueueAttributes { delay_seconds, ..QueueAttributes::default() };
+        let attributes = QueueAttributes::from(QueueSettings { delay_seconds, ..QueueSettings::default() });
         service.create_queue("dead", attributes, Labels::default(), None).await.unwrap();
         subscribe_small_queue(&service, "t", |it| it.dead_letter_queue = Some("dead".into())).await;
         publish(&service, "t", message(&large(0))).await.unwrap();

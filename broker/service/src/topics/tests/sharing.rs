@@ -7,11 +7,13 @@ mod signing;
 
 use cmq_admin::access::Right;
 use cmq_admin::names::Naming;
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::attributes::QueueSettings;
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
+use cmq_model::QueueDefinition;
 
 use super::*;
 use crate::Scope;
-use crate::declare::{Leaving, Takeover, WantedQueue};
+use crate::declare::{Leaving, QueueDeclaration, Takeover};
 use crate::topics::entry::Draft;
 use crate::topics::testing::set_bounds;
 use crate::types::IfInUse;
@@ -33,20 +35,24 @@ fn grants() -> Value {
 }
 
 /// A queue with room for one message.
-fn wanted(namespace: &str, name: &str) -> WantedQueue {
-    WantedQueue {
+fn wanted(namespace: &str, name: &str) -> QueueDeclaration {
+    QueueDeclaration {
         name: name.into(),
-        owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
-        attributes: cmq_engine::attributes::QueueAttributes { max_messages: 1, ..Default::default() },
-        dead_letter: None,
-        grants: serde_json::from_value(grants()).unwrap(),
+        owner: Realm::Cluster.object(namespace, name),
+        declarer: None,
         takeover: Takeover::Nothing,
+        definition: QueueDefinition {
+            deletion_policy: DeletionPolicy::Delete,
+            settings: QueueSettings { max_messages: 1, ..QueueSettings::default() },
+            grants: serde_json::from_value(grants()).unwrap(),
+            ..QueueDefinition::default()
+        },
     }
 }
 
 /// Replaces all queues of the operator by these, each given as namespace and stored name.
 async fn set_queues(service: &Service, queues: &[(&str, &str)]) {
-    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| wanted(namespace, name).into()));
+    let wanted = Vec::from_iter(queues.iter().map(|&(namespace, name)| wanted(namespace, name)));
     assert_eq!(service.declare_queues(Realm::Cluster, &wanted, Leaving::Others).await.problems, []);
 }
 
@@ -183,12 +189,10 @@ async fn the_grants_of_its_target_revoke_an_unknown_subscriber_for_its_dead_lett
     let (service, _node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({})).await;
     let only_app = json!([{"namespace": "bank", "serviceAccount": "app", "rights": ["send"]}]);
-    let target = WantedQueue { grants: serde_json::from_value(only_app).unwrap(), ..wanted("bank", "q") };
+    let mut target = wanted("bank", "q");
+    target.definition.grants = serde_json::from_value(only_app).unwrap();
     let queues = [target, wanted("bank", "dead")];
-    assert_eq!(
-        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
-        []
-    );
+    assert_eq!(service.declare_queues(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
     subscribe(&caller(&service, "bank/app"), "t", "q", |it| it.dead_letter_queue = Some("dead".into())).await;
     store_as_released(&service).await;
     let unknown = subscription(&service, "t", "q").await;

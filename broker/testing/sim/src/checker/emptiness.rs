@@ -54,7 +54,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
 pub(super) fn first_of<'a>(index: &'a Index<'_>, one: &Acknowledged) -> Option<&'a Handed<'a>> {
     let queue = index.queue(one.queue);
     let sent = index.history.sent(one.origin)?;
-    let is_delayed = sent.delay_ms.unwrap_or(u64::from(queue.attributes.delay_seconds) * 1_000) > 0;
+    let is_delayed = sent.delay_ms.unwrap_or(u64::from(queue.attributes.settings.delay_seconds) * 1_000) > 0;
     let is_plain = !queue.locks_groups() && !queue.is_changing() && !queue.keeps_deleted() && !is_delayed;
     let handed = index.of_body(&one.body);
     let first = handed.iter().find(|first| first.delivery.receive_count == 1 && first.queue == one.queue)?;

@@ -10,7 +10,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
     let mut groups: BTreeMap<(usize, &str), Vec<&Handed<'_>>> = BTreeMap::new();
     for handed in &index.handed {
         let sent = index.sent(handed);
-        if index.queue(handed.queue).attributes.group_max_in_flight.is_some()
+        if index.queue(handed.queue).attributes.settings.groups.is_some()
             && let Some(group) = sent.and_then(|sent| sent.group.as_deref())
         {
             groups.entry((handed.queue, group)).or_default().push(handed);
@@ -18,7 +18,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
     }
     for ((queue, group), mut handed) in groups {
         handed.sort_by_key(|one| (one.stamp_ms, one.operation, one.place));
-        let limit = index.queue(queue).attributes.group_max_in_flight.unwrap_or(u32::MAX) as usize;
+        let limit = index.queue(queue).attributes.group_limit().unwrap_or(u32::MAX) as usize;
         for (at, one) in handed.iter().enumerate() {
             let is_out = |before: &&&Handed<'_>| {
                 before.until_ms() > one.stamp_ms

@@ -245,8 +245,8 @@ impl<'a> Index<'a> {
             }
             (Action::Receive { queue, visibility_ms, attempt, .. }, Some(Reply::Received(received))) => {
                 let attributes = &self.history.queues[*queue].attributes;
-                let visibility_ms =
-                    visibility_ms.unwrap_or(u64::from(attributes.visibility_timeout_seconds) * 1_000);
+                let visibility_ms = visibility_ms
+                    .unwrap_or(u64::from(attributes.settings.visibility_timeout_seconds) * 1_000);
                 let margin_ms = self.history.margins_ms.get(&id).copied().unwrap_or(0);
                 let mut attempted =
                     attempt.map(|attempt| self.by_attempt.entry((*queue, attempt)).or_default());

@@ -51,7 +51,7 @@ fn check_pair(index: &Index<'_>, first: &Handed<'_>, second: &Handed<'_>) -> Ver
     if first.until_ms() > second.stamp_ms && !is_returned {
         return wrong("handed out while a lease lasted");
     }
-    if let Some(backoff) = index.queue(first.queue).attributes.retry_backoff {
+    if let Some(backoff) = index.queue(first.queue).attributes.settings.retry_backoff {
         let seconds = (backoff.min_seconds << (before.receive_count - 1).min(16)).min(backoff.max_seconds);
         if first.until_ms() + u64::from(seconds) * 1_000 > second.stamp_ms && !is_returned {
             return Err(Finding::new("a retry waits", format!("{seconds} s: {first:?} and {second:?}")));

@@ -7,7 +7,7 @@ pub(super) fn check(index: &Index<'_>) -> Verdict {
     let end_us = index.end_us();
     for one in &index.acknowledged {
         let queue = index.queue(one.queue);
-        let retention_ms = u64::from(queue.attributes.retention_seconds) * 1_000;
+        let retention_ms = u64::from(queue.attributes.settings.retention_seconds) * 1_000;
         let may_be_over = index.stamp_until(end_us) >= index.stamp_from(one.asked_us) + retention_ms;
         let is_exempt = queue.is_changing() || super::purges::may_be_purged(index, one);
         // One that goes when it is empty goes with nothing.

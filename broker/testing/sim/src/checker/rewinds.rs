@@ -59,7 +59,7 @@ fn may_be_deleted(index: &Index<'_>, key: &MessageKey, by_us: u64) -> bool {
 /// How many rewinds may have reached the message of a delivery before it.
 fn rewinds_for(index: &Index<'_>, one: &Handed<'_>) -> usize {
     let sent_ms = one.delivery.sent_ms;
-    let reach_ms = u64::from(index.queue(one.queue).attributes.rewind_seconds) * 1_000;
+    let reach_ms = u64::from(index.queue(one.queue).attributes.settings.rewind_seconds) * 1_000;
     let reaches = |asked_us: u64, start_ms: u64| {
         start_ms <= sent_ms && sent_ms + reach_ms > index.stamp_from(asked_us) && asked_us < one.answered_us
     };

@@ -23,8 +23,8 @@ fn check_age(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
     // Dead letters raise the retention of their new queue to that of their source.
     let sources = index.history.queues.iter().filter(|queue| queue.dead_letter == Some(handed.queue));
     let retention_seconds = sources
-        .map(|source| source.attributes.retention_seconds)
-        .fold(attributes.retention_seconds, u32::max);
+        .map(|source| source.attributes.settings.retention_seconds)
+        .fold(attributes.settings.retention_seconds, u32::max);
     let seconds = match attributes.dead_letter.map(|policy| policy.rule) {
         Some(DeadLetterRule::MaxTimeToLiveSeconds(seconds)) => seconds.min(retention_seconds),
         _ => retention_seconds,
@@ -38,7 +38,8 @@ fn check_age(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
 fn check_delay(index: &Index<'_>, handed: &Handed<'_>) -> Verdict {
     let sent = index.sent(handed);
     let Some((sent, queue)) = sent.zip(index.sent_to(handed)) else { return Ok(()) };
-    let delay_ms = sent.delay_ms.unwrap_or(u64::from(index.queue(queue).attributes.delay_seconds) * 1_000);
+    let delay_ms =
+        sent.delay_ms.unwrap_or(u64::from(index.queue(queue).attributes.settings.delay_seconds) * 1_000);
     if handed.stamp_ms < handed.delivery.sent_ms + delay_ms
         && !super::operator::may_have_ended_delay(index, handed)
         && index.has_first_stamp(handed)

@@ -1,6 +1,6 @@
 //! What clients ask of whole queues: other attributes, a purge, a rewind.
 
-use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId, QueueSettings};
 
 use super::Clients;
 use crate::history::{Action, EPOCH_MS, History, KnownQueue, PURGED, QueueNumber};
@@ -34,11 +34,17 @@ impl Clients {
         let by_age = DeadLetterRule::MaxTimeToLiveSeconds(self.rng.u32(3..=20));
         let rule = *pick(&mut self.rng, &[None, None, Some(rule), Some(by_age)]);
         QueueAttributes {
-            visibility_timeout_seconds: self.rng.u32(1..=6),
-            retention_seconds: *pick(&mut self.rng, &[5, 20, most.retention_seconds]),
-            rewind_seconds: *pick(&mut self.rng, &[0, 3, most.rewind_seconds, most.rewind_seconds]),
-            max_in_flight: *pick(&mut self.rng, &[1, 20, most.max_in_flight]),
             dead_letter: rule.map(|rule| DeadLetterPolicy { queue: QueueId(0), rule }),
+            settings: QueueSettings {
+                visibility_timeout_seconds: self.rng.u32(1..=6),
+                retention_seconds: *pick(&mut self.rng, &[5, 20, most.settings.retention_seconds]),
+                rewind_seconds: *pick(
+                    &mut self.rng,
+                    &[0, 3, most.settings.rewind_seconds, most.settings.rewind_seconds],
+                ),
+                max_in_flight: *pick(&mut self.rng, &[1, 20, most.settings.max_in_flight]),
+                ..most.settings
+            },
             ..most.clone()
         }
     }

@@ -1,7 +1,8 @@
 //! The queues that clients use.
 
 use cmq_engine::attributes::{
-    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueId, QueueKind, RetryBackoff,
+    DeadLetterPolicy, DeadLetterRule, DeduplicationScope, GroupLimits, QueueAttributes, QueueId, QueueKind,
+    QueueSettings, RetryBackoff,
 };
 use cmq_engine::catalogue::DeletionPolicy;
 use fastrand::Rng;
@@ -43,14 +44,18 @@ pub(crate) fn queue(name: &str, attributes: QueueAttributes) -> KnownQueue {
 }
 
 fn of_kind(kind: QueueKind, rng: &mut Rng) -> QueueAttributes {
-    QueueAttributes { kind, visibility_timeout_seconds: rng.u32(1..=6), ..QueueAttributes::default() }
+    QueueAttributes {
+        kind,
+        settings: QueueSettings { visibility_timeout_seconds: rng.u32(1..=6), ..QueueSettings::default() },
+        ..QueueAttributes::default()
+    }
 }
 
 fn source(name: &str, kind: QueueKind, to: QueueNumber, rule: DeadLetterRule, rng: &mut Rng) -> KnownQueue {
     let policy = DeadLetterPolicy { queue: QueueId(0), rule };
     let attributes = QueueAttributes {
         dead_letter: Some(policy),
-        visibility_timeout_seconds: rng.u32(1..=2),
+        settings: QueueSettings { visibility_timeout_seconds: rng.u32(1..=2), ..of_kind(kind, rng).settings },
         ..of_kind(kind, rng)
     };
     KnownQueue { dead_letter: Some(to), ..queue(name, attributes) }
@@ -73,16 +78,27 @@ pub(crate) fn population(rng: &mut Rng, has_floors: bool) -> Vec<KnownQueue> {
         source("source.fifo", *pick(rng, &[BY_QUEUE, BY_GROUP]), 1, second, rng),
     ];
     if has_floors {
-        queues[0].attributes.retention_seconds = 10;
+        queues[0].attributes.settings.retention_seconds = 10;
     }
     if rng.bool() {
         let retention_seconds = rng.u32(3..=15);
-        queues
-            .push(queue("short", QueueAttributes { retention_seconds, ..of_kind(QueueKind::Standard, rng) }));
+        queues.push(queue(
+            "short",
+            QueueAttributes {
+                settings: QueueSettings { retention_seconds, ..of_kind(QueueKind::Standard, rng).settings },
+                ..of_kind(QueueKind::Standard, rng)
+            },
+        ));
     }
     if rng.bool() {
         let delay_seconds = rng.u32(1..=3);
-        queues.push(queue("delayed", QueueAttributes { delay_seconds, ..of_kind(QueueKind::Standard, rng) }));
+        queues.push(queue(
+            "delayed",
+            QueueAttributes {
+                settings: QueueSettings { delay_seconds, ..of_kind(QueueKind::Standard, rng).settings },
+                ..of_kind(QueueKind::Standard, rng)
+            },
+        ));
     }
     if rng.bool() {
         queues.push(source("ageing", QueueKind::Standard, 0, by_age, rng));
@@ -91,7 +107,11 @@ pub(crate) fn population(rng: &mut Rng, has_floors: bool) -> Vec<KnownQueue> {
         let rewind_seconds = *pick(rng, &[5, 15, LONG_REWIND_SECONDS]);
         let source = source("rewound", QueueKind::Standard, 0, by_count(rng), rng);
         let dead_letter = source.attributes.dead_letter.filter(|_| rng.bool());
-        let attributes = QueueAttributes { rewind_seconds, dead_letter, ..source.attributes.clone() };
+        let attributes = QueueAttributes {
+            dead_letter,
+            settings: QueueSettings { rewind_seconds, ..source.attributes.settings },
+            ..source.attributes.clone()
+        };
         queues.push(KnownQueue { attributes, ..source });
     }
     if rng.u8(..3) == 0 {
@@ -100,18 +120,27 @@ pub(crate) fn population(rng: &mut Rng, has_floors: bool) -> Vec<KnownQueue> {
     if rng.u8(..3) == 0 {
         let own = of_kind(QueueKind::Standard, rng);
         // Longer than a run: what is counted at rest must not end while it is taken.
-        let attributes = QueueAttributes { rewind_seconds: 20, retention_seconds: 3_600, ..own };
+        let attributes = QueueAttributes {
+            settings: QueueSettings { rewind_seconds: 20, retention_seconds: 3_600, ..own.settings },
+            ..own
+        };
         queues.push(KnownQueue { dead_letter: Some(0), ..queue(CHANGING, attributes) });
     }
     if rng.bool() {
-        let group_max_in_flight = Some(rng.u32(1..=3));
+        let groups = Some(GroupLimits { max_in_flight: rng.u32(1..=3) });
         let own = of_kind(QueueKind::Standard, rng);
-        queues.push(queue("limited", QueueAttributes { group_max_in_flight, ..own }));
+        queues.push(queue(
+            "limited",
+            QueueAttributes { settings: QueueSettings { groups, ..own.settings }, ..own },
+        ));
     }
     if rng.bool() {
         let retry_backoff = Some(RetryBackoff { min_seconds: 1, max_seconds: 4 });
         let own = of_kind(*pick(rng, &[QueueKind::Standard, BY_GROUP]), rng);
-        queues.push(queue("retried", QueueAttributes { retry_backoff, ..own }));
+        queues.push(queue(
+            "retried",
+            QueueAttributes { settings: QueueSettings { retry_backoff, ..own.settings }, ..own },
+        ));
     }
     queues
 }

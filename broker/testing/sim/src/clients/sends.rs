@@ -44,7 +44,7 @@ impl Clients {
         let is_standard = |queue: &KnownQueue| !queue.is_fifo() && !queue.takes_dead_letters();
         let queue = self.live_queue(history, is_standard)?;
         let mut message = self.message(queue, &history.queues[queue], None, false);
-        if history.queues[queue].attributes.group_max_in_flight.is_some() {
+        if history.queues[queue].attributes.settings.groups.is_some() {
             // A group has its own shard there, which may not be that of the finished message. The service refuses that.
             message.group = None;
         }
@@ -78,7 +78,7 @@ impl Clients {
         let mut deduplication = None;
         match known.attributes.kind {
             QueueKind::Standard => {
-                let is_limited = known.attributes.group_max_in_flight.is_some();
+                let is_limited = known.attributes.settings.groups.is_some();
                 if is_limited && let Some(first) = &first_group {
                     // What goes to one shard is one call.
                     group = Some(first.clone());

@@ -76,7 +76,8 @@ impl World {
             });
             change.is_some_and(|operation| {
                 let is_last = operation.asked_us >= self.history.rest_us.unwrap_or(u64::MAX);
-                is_last && matches!(&operation.action, Action::Change(_, to) if to.rewind_seconds == 0)
+                is_last
+                    && matches!(&operation.action, Action::Change(_, to) if to.settings.rewind_seconds == 0)
             })
         };
         let numbered = self.history.queues.iter().enumerate();

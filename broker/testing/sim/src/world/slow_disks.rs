@@ -3,7 +3,7 @@
 //! A producer and a consumer call any node, ready or not. Sends must go on while a quorum can sync. The checker then requires a delivery
 //! for each dead letter of their queue.
 
-use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
+use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId, QueueSettings};
 use cmq_engine::disposition::DISPOSITIONS_SINCE;
 use cmq_replication::{NodeId, Reply};
 
@@ -84,7 +84,7 @@ impl World {
                 queue: QueueId(0),
                 rule: DeadLetterRule::MaxReceiveCount(1),
             }),
-            visibility_timeout_seconds: lease_seconds,
+            settings: QueueSettings { visibility_timeout_seconds: lease_seconds, ..QueueSettings::default() },
             ..QueueAttributes::default()
         };
         let queue = self.history.queues.len();

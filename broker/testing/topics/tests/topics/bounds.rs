@@ -11,12 +11,13 @@ use std::time::Duration;
 use cmq_admin::names::Naming;
 use cmq_admin::topics::{SubscriptionStatus, WhenBacklogFull};
 use cmq_base::testing::share;
-use cmq_engine::attributes::{QueueAttributes, RETENTION_SECONDS};
-use cmq_engine::catalogue::{DeletionPolicy, Labels, Owner, Realm};
+use cmq_engine::attributes::{QueueSettings, RETENTION_SECONDS};
+use cmq_engine::catalogue::{DeletionPolicy, Labels, Realm};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::ledger::RemovalCause;
+use cmq_model::QueueDefinition;
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, Takeover, WantedQueue};
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_service::topics::faults::{self, Fault};
 use cmq_service::topics::{
     BACKLOG_RETENTION, DeduplicationScope, Dialect, LEASE, Subscription, SubscriptionKey,
@@ -399,20 +400,22 @@ async fn declare_queue(
     name: &str,
     rewind_seconds: u32,
 ) -> Result<(), String> {
-    let queue = WantedQueue {
+    let queue = QueueDeclaration {
         name: format!("{namespace}__{name}").into(),
-        owner: Owner { object: Realm::Cluster.object(namespace, name), deletion: DeletionPolicy::Delete },
-        attributes: QueueAttributes {
-            retention_seconds: *RETENTION_SECONDS.end(),
-            rewind_seconds,
-            ..QueueAttributes::default()
-        },
-        dead_letter: None,
+        owner: Realm::Cluster.object(namespace, name),
+        declarer: None,
         takeover: Takeover::Nothing,
-        grants: Vec::new(),
+        definition: QueueDefinition {
+            deletion_policy: DeletionPolicy::Delete,
+            settings: QueueSettings {
+                retention_seconds: *RETENTION_SECONDS.end(),
+                rewind_seconds,
+                ..QueueSettings::default()
+            },
+            ..QueueDefinition::default()
+        },
     };
-    let problems =
-        service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Named(&[])).await.problems;
+    let problems = service.declare_queues(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems;
     if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind,
-    RETENTION_SECONDS,
+    QueueSettings, RETENTION_SECONDS,
 };
 use cmq_engine::catalogue::Labels;
 use cmq_service::types::{IfInUse, ServiceError};
@@ -29,9 +29,12 @@ impl Queue {
         let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
         let attributes = || QueueAttributes {
             kind: if self.name.ends_with(".fifo") { fifo } else { QueueKind::Standard },
-            max_messages: max_messages.into(),
-            retention_seconds: *RETENTION_SECONDS.end(),
-            visibility_timeout_seconds: 1,
+            settings: QueueSettings {
+                max_messages: max_messages.into(),
+                retention_seconds: *RETENTION_SECONDS.end(),
+                visibility_timeout_seconds: 1,
+                ..QueueSettings::default()
+            },
             ..QueueAttributes::default()
         };
         let create = self.cluster.retry(async |service| {

@@ -5,15 +5,18 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_admin::schedules::{Schedule, ScheduleStatus};
+use cmq_admin::schedules::ScheduleStatus;
 use cmq_base::testing::share;
-use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind, RETENTION_SECONDS};
-use cmq_engine::catalogue::{DeletionPolicy, Owner, Realm};
+use cmq_engine::attributes::{DeduplicationScope, QueueSettings, RETENTION_SECONDS};
+use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::tick::{MINUTE_MS, MISSED_MAX};
+use cmq_model::QueueDefinition;
+use cmq_model::definition::Fifo;
+use cmq_model::schedule::Schedule;
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, WantedQueue};
+use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_service::schedules::rfc3339;
 use cmq_service::types::MessageId;
 use cmq_sim::finding::{Finding, Verdict};
@@ -146,21 +149,24 @@ async fn declare_each(service: &Service, change: impl Fn(&mut Schedule)) -> Resu
             change(&mut schedule);
             schedule
         });
-        let fifo = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
-        let base = WantedQueue {
+        let fifo = Fifo { deduplication_scope: DeduplicationScope::MessageGroup, ..Fifo::default() };
+        QueueDeclaration {
             name: queue.into(),
-            owner: Owner { object, deletion: DeletionPolicy::Delete },
-            attributes: QueueAttributes {
-                kind: if queue.ends_with(".fifo") { fifo } else { QueueKind::Standard },
-                max_messages: if queue == "tight" { 1 } else { AMPLE.into() },
-                retention_seconds: *RETENTION_SECONDS.end(),
-                ..QueueAttributes::default()
-            },
-            dead_letter: None,
+            owner: object,
+            declarer: None,
             takeover: Takeover::Nothing,
-            grants: Vec::new(),
-        };
-        QueueDeclaration { schedules: schedules.into(), ..base.into() }
+            definition: QueueDefinition {
+                deletion_policy: DeletionPolicy::Delete,
+                fifo: queue.ends_with(".fifo").then_some(fifo),
+                schedules: schedules.into(),
+                settings: QueueSettings {
+                    max_messages: if queue == "tight" { 1 } else { AMPLE.into() },
+                    retention_seconds: *RETENTION_SECONDS.end(),
+                    ..QueueSettings::default()
+                },
+                ..QueueDefinition::default()
+            },
+        }
     });
     let problems = service.declare_queues(Realm::Cluster, &wanted, Leaving::Others).await.problems;
     if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }

@@ -350,7 +350,7 @@ fn the_next_leader_has_the_log_for_a_node_that_is_away() {
 fn a_node_that_is_behind_tells_the_limit_of_messages_in_flight_from_an_empty_queue() {
     let (mut cluster, mut narrow) = (Cluster::new(3, &[1; 3]), creation("q"));
     if let CatalogueCommand::Put { attributes, .. } = &mut narrow {
-        attributes.max_in_flight = 1;
+        attributes.settings.max_in_flight = 1;
     }
     assert!(cluster.takes(narrow));
     let short_poll = || {

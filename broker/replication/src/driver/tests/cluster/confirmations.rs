@@ -18,7 +18,7 @@ fn receive() -> Request {
 impl ClusterOf<u64> {
     /// Three nodes, the leader first, and a message that may be received once.
     fn with_last_chance(kind: QueueKind) -> (Self, [NodeId; 3]) {
-        Self::with_source_retention(kind, QueueAttributes::default().retention_seconds)
+        Self::with_source_retention(kind, QueueAttributes::default().settings.retention_seconds)
     }
 
     fn with_source_retention(kind: QueueKind, retention_seconds: u32) -> (Self, [NodeId; 3]) {
@@ -28,7 +28,7 @@ impl ClusterOf<u64> {
             let CatalogueCommand::Put { attributes, dead_letter_queue, .. } = &mut put else { panic!() };
             attributes.kind = kind;
             if target.is_some() {
-                attributes.retention_seconds = retention_seconds;
+                attributes.settings.retention_seconds = retention_seconds;
             }
             attributes.dead_letter =
                 target.map(|_| DeadLetterPolicy { queue: DEAD, rule: DeadLetterRule::MaxReceiveCount(1) });

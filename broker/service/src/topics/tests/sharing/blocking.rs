@@ -108,8 +108,9 @@ async fn a_fifo_topic_is_blocked_by_a_missing_queue_and_then_delivers_all_in_ord
     let refusal = ServiceError::BacklogFull("subscription t.fifo/shop.q".into());
     assert_eq!(publish(&service, "t.fifo", message("again")).await, Err(refusal));
 
-    let queue = WantedQueue { attributes: Default::default(), ..wanted("shop", "q") };
-    assert_eq!(service.declare_queues(Realm::Cluster, &[queue.into()], Leaving::Others).await.problems, []);
+    let mut queue = wanted("shop", "q");
+    queue.definition.settings = QueueSettings::default();
+    assert_eq!(service.declare_queues(Realm::Cluster, &[queue], Leaving::Others).await.problems, []);
     until_status(&service, "t.fifo", "shop.q", |it| it.backlog == 0).await;
     service.core.measure_backlogs().await.unwrap();
     publish(&service, "t.fifo", message("again")).await.unwrap();

@@ -1,6 +1,6 @@
 //! At twice its quota, the rewind history of `bank` gives way before its subscription to a topic of `shop` misses a message.
 
-use cmq_engine::attributes::QueueAttributes;
+use cmq_engine::attributes::QueueSettings;
 
 use super::*;
 use crate::quotas::{ESTIMATE_TRUSTED_AFTER, HISTORY_DROPPED_AFTER, LOWERED_QUOTA_GRACE};
@@ -12,13 +12,11 @@ const QUOTAS: &str = "[{namespace: bank, backlog: 5000}]";
 async fn start_with_history() -> (Service, (TestNode, tempfile::TempDir)) {
     let (service, node) = start_shared().await;
     declare_topic(&service, Realm::Cluster, json!({"subscribers": ["bank"]})).await;
-    let attributes = QueueAttributes { rewind_seconds: 86_400, ..QueueAttributes::default() };
-    let queues = ["q", "old", "new"]
-        .map(|name| WantedQueue { attributes: attributes.clone(), ..wanted("bank", name) });
-    assert_eq!(
-        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
-        []
-    );
+    let mut queues = ["q", "old", "new"].map(|name| wanted("bank", name));
+    for queue in &mut queues {
+        queue.definition.settings = QueueSettings { rewind_seconds: 86_400, ..QueueSettings::default() };
+    }
+    assert_eq!(service.declare_queues(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
     subscribe(&service, "t", "q", |_| ()).await;
     service.set_naming(Naming::PerNamespace);
     set_quotas(&service, QUOTAS);

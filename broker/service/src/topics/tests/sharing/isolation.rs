@@ -22,11 +22,8 @@ async fn start_teams(name: &str) -> (Service, (TestNode, tempfile::TempDir)) {
     }
     declare(&service, Realm::Cluster, "topics", item).await;
     let mut queues = ["q", "dead"].map(|name| wanted("bank", name));
-    queues[0].attributes.max_message_bytes = MIB as u32;
-    assert_eq!(
-        service.declare_queues(Realm::Cluster, &queues.map(Into::into), Leaving::Others).await.problems,
-        []
-    );
+    queues[0].definition.settings.max_message_bytes = MIB as u32;
+    assert_eq!(service.declare_queues(Realm::Cluster, &queues, Leaving::Others).await.problems, []);
     (service, node)
 }
 

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::is_namespace;
+use crate::names::is_namespace;
 
 const NAME_CHARS_MAX: usize = 253;
 

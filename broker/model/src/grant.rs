@@ -6,7 +6,7 @@ use std::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Subject;
+use crate::identity::Subject;
 
 /// The most grants that one Queue or Topic may have.
 pub const GRANTS_MAX: usize = 64;
