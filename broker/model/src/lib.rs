@@ -8,6 +8,7 @@ pub mod definition;
 pub mod grant;
 pub mod identity;
 pub mod names;
+pub mod protection;
 pub mod queue;
 pub mod schedule;
 

@@ -11,6 +11,7 @@ mod labels;
 mod plan;
 mod quota;
 mod removal;
+mod takeover;
 
 use std::collections::{HashMap, HashSet};
 use std::future::Future;
@@ -27,6 +28,8 @@ use closing::Asked;
 use plan::Step;
 
 pub use closing::{Closing, State, Withdrawn};
+pub(crate) use takeover::losses_of;
+pub use takeover::{Claim, is_of_former_object};
 
 /// Commands that are on their way at once.
 const COMMANDS_AT_ONCE: usize = 1_024;

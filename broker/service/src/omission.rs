@@ -1,5 +1,7 @@
 //! The fields of a manifest whose defaults can drop messages.
 
+use cmq_model::protection::Protection;
+
 /// A field whose default drops messages that another value keeps. If a manifest leaves it out, the value in force stays until
 /// somebody consents, because a forgotten field must not cost a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,9 +37,9 @@ impl Guarded {
     /// Its path in the spec, with dots.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Retention => "retentionSeconds",
-            Self::Rewind => "rewindSeconds",
-            Self::DeadLetter => "deadLetter",
+            Self::Retention => Protection::Retention.field(),
+            Self::Rewind => Protection::Rewind.field(),
+            Self::DeadLetter => Protection::DeadLetter.field(),
             Self::DeduplicationScope => "fifo.deduplicationScope",
             Self::WhenBacklogFull => "whenBacklogFull",
             Self::FilterScope => "filterPolicyScope",

@@ -7,6 +7,9 @@ use cmq_admin::byte_size;
 use cmq_crds::broker::BrokerSpec;
 use cmq_crds::queue::QueueSpec;
 use cmq_crds::subscription::FilterPolicyScope;
+use cmq_model::QueueDefinition;
+use cmq_model::protection::{Protection, losses};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::authorship::{Authorship, Origin};
@@ -54,12 +57,19 @@ const BROKER: &[Guard] = &[
     guard("backup.maxAgeSeconds", "no alert for stale backups"),
 ];
 
-const QUEUE: &[Guard] = &[
-    guard("retentionSeconds", "messages older than the default are dropped"),
-    guard("rewindSeconds", "deleted messages are gone"),
-    guard("deadLetter", "failing messages expire"),
-    GRANTS,
-];
+/// As with every guard, a loss passes if somebody wrote the new value.
+static QUEUE: LazyLock<Vec<Guard>> = LazyLock::new(|| {
+    let of = |protection: Protection| {
+        let effect = match protection {
+            Protection::Retention => "messages older than the default are dropped",
+            Protection::Rewind => "deleted messages are gone",
+            Protection::DeadLetter => "failing messages expire",
+            Protection::Retain => "the queue is deleted with this object",
+        };
+        Guard { protection: Some(protection), ..guard(protection.field(), effect) }
+    };
+    Protection::ALL.into_iter().map(of).chain([GRANTS]).collect()
+});
 
 const TOPIC: &[Guard] = &[
     guard("whenBacklogFull", "subscriptions may miss messages")
@@ -106,10 +116,12 @@ struct Guard {
     guards_entries: bool,
     /// Whether the removal has its effect, by the old and the new spec.
     applies: fn(&Value, &Value) -> bool,
+    /// What the field is to a queue, if [`losses`] judges it.
+    protection: Option<Protection>,
 }
 
 const fn guard(name: &'static str, effect: &'static str) -> Guard {
-    Guard { name, effect, needs_parent: false, guards_entries: false, applies: |_, _| true }
+    Guard { name, effect, needs_parent: false, guards_entries: false, applies: |_, _| true, protection: None }
 }
 
 impl Guard {
@@ -124,6 +136,11 @@ impl Guard {
     const fn within_parent(self) -> Self {
         Self { needs_parent: true, ..self }
     }
+}
+
+fn loses(protection: Protection, old: &Value, new: &Value) -> bool {
+    let [old, new] = [old, new].map(|spec| QueueDefinition::deserialize(spec).unwrap_or_default());
+    losses(&old, &new).contains(&protection)
 }
 
 fn names_credentials(spec: &Value) -> bool {
@@ -220,13 +237,17 @@ impl Removal {
     }
 
     fn is_set(&self, kind: &str, spec: &Value) -> bool {
-        is_safer(at(spec, &self.path), at(&DEFAULTS[kind], &self.path))
+        match self.guard.protection {
+            Some(protection) => loses(protection, spec, &json!({})),
+            None => is_safer(at(spec, &self.path), at(&DEFAULTS[kind], &self.path)),
+        }
     }
 
     fn has_effect(&self, old: &Value, new: &Value) -> bool {
         let (parent, _) = self.path.rsplit_once('/').unwrap_or_default();
         (!self.guard.needs_parent || at(new, parent).is_object())
             && (self.guard.applies)(at(old, self.root), at(new, self.root))
+            && self.guard.protection.is_none_or(|protection| loses(protection, old, new))
     }
 }
 
@@ -271,14 +292,14 @@ pub(super) fn possible_removals(kind: &str, spec: &Value) -> impl Iterator<Item 
 }
 
 fn all(kind: &str) -> impl Iterator<Item = Removal> {
-    let tables: &[(&str, &[Guard])] = match kind {
-        "Broker" => &[("", BROKER)],
-        "Queue" => &[("/broker", BROKER), ("", QUEUE)],
-        "Topic" => &[("", TOPIC)],
-        "Subscription" => &[("", SUBSCRIPTION)],
-        _ => &[],
+    let tables: Vec<(&str, &[Guard])> = match kind {
+        "Broker" => vec![("", BROKER)],
+        "Queue" => vec![("/broker", BROKER), ("", &QUEUE)],
+        "Topic" => vec![("", TOPIC)],
+        "Subscription" => vec![("", SUBSCRIPTION)],
+        _ => Vec::new(),
     };
-    let guards = tables.iter().flat_map(|(root, table)| table.iter().map(move |guard| (*root, guard)));
+    let guards = tables.into_iter().flat_map(|(root, table)| table.iter().map(move |guard| (root, guard)));
     guards.map(|(root, guard)| Removal {
         guard,
         root,

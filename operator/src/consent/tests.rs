@@ -128,6 +128,40 @@ fn a_denial_takes_effect_while_the_rest_waits() {
 }
 
 #[test]
+fn a_queue_keeps_retain_until_somebody_writes_another_policy_or_consents() {
+    let change = |old: &Value, spec: Value, managers: &Value| {
+        recorded(applied("Queue", &spec, old).unwrap(), managers)
+    };
+    let retaining = change(&Value::Null, json!({ "deletionPolicy": "Retain" }), &Value::Null);
+    let mut slipped = change(&retaining, json!({}), &Value::Null);
+    assert_eq!(slipped["spec"]["deletionPolicy"], "Retain");
+    assert_eq!(
+        slipped["held"],
+        "leaves out deletionPolicy (the queue is deleted with this object). To consent, set its annotation \
+         cmq.dev/allow-removal=\"deletionPolicy\""
+    );
+
+    let author = json!([{ "manager": "helm", "operation": "Apply", "fieldsV1": { "f:spec": { "f:deletionPolicy": {} } } }]);
+    for policy in ["Delete", "DeleteIfEmpty"] {
+        let written = change(&slipped, json!({ "deletionPolicy": policy }), &author);
+        assert_eq!((&written["held"], &written["spec"]["deletionPolicy"]), (&Value::Null, &json!(policy)));
+        assert!(change(&written, json!({}), &Value::Null)["held"].is_null(), "{policy} protects nothing");
+    }
+
+    slipped["metadata"]["annotations"][ALLOW_REMOVAL] = "deletionPolicy".into();
+    assert_eq!(change(&slipped, json!({}), &Value::Null)["spec"]["deletionPolicy"], "DeleteIfEmpty");
+}
+
+#[test]
+fn a_renamed_queue_cannot_leave_out_retain() {
+    let [retaining, deleting, silent] =
+        [json!({ "deletionPolicy": "Retain" }), json!({ "deletionPolicy": "Delete" }), json!({})]
+            .map(|spec| in_force_queue(applied("Queue", &spec, &Value::Null).unwrap()));
+    assert!(check_successor(&retaining, &silent).is_err_and(|held| held.contains("deletionPolicy")));
+    assert!(check_successor(&retaining, &deleting).is_ok());
+}
+
+#[test]
 fn a_broker_that_never_served_needs_no_consent() {
     let mut new = applied("Broker", &json!({}), &change(&Value::Null, &json!({ "replicas": 3 }))).unwrap();
     new["status"]["clusterId"].take();

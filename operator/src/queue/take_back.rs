@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use cmq_crds::broker::Broker;
 use cmq_crds::queue::Queue;
+use cmq_model::definition::{DeadLetter, QueueRef};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::ResourceExt;
 use kube::api::ListParams;
@@ -53,14 +54,21 @@ pub(super) fn hold(context: &Context, queue: &InForce<Queue>, stock: &QueueDetai
     if was_declared(queue) || queue.is_renaming() {
         return None;
     }
-    // A time that somebody wrote has its grace period.
-    let former = json!({
-        "retentionSeconds": queue.leaves_out("retentionSeconds").then_some(stock.attributes.settings.retention_seconds),
-        "rewindSeconds": queue.leaves_out("rewindSeconds").then_some(stock.attributes.settings.rewind_seconds),
-        "deadLetter": stock.dead_letter,
+    // A time that somebody wrote has its grace period. The deletion policy was the former object's, and has been carried out.
+    let (had, mut former) = (&stock.attributes.settings, queue.spec.definition.clone());
+    if queue.leaves_out("retentionSeconds") {
+        former.settings.retention_seconds = had.retention_seconds;
+    }
+    if queue.leaves_out("rewindSeconds") {
+        former.settings.rewind_seconds = had.rewind_seconds;
+    }
+    former.dead_letter = stock.dead_letter.clone().map(|policy| DeadLetter {
+        queue_ref: QueueRef { name: policy.queue.unwrap_or_default() },
+        max_receive_count: policy.max_receive_count,
+        max_time_to_live_seconds: policy.max_time_to_live_seconds,
     });
     if let Err(held) =
-        consent::check_take_back("Queue", (&former, &BTreeSet::new()), &json!(queue.spec), queue)
+        consent::check_take_back("Queue", (&json!(former), &BTreeSet::new()), &json!(queue.spec), queue)
     {
         let detail = format!("compared with the queue that it takes over, the spec {held}");
         return Some(Verdict::user_error(Reason::ConsentRequired, detail));

@@ -6,13 +6,12 @@ pub(crate) mod answer;
 
 use std::collections::{HashMap, HashSet};
 
-use cmq_admin::names::{Naming, qualify};
+use cmq_admin::names::Naming;
 use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode, StoredName};
-use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover, Withdrawal};
+use cmq_service::declare::{Claim, Leaving, QueueDeclaration, Withdrawal, is_of_former_object};
 use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
@@ -193,16 +192,16 @@ impl Declaration {
             let (namespace, name) = (item.namespace.clone(), item.name.clone());
             self.answer.names.push(StoredName { namespace, name, queue_name: stored.clone() });
         }
-        let own = by_name.get(&*stored).filter(|old| old.tenant() == Some(&*item.namespace));
-        let created = own.filter(|old| old.labels.creator().is_some());
-        let is_own =
-            created.is_some() || own.is_some_and(|old| takes_back(self.naming, old, declarer.as_ref()));
-        if let Some(kept) = created.filter(|_| !item.adopt).and_then(|old| protection_to_keep(old, &queue)) {
-            let message =
-                format!("a program has created queue {stored}, and this spec could drop its messages");
-            let allowed = format!("{kept}, until the queue is adopted");
-            return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
-        }
+        let claim = Claim { namespace: &item.namespace, declarer: declarer.as_ref(), adopt: item.adopt };
+        let takeover = match claim.takeover(self.naming, by_name.get(&*stored).copied(), queue.definition()) {
+            Ok(takeover) => takeover,
+            Err(kept) => {
+                let message =
+                    format!("a program has created queue {stored}, and this spec could drop its messages");
+                let allowed = format!("{kept}, until the queue is adopted");
+                return self.refuse(object, ProblemCode::Invalid, &message, &allowed);
+            }
+        };
         queue.set_wire_name(stored);
         let existing = has.map(|entry| Existing { name: entry.name.clone(), kind: entry.attributes.kind });
         let changes = existing.map(|existing| queue.changes(&existing)).unwrap_or_default();
@@ -213,7 +212,7 @@ impl Declaration {
             name: queue.wire_name().into(),
             owner: object,
             declarer,
-            takeover: if item.adopt || is_own { Takeover::Undeclared } else { Takeover::Nothing },
+            takeover,
             definition: queue.definition().clone(),
         });
     }
@@ -253,41 +252,6 @@ pub fn declare_in_memory(
     declaration.add_outcome(broker.declare_queues(REALM, &declaration.wanted, &declaration.withdrawals));
     let revision = broker.catalogue.queues().map(|entry| entry.revision).max().unwrap_or(0);
     DeclareAnswer { revision: Some(revision), ..declaration.answer }
-}
-
-/// Whether an object gets a queue unasked that a namespace of its name has left.
-fn takes_back(naming: Naming, old: &QueueEntry, new: Option<&Declarer>) -> bool {
-    // With names of its own, a team must be able to free the quota that its retained queue takes, by any object.
-    let has_own_names = naming == Naming::PerNamespace;
-    match (old.labels.declarer(), new) {
-        (Some(old), Some(new)) => {
-            old.namespace_uid == new.namespace_uid && (has_own_names || old.name == new.name)
-        }
-        _ => has_own_names,
-    }
-}
-
-/// What a spec lacks to keep messages as well as the `old` queue does.
-fn protection_to_keep(old: &QueueEntry, queue: &Queue) -> Option<String> {
-    let (old, new) = (&old.attributes, queue.definition().settings);
-    if new.retention_seconds < old.settings.retention_seconds {
-        Some(format!("at least retentionSeconds: {}", old.settings.retention_seconds))
-    } else if new.rewind_seconds < old.settings.rewind_seconds {
-        Some(format!("at least rewindSeconds: {}", old.settings.rewind_seconds))
-    } else {
-        (old.dead_letter.is_some() && queue.definition().dead_letter.is_none())
-            .then(|| "a spec with deadLetter".into())
-    }
-}
-
-/// Whether a queue differs from what the object wants in something that cannot be changed. Then that object never declared it.
-fn is_of_former_object(queue: &QueueEntry, item: &cmq_admin::Withdrawal) -> bool {
-    let scope = match queue.attributes.kind {
-        QueueKind::Standard => None,
-        QueueKind::Fifo { deduplication } => Some(deduplication),
-    };
-    let is_its_name = |name: &str| *name == *queue.name || qualify(&item.namespace, name) == *queue.name;
-    item.queue_name.as_ref().is_some_and(|name| !is_its_name(name) || item.deduplication_scope != scope)
 }
 
 /// Names are shown in logs and errors, and are those of a cluster.

@@ -9,6 +9,7 @@ use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::shard::Counts;
 
 use super::{REALM, Wanted};
+use crate::declare::losses_of;
 use crate::topics::{Subscription, Topic};
 use crate::types::ServiceError;
 use crate::{AccountId, Service};
@@ -39,15 +40,10 @@ impl Service {
         self.catch_up().await?;
         let index = self.directory.topics();
         let (queues, topics, subscriptions) = (self.queues(), index.topics(), index.subscriptions());
-        let by_name: HashMap<_, _> =
-            wanted.queues.iter().map(|it| (&it.name, &it.definition.settings)).collect();
-        let is_at_risk = |queue: &&Arc<QueueEntry>| match (&queue.attributes, by_name.get(&queue.name)) {
-            (old, Some(new)) => {
-                old.closed
-                    || new.retention_seconds < old.settings.retention_seconds
-                    || new.rewind_seconds < old.settings.rewind_seconds
-            }
-            (_, None) => queue.owner.as_ref().is_some_and(|owner| owner.object.realm == REALM),
+        let by_name: HashMap<_, _> = wanted.queues.iter().map(|it| (&it.name, &it.definition)).collect();
+        let is_at_risk = |queue: &&Arc<QueueEntry>| match by_name.get(&queue.name) {
+            Some(new) => queue.attributes.closed || !losses_of(queue, new).is_empty(),
+            None => queue.owner.as_ref().is_some_and(|owner| owner.object.realm == REALM),
         };
         let at_risk = Vec::from_iter(queues.iter().filter(is_at_risk).cloned());
         let counts = at_risk.iter().map(|queue| queue.id).zip(self.counts_of(&at_risk).await?).collect();

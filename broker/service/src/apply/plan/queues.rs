@@ -5,13 +5,13 @@ use std::collections::HashMap;
 use cmq_admin::{ApplyAction, DeadLetterPolicy, Shortening};
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::{DeletionPolicy, ObjectRef, Owner, QueueEntry};
-use cmq_model::QueueSettings;
+use cmq_model::protection::Protection;
 use cmq_model::schedule::Schedule;
 use serde_json::{Value, json};
 
 use super::{Planner, REALM, StepId, ours, path};
 use crate::apply::diff::changes;
-use crate::declare::{QueueDeclaration, differences};
+use crate::declare::{QueueDeclaration, differences, losses_of};
 use crate::omission::Guarded;
 use crate::{grants, schedules, view};
 
@@ -43,9 +43,8 @@ impl Planner<'_> {
                 (Some(Ok(policy)), Some(old)) => {
                     let target = old.attributes.dead_letter.and_then(|it| by_id.get(&it.queue).copied());
                     self.compare_queue(step, (old, target), (queue, policy));
-                    self.guard_messages(step, old, &mut kept.definition.settings);
                     let target = target.and_then(|it| owners.get(&it.name).copied().or(object(it)));
-                    if !self.guard_protections(step, old, target, &mut kept) {
+                    if !self.guard(step, old, target, &mut kept) {
                         continue;
                     }
                 }
@@ -78,63 +77,71 @@ impl Planner<'_> {
         }
     }
 
-    /// Keeps the old times where shorter ones are not accepted.
-    fn guard_messages(&mut self, step: StepId, old: &QueueEntry, new: &mut QueueSettings) {
-        let in_force = self.present.retentions.get(&old.id).copied().unwrap_or_default();
-        let (counts, old) =
-            (self.present.counts.get(&old.id).copied().unwrap_or_default(), &old.attributes.settings);
-        let counts = view::counts(&counts, 0);
-        let mut is_held = |field, change: Option<Shortening>| match change {
-            None => false,
-            Some(change) if change.messages == 0 && !self.omits(step, field) => {
-                self.list_minor(step, change.to_string());
-                false
-            }
-            Some(change) => !self.may_lose_by(step, field, &change.to_string(), change.messages),
-        };
-        let retention = Shortening::of_retention(old.retention_seconds, new.retention_seconds, &counts);
-        if is_held(Guarded::Retention, retention.map(|change| change.with_time_in_force(in_force))) {
-            new.retention_seconds = old.retention_seconds;
-        }
-        if is_held(Guarded::Rewind, Shortening::of_rewind(old.rewind_seconds, new.rewind_seconds, &counts)) {
-            // A rewind window must fit into the retention, and excludes limits for message groups.
-            new.rewind_seconds = old.rewind_seconds;
-            new.retention_seconds = new.retention_seconds.max(old.rewind_seconds);
-            new.groups = old.groups;
-        }
-    }
-
     /// Keeps the protections whose loss is not accepted. False: no declaration can do that, so the whole step waits.
-    fn guard_protections(
+    fn guard(
         &mut self,
         step: StepId,
         old: &QueueEntry,
         dead_letter_owner: Option<&ObjectRef>,
-        new: &mut QueueDeclaration,
+        QueueDeclaration { owner, definition: new, .. }: &mut QueueDeclaration,
     ) -> bool {
-        let mut is_possible = true;
-        if let (Some(policy), None) = (old.attributes.dead_letter, &new.definition.dead_letter)
-            && !self.may_lose_by(step, Guarded::DeadLetter, "loses its dead-letter queue", 0)
-        {
-            // A definition names only objects beside its own.
-            let target = ours(dead_letter_owner).filter(|target| target.namespace == new.owner.namespace);
-            new.definition.dead_letter = target.map(|target| policy.rule.with_target(&target.name));
-            is_possible = target.is_some();
+        let in_force = self.present.retentions.get(&old.id).copied().unwrap_or_default();
+        let counts = view::counts(&self.present.counts.get(&old.id).copied().unwrap_or_default(), 0);
+        let (had, mut is_possible) = (&old.attributes.settings, true);
+        for protection in losses_of(old, new) {
+            let settings = &mut new.settings;
+            match protection {
+                Protection::Retention => {
+                    let change =
+                        Shortening::of_retention(had.retention_seconds, settings.retention_seconds, &counts);
+                    if change.is_some_and(|it| {
+                        !self.may_shorten(step, Guarded::Retention, &it.with_time_in_force(in_force))
+                    }) {
+                        settings.retention_seconds = had.retention_seconds;
+                    }
+                }
+                Protection::Rewind => {
+                    let change = Shortening::of_rewind(had.rewind_seconds, settings.rewind_seconds, &counts);
+                    if change.is_some_and(|it| !self.may_shorten(step, Guarded::Rewind, &it)) {
+                        // A rewind window must fit into the retention, and excludes limits for message groups.
+                        settings.rewind_seconds = had.rewind_seconds;
+                        settings.retention_seconds = settings.retention_seconds.max(had.rewind_seconds);
+                        settings.groups = had.groups;
+                    }
+                }
+                Protection::DeadLetter => {
+                    if !self.may_lose_by(step, Guarded::DeadLetter, "loses its dead-letter queue", 0) {
+                        // A definition names only objects beside its own.
+                        let target = ours(dead_letter_owner).filter(|it| it.namespace == owner.namespace);
+                        let kept = old.attributes.dead_letter.zip(target);
+                        new.dead_letter = kept.map(|(policy, target)| policy.rule.with_target(&target.name));
+                        is_possible = kept.is_some();
+                    }
+                }
+                // `Delete` is never a default, so writing it is consent.
+                Protection::Retain if new.deletion_policy == DeletionPolicy::Delete => {}
+                Protection::Retain => {
+                    if !self.may_lose(step, "loses deletionPolicy: Retain", 0) {
+                        new.deletion_policy = DeletionPolicy::Retain;
+                    }
+                }
+            }
         }
-        let Some(Owner { object, deletion }) = &old.owner else { return is_possible };
-        // `Delete` is never a default, so writing it is consent.
-        if (*deletion, new.definition.deletion_policy)
-            == (DeletionPolicy::Retain, DeletionPolicy::DeleteIfEmpty)
-            && !self.may_lose(step, "loses deletionPolicy: Retain", 0)
-        {
-            new.definition.deletion_policy = *deletion;
-        }
-        if object.namespace != new.owner.namespace {
+        if let Some(former) = object(old).filter(|former| former.namespace != owner.namespace) {
             let effect =
-                format!("takes queue {} and its messages from namespace {}", old.name, object.namespace);
+                format!("takes queue {} and its messages from namespace {}", old.name, former.namespace);
             is_possible &= self.may_lose(step, effect, 0);
         }
         is_possible
+    }
+
+    /// A shorter time that somebody wrote is a minor loss while no message is at stake.
+    fn may_shorten(&mut self, step: StepId, field: Guarded, change: &Shortening) -> bool {
+        if change.messages == 0 && !self.omits(step, field) {
+            self.list_minor(step, change.to_string());
+            return true;
+        }
+        self.may_lose_by(step, field, &change.to_string(), change.messages)
     }
 }
 
