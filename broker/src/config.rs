@@ -17,6 +17,9 @@ use cmq_admin::names::Naming;
 use cmq_admin::trash::UNDO_SECONDS_MAX;
 use cmq_admin::{ForceNewCluster, byte_size};
 use cmq_base::flags::{cluster_id, whole};
+use cmq_cluster::account::Region;
+use cmq_cluster::node::NodeOptions;
+use cmq_cluster::{AccountId, Rates, Rules, Waits};
 use cmq_engine::catalogue::{PURGE_WAIT_MS_MAX, RECREATE_WAIT_MS_MAX};
 use cmq_engine::limits::{QUEUES_MAX, SHARDS_MAX};
 use cmq_peers::PeerAddress;
@@ -28,9 +31,6 @@ use cmq_recovery::repair::force::ForceArgs;
 use cmq_recovery::restore::RestoreArgs;
 use cmq_replication::driver::FAREWELL_MS;
 use cmq_replication::membership::upgrade::UPGRADE_WAIT_HOURS;
-use cmq_service::account::Region;
-use cmq_service::node::NodeOptions;
-use cmq_service::{AccountId, Rates, Rules, Waits};
 use cmq_storage::budget::{MEMORY_BYTES_MIN, default_state_bytes};
 use cmq_storage::options::Place;
 
@@ -481,6 +481,7 @@ impl Config {
             rates: self.rates(),
             creates_queues: self.api_queues == ApiQueues::Allow,
             has_manifests: self.manifests.is_some(),
+            account: self.account_id,
         }
     }
 

@@ -11,12 +11,13 @@ use std::time::Duration;
 use cmq_admin::ApplyAction;
 use cmq_admin::names::Naming;
 use cmq_base::file_watch::{self, FileWatcher};
+use cmq_cluster::types::ServiceError;
+use cmq_declarations::apply::execute::Executed;
+use cmq_declarations::apply::{self, Plan, Prune, Wanted};
 use cmq_engine::catalogue::Realm;
 use cmq_manifests::{self as manifests, ManifestError, Manifests, Texts};
 use cmq_metrics::ManifestMetrics;
 use cmq_service::Service;
-use cmq_service::apply::{self, Executed, Plan, Prune, Wanted};
-use cmq_service::types::ServiceError;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -91,13 +92,15 @@ impl Loaded {
     pub async fn start(self, service: &Service, metrics: ManifestMetrics) -> Result<Declarer, ManifestError> {
         let Self { path, texts, manifests, grace } = self;
         // A new broker would acknowledge publishes without the subscription, and nobody depends on its start yet.
-        if service.queues().is_empty() && service.topics().await.is_ok_and(|topics| topics.is_empty()) {
+        if service.queues().all().is_empty()
+            && service.topics().all().await.is_ok_and(|topics| topics.is_empty())
+        {
             manifests.check_filters()?;
         }
         let manifests = manifests.with_names_of(service);
         let (problems, latest) = watch::channel(Problems::default());
         let reloads = metrics.files.reloads.clone();
-        service.add_problem_source(move |report| {
+        service.monitor().add_problem_source(move |report| {
             report.watched_files("--manifests", reloads.refusal());
             latest.borrow().add_to(report);
         });
@@ -150,8 +153,9 @@ impl Declarer {
             watcher = back;
             if let Some(change) = change {
                 refused = None;
-                let parse =
-                    |texts| Ok((manifests::parse(&texts, service.naming())?.with_names_of(&service), texts));
+                let parse = |texts| {
+                    Ok((manifests::parse(&texts, service.queues().naming())?.with_names_of(&service), texts))
+                };
                 match change.and_then(parse) {
                     Ok((manifests, texts)) => match self.check(&service, &texts, &manifests) {
                         Ok(()) => self.take(manifests, &texts),
@@ -191,7 +195,7 @@ impl Declarer {
             return Ok(Executed::Failed);
         }
         self.report.announce(&plan);
-        let executed = service.execute(&mut plan).await?;
+        let executed = service.declarations().execute(&mut plan).await?;
         let pause = self.retry.map_or(RETRY_PAUSE, |(_, pause)| pause);
         self.retry =
             (executed != Executed::Done).then(|| (Instant::now() + pause, (2 * pause).min(RETRY_PAUSE_MAX)));
@@ -211,7 +215,7 @@ impl Declarer {
 
     /// The plan without the omissions, and without the losses that are in their grace period.
     async fn plan(&mut self, service: &Service) -> Result<Plan, ServiceError> {
-        let present = service.survey(&self.wanted).await?;
+        let present = service.declarations().survey(&self.wanted).await?;
         let whole = apply::plan(&self.wanted, &present, &|_| true);
         if !self.is_refused {
             self.grace.review(whole.grave_losses(), Instant::now());
@@ -235,7 +239,7 @@ impl Declarer {
 
     /// Checks manifests against the queues that exist.
     fn check(&self, service: &Service, texts: &Texts, manifests: &Manifests) -> Result<(), ManifestError> {
-        let present = service.queues();
+        let present = service.queues().all();
         manifests.check_against(&present)?;
         let names: HashSet<&str> = manifests.queue_names().collect();
         let would_go = present.iter().filter(|queue| !queue.attributes.closed).any(|queue| {

@@ -19,9 +19,9 @@ pub fn targets() -> impl Iterator<Item = &'static Target> {
         cmq_peers::fuzzing::TARGETS,
         cmq_base::fuzzing::engine::TARGETS,
         cmq_access::fuzzing::TARGETS,
-        cmq_service::filter::fuzzing::TARGETS,
+        cmq_topics::filter::fuzzing::TARGETS,
         cmq_manifests::fuzzing::TARGETS,
-        cmq_service::topics::fuzzing::TARGETS,
+        cmq_topics::fuzzing::TARGETS,
         cmq_push::fuzzing::TARGETS,
     ]
     .into_iter()

@@ -24,14 +24,14 @@ use std::time::Duration;
 
 use cmq_access::Access;
 use cmq_access::audit::Audit;
+use cmq_cluster::node;
 use cmq_metrics::Metrics;
 use cmq_net::tls::{self, Tls};
 use cmq_peers as peers;
-use cmq_service::envelope::{KeyFiles, SigningKey};
-use cmq_service::node;
-use cmq_service::quotas::QuotaFile;
+use cmq_service::QuotaFile;
 use cmq_storage::disk::DiskStore;
 use cmq_storage::offline::format1;
+use cmq_topics::envelope::key::{KeyFiles, SigningKey};
 use tokio::net::{TcpListener, TcpSocket};
 use tracing_subscriber::EnvFilter;
 
@@ -193,7 +193,7 @@ async fn serve(
         // Nothing was served yet, and the volume is as a crash would leave it. A temporary directory cannot be deleted while it is opened.
         () = signals.heard(), if !config.ephemeral => return Ok(()),
     };
-    service.add_problem_source(problem_source);
+    service.monitor().add_problem_source(problem_source);
     say_how_it_runs(&config);
     if !config.ephemeral {
         crate::container::warn_of_mistakes(&config);
@@ -215,7 +215,7 @@ async fn serve(
             return early.map(drop);
         }
     };
-    service.refresh_quota_usage().await;
+    service.topics().refresh_quota_usage().await;
     drop(putting_off);
     parts.serve_clients(ports.client, &service, inputs.access, inputs.client_tls, declarer);
     if config.is_alone() {

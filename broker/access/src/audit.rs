@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use cmq_admin::access::Grant;
 use cmq_admin::people::Role;
-use cmq_service::trail::Trail;
+use cmq_cluster::trail::Trail;
 use prometheus::IntCounter;
 use serde::Serialize;
 

@@ -1,6 +1,6 @@
 //! Tells the service whether the key or token with which a redrive was started would still be accepted.
 
-use cmq_service::grants::Credentials;
+use cmq_cluster::credentials::Credentials;
 
 use crate::Access;
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use cmq_admin::access::KeyEntry;
 use cmq_base::text::{self, yaml};
-use cmq_service::Scope;
+use cmq_cluster::Scope;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{Key, Keys};

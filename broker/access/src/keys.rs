@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use cmq_admin::access::Identity;
-use cmq_service::Scope;
+use cmq_cluster::Scope;
 use hmac::{Hmac, KeyInit, Mac};
 use ring::hmac::{HMAC_SHA256, Key as SigningKey};
 use sha1::Sha1;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use cmq_access::Key;
-use cmq_service::trace::{Caller, Program};
+use cmq_cluster::recording::caller::{CallerName, Program};
 use hyper::header::{AUTHORIZATION, HeaderMap, USER_AGENT};
 
 /// Bytes of a `User-Agent` that are read.
@@ -12,13 +12,13 @@ const AGENT_BYTES_MAX: usize = 512;
 const SDK_DETAILS: [&str; 9] = ["api", "cfg", "exec-env", "ft", "lang", "m", "md", "os", "ua"];
 
 /// `key` is the one that signed the request, if the broker checks signatures.
-pub(crate) fn identify(key: Option<&Key>, address: IpAddr, headers: &HeaderMap) -> Caller {
+pub(crate) fn identify(key: Option<&Key>, address: IpAddr, headers: &HeaderMap) -> CallerName {
     let header = |name| headers.get(name)?.to_str().ok();
     let agent = header(USER_AGENT).map(program_of).filter(|agent| !agent.is_empty());
     let key_id = if key.is_none() { header(AUTHORIZATION).and_then(claimed_key_id) } else { None };
     let program = Program { key_id, user_agent: agent.as_deref() };
     let name = key.map(|key| key.identity().map_or(key.id(), |identity| identity.as_str()));
-    Caller::of_program(name, key.and_then(Key::pod), address, program)
+    CallerName::of_program(name, key.and_then(Key::pod), address, program)
 }
 
 /// Signatures of AWS and of Tencent's API 3.0 have the same form here.

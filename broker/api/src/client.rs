@@ -18,13 +18,13 @@ use bytes::Bytes;
 use cmq_access::Access;
 use cmq_base::answers::AnswerShare;
 use cmq_base::wall_clock;
+use cmq_cluster::recording::CallerName;
 use cmq_metrics::{CallMetrics, Metrics};
-use cmq_net::http::body;
 use cmq_net::http::callers::{Caller, Resource, Taken};
 use cmq_net::http::limits::{ANSWER_ALWAYS_BYTES_MAX, BODY_BYTES_MAX, BODY_WITHIN, Limits};
-use cmq_net::http::{self, Handler, Response, text};
+use cmq_net::http::{self, Handler, Response, body, text};
 use cmq_net::tls::Tls;
-use cmq_service::{Service, trace};
+use cmq_service::Service;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
@@ -35,10 +35,11 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::cmq::{self, Parameters, v3};
-use super::pages;
 use super::route::{self, Protocol};
+use super::sqs;
 use super::sqs::assume_role::{self, TokenService};
-use super::{sns, sqs};
+use super::{pages, sns};
+use crate::gate::Gate;
 use audit::Audited;
 use inbox::Inbox;
 use refusal::Refusal;
@@ -66,11 +67,12 @@ pub async fn serve(
     let api3_actions = v3::ACTIONS.iter().map(|action| action.name);
     let sqs_actions = sqs::ACTIONS.iter().copied();
     let sns_actions = sns::ACTIONS.iter().copied();
+    let gate = Gate::new(service);
     let port = Port(Arc::new(PortState {
-        tokens: TokenService::new(access.clone(), service.clone()),
-        scaler: Scaler::new(access.clone(), service.clone()),
-        inbox: Inbox::new(access.clone(), service.clone(), tls.is_some(), metrics),
-        service,
+        tokens: TokenService::new(access.clone(), gate.clone()),
+        scaler: Scaler::new(access.clone(), gate.clone()),
+        inbox: Inbox::new(access.clone(), gate.clone(), tls.is_some(), metrics),
+        gate,
         access,
         is_tls: tls.is_some(),
         cmq_calls: CallMetrics::new(metrics.registry(), "cmq", cmq_actions, cmq::outer_codes()),
@@ -87,7 +89,7 @@ pub async fn serve(
 struct Port(Arc<PortState>);
 
 struct PortState {
-    service: Service,
+    gate: Gate,
     access: Access,
     is_tls: bool,
     cmq_calls: CallMetrics,
@@ -114,7 +116,7 @@ impl Handler for Port {
         let (mut head, mut body) = request.into_parts();
         // Boxed, because hyper moves the future several times before it polls it.
         Box::pin(async move {
-            if let Some(response) = health::check(&head, &self.0.service) {
+            if let Some(response) = health::check(&head, &self.0.gate) {
                 return response;
             }
             if scaler::is_query(&head) {
@@ -142,21 +144,16 @@ impl Handler for Port {
                 Read::Sns(request, _) => request.brings_messages(),
                 Read::Answered(_) | Read::Certificate(_) | Read::Nowhere => false,
             };
-            let audited = Audited::begin(self.0.access.audit(), &read, caller.peer(), &self.0.service);
-            let service = audited.as_deref().map_or(&self.0.service, Audited::service);
-            let service = &who.calling(service);
+            let audited = Audited::begin(self.0.access.audit(), &read, caller.peer(), &self.0.gate);
+            let gate = &audited.as_deref().map_or(&self.0.gate, Audited::gate).named(who);
             let mut answer = match read {
                 // Boxed, so that no call holds and copies what the largest protocol needs.
                 Read::Cmq(request, _in_use) => {
-                    Answer::Cmq(Box::pin(request.serve(service, &mut share)).await, StatusCode::OK)
+                    Answer::Cmq(Box::pin(request.serve(gate, &mut share)).await, StatusCode::OK)
                 }
-                Read::Sqs(request, _in_use) => {
-                    Answer::Sqs(Box::pin(request.serve(service, &mut share)).await)
-                }
-                Read::Api3(request, _in_use) => {
-                    Answer::Api3(Box::pin(request.serve(service, &mut share)).await)
-                }
-                Read::Sns(request, _in_use) => Answer::Sns(Box::pin(request.serve(service)).await),
+                Read::Sqs(request, _in_use) => Answer::Sqs(Box::pin(request.serve(gate, &mut share)).await),
+                Read::Api3(request, _in_use) => Answer::Api3(Box::pin(request.serve(gate, &mut share)).await),
+                Read::Sns(request, _in_use) => Answer::Sns(Box::pin(request.serve(gate)).await),
                 Read::Answered(answer) => answer,
                 Read::Certificate(pem) => return text(StatusCode::OK, pem),
                 Read::Nowhere => match &other_service {
@@ -216,7 +213,7 @@ enum Read {
 }
 
 impl Read {
-    fn caller(&self, address: IpAddr, head: &Parts) -> trace::Caller {
+    fn caller(&self, address: IpAddr, head: &Parts) -> CallerName {
         let key = match self {
             Self::Cmq(request, _) => request.key(),
             Self::Api3(request, _) => request.key(),
@@ -313,7 +310,7 @@ impl Port {
 
     /// Closes a connection of HTTP/1 whose client should call another broker.
     fn finish(&self, mut response: Response, version: Version) -> Response {
-        if self.0.service.sends_clients_away() && version != Version::HTTP_2 {
+        if self.0.gate.sends_clients_away() && version != Version::HTTP_2 {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -339,7 +336,7 @@ impl Port {
         }
         let Some(protocol) = protocol else {
             body::drain(head, body, by, caller).await;
-            let certificate = self.0.service.signer().certificate(head.uri.path());
+            let certificate = self.0.gate.signer().certificate(head.uri.path());
             return certificate.map_or(Read::Nowhere, Read::Certificate);
         };
         let (bytes, in_use) = match self.body(head, body, by, caller).await {

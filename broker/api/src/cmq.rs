@@ -17,20 +17,19 @@ pub(crate) mod v3;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cmq_access::{Access, Key};
+use cmq_base::answers::AnswerShare;
+
+use crate::gate::Gate;
+use crate::rules::{CallSummary, Class, Replay};
+use answer::Ids;
+use call::Call;
 
 pub use action::Action;
 
 pub(crate) use action::{Named, SERVED};
 pub(crate) use error::{Error, outer_codes};
 pub(crate) use parameters::Parameters;
-
-use cmq_access::{Access, Key};
-use cmq_base::answers::AnswerShare;
-use cmq_service::Service;
-
-use crate::rules::{self, CallSummary, Class, Replay};
-use answer::Ids;
-use call::Call;
 
 /// What of a request's head the protocol looks at.
 #[derive(Clone, Copy, Debug)]
@@ -138,20 +137,18 @@ impl Request {
     }
 
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
-    pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
+    pub(crate) async fn serve(self, gate: &Gate, share: &mut AnswerShare) -> Answer {
         let Self { ids, action, key, call } = self;
-        let mut restricted = None;
         let call = call.and_then(|call| {
             let rules = action.ok_or(Error::INTERNAL)?.rules();
-            restricted = rules::restrict(service, key.as_deref(), rules.right)?;
+            let service = gate.for_key(key.as_deref(), rules.right)?;
             if rules.class != Class::Message {
-                service.admit_management()?;
+                service.cluster().admit_management()?;
             }
-            Ok(call)
+            Ok((call, service))
         });
-        let service = restricted.as_ref().unwrap_or(service);
         let outcome = match call {
-            Ok(call) => execute::execute(call, &[], service, share).await,
+            Ok((call, service)) => execute::execute(call, &[], &service, share).await,
             Err(error) => Err(error),
         };
         match outcome {

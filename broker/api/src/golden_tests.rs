@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::{env, fs};
 
+use cmq_cluster::types::{QuotaExceeded, ServiceError};
+use cmq_declarations::declare::Problem;
 use cmq_engine::attributes::DelayError;
 use cmq_engine::catalogue::Realm;
-use cmq_service::declare::Problem;
-use cmq_service::filter::FilterError;
-use cmq_service::topics::TopicError;
-use cmq_service::types::{QuotaExceeded, ServiceError};
+use cmq_topics::TopicError;
+use cmq_topics::filter::FilterError;
 
 use crate::client::{inbox, scaler};
 use crate::{admin, cmq, sns, sqs};

@@ -11,6 +11,7 @@ pub mod fuzzing;
 
 mod caller;
 mod escape;
+mod gate;
 #[cfg(test)]
 mod golden_tests;
 mod pages;

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cmq_access::Key;
+use cmq_queues::claims::FalseClaim;
 use cmq_service::Service;
-use cmq_service::claims::FalseClaim;
-use cmq_service::types::ServiceError;
 use parking_lot::Mutex;
 
 pub(crate) use cmq_admin::access::Right;
@@ -49,15 +48,6 @@ pub(crate) struct CallSummary<'a> {
     pub(crate) key: Option<&'a Key>,
 }
 
-/// The service as a key may use it for an action that needs `right`. None: without restriction.
-pub(crate) fn restrict(
-    service: &Service,
-    key: Option<&Key>,
-    right: Right,
-) -> Result<Option<Service>, ServiceError> {
-    key.and_then(|key| key.scope.clone()).map(|scope| service.for_call(scope, right)).transpose()
-}
-
 /// Logs each text once, since frameworks set their attributes at every start.
 pub(crate) fn warn_once(text: &'static str) {
     static LOGGED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
@@ -78,7 +68,7 @@ pub(crate) fn check_claims<'a>(
     given: &BTreeMap<String, String>,
     stored: impl Fn(&str) -> Option<&'a str>,
 ) -> Result<(), FalseClaim> {
-    let protections = service.protections();
+    let protections = service.queues().protections();
     for claim in given.iter().filter_map(|(name, value)| protections.false_claim(name, value, stored(name))) {
         match claim {
             _ if protections.has_credentials => return Err(claim),

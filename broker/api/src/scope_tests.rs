@@ -12,11 +12,11 @@ mod waits;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cmq_base::testing::share;
+use cmq_cluster::types::Outgoing;
+use cmq_declarations::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_engine::attributes::{DeadLetterRule, QueueSettings};
 use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_model::QueueDefinition;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
-use cmq_service::types::Outgoing;
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -68,23 +68,27 @@ impl Teams {
                 ..QueueDefinition::default()
             },
         };
-        let declared =
-            self.broker.service.declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[])).await;
+        let declared = self
+            .broker
+            .service
+            .declarations()
+            .declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[]))
+            .await;
         assert_eq!(declared.problems, []);
     }
 
     /// Sends so many messages, and gives the receipt handle of one.
     async fn fill(&self, queue: &str, count: usize) -> String {
         let service = &self.broker.service;
-        service.send(queue, vec![Outgoing::text("m"); count]).await.unwrap();
+        service.queues().send(queue, vec![Outgoing::text("m"); count]).await.unwrap();
         let hidden = Some(std::time::Duration::from_secs(3_600));
-        service.receive(queue, 1, None, hidden, &mut share()).await.unwrap().remove(0).receipt_handle
+        service.queues().receive(queue, 1, None, hidden, &mut share()).await.unwrap().remove(0).receipt_handle
     }
 
     /// All that a call could change of a queue.
     async fn state(&self, queue: &str) -> String {
         let service = &self.broker.service;
-        format!("{:?} {:?}", service.find(queue).await, service.describe_queue(queue).await)
+        format!("{:?} {:?}", service.queues().find(queue).await, service.queues().describe_queue(queue).await)
     }
 
     /// A signed call of SQS; the error is its whole body.

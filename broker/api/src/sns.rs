@@ -19,26 +19,27 @@ mod xml;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cmq_access::{Access, Key};
+use cmq_net::http::Response;
+use cmq_service::Service;
+use cmq_topics::Origin;
 use http_body_util::Full;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::http::request::Parts;
 use serde_json::Value;
 use uuid::Uuid;
 
-pub(super) use action::{Action, NAMES as ACTIONS};
-pub(super) use error::outcome_codes;
-
-use cmq_access::{Access, Key};
-use cmq_net::http::Response;
-use cmq_service::Service;
-use cmq_service::topics::Origin;
-
-use super::rules::{self, CallSummary, Replay};
+use super::pages;
+use super::rules::{CallSummary, Replay};
+use super::sqs;
 use super::sqs::names::Names;
 use super::sqs::signature::{self, Refused};
-use super::{pages, sqs};
+use crate::gate::Gate;
 use error::{Code, Error};
 use parameters::Parameters;
+
+pub(super) use action::{Action, NAMES as ACTIONS};
+pub(super) use error::outcome_codes;
 
 /// The service name in ARNs and in the credential scope of signatures.
 pub(super) const SERVICE: &str = "sns";
@@ -159,8 +160,8 @@ impl Request {
         self.call.as_ref().is_ok_and(|call| call.action.is_publish())
     }
 
-    pub(super) async fn serve(self, service: &Service) -> Answer {
-        let result = async { self.call?.serve(service, self.key.as_deref()).await }.await;
+    pub(super) async fn serve(self, gate: &Gate) -> Answer {
+        let result = async { self.call?.serve(gate, self.key.as_deref()).await }.await;
         Answer::new(self.id, self.action, result)
     }
 }
@@ -197,14 +198,13 @@ fn authenticate(
 }
 
 impl Call {
-    async fn serve(self, service: &Service, key: Option<&Key>) -> Result<Value, Error> {
-        let service =
-            rules::restrict(service, key, self.action.rules().right)?.unwrap_or_else(|| service.clone());
+    async fn serve(self, gate: &Gate, key: Option<&Key>) -> Result<Value, Error> {
+        let service = gate.for_key(key, self.action.rules().right)?.into_owned();
         // A token is unchecked so far, and must not use up the rate of those who have a key.
         if self.action.is_management() && !matches!(self.credential, Credential::Token) {
-            service.admit_management()?;
+            service.cluster().admit_management()?;
         }
-        let origin = self.names.at(&service).into_origin();
+        let origin = self.names.at(gate).into_origin();
         let context = Context { service, origin, credential: self.credential, trace: self.trace };
         self.action.serve(&context, self.parameters).await
     }

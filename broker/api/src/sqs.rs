@@ -34,7 +34,11 @@ mod visibility;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use cmq_access::{Access, Key};
+use cmq_base::answers::AnswerShare;
 use cmq_engine::catalogue::QueueEntry;
+use cmq_net::http::Response;
+use cmq_service::Service;
 use http_body_util::Full;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
@@ -42,22 +46,18 @@ use serde::Serialize;
 use serde_json::Value;
 use uuid::Uuid;
 
+use super::pages;
+use super::rules::{CallSummary, Class, Replay, Right};
+use crate::gate::Gate;
+use action::Call;
+use json::json;
+use names::Names;
+
 pub(crate) use action::{Action, NAMES as ACTIONS};
 pub(crate) use attributes::asks_for_encryption;
 pub(crate) use error::{Error, Kind, outcome_codes};
-use json::json;
 pub(super) use names::{last_in_path, of_path as queue_of_path};
 pub(super) use signature::name_host;
-
-use cmq_access::{Access, Key};
-use cmq_base::answers::AnswerShare;
-use cmq_net::http::Response;
-use cmq_service::Service;
-
-use super::pages;
-use super::rules::{self, CallSummary, Class, Replay, Right};
-use action::Call;
-use names::Names;
 
 pub(super) const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 const TRACE: HeaderName = HeaderName::from_static("x-amzn-trace-id");
@@ -117,18 +117,22 @@ impl Context<'_> {
     /// # Errors
     /// It names none, there is none of this name, or the broker cannot take the call now.
     async fn queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
-        Ok(self.service.find(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
+        Ok(self.service.queues().find(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
     }
 
     /// As [`Context::queue`], with every change that was answered before, by whichever broker.
     async fn latest_queue(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
-        Ok(self.service.find_latest(queue_name(url.or(self.client.queue_in_path.as_deref()))?).await?)
+        Ok(self
+            .service
+            .queues()
+            .find_latest(queue_name(url.or(self.client.queue_in_path.as_deref()))?)
+            .await?)
     }
 
     /// As [`Context::latest_queue`], for a call that needs its right only if it changes something. The change checks that right.
     async fn queue_to_repeat(&self, url: Option<&str>) -> Result<Arc<QueueEntry>, Error> {
         let name = queue_name(url.or(self.client.queue_in_path.as_deref()))?;
-        Ok(self.service.needing(Right::View).find_latest(name).await?)
+        Ok(self.service.needing(Right::View).queues().find_latest(name).await?)
     }
 }
 
@@ -257,22 +261,22 @@ impl Request {
     }
 
     /// Does what is asked and writes the answer. `share` has the memory for one with messages then.
-    pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
+    pub(crate) async fn serve(self, gate: &Gate, share: &mut AnswerShare) -> Answer {
         let Self { asked, action, client, call } = self;
-        let client = Client { names: client.names.at(service), ..client };
-        let mut restricted = None;
+        let client = Client { names: client.names.at(gate), ..client };
         // What may not be done costs others nothing.
         let call = call.and_then(|call| {
             let right = action.map_or(Right::View, |action| action.rules().right);
-            restricted = rules::restrict(service, client.key.as_deref(), right)?;
+            let service = gate.for_key(client.key.as_deref(), right)?;
             if action.is_some_and(|action| action.rules().class != Class::Message) {
-                service.admit_management()?;
+                service.cluster().admit_management()?;
             }
-            Ok(call)
+            Ok((call, service))
         });
-        let service = restricted.as_ref().unwrap_or(service);
         let outcome = match call {
-            Ok(call) => call.serve(asked, &mut Context { service, form: asked.form, client, share }).await,
+            Ok((call, service)) => {
+                call.serve(asked, &mut Context { service: &service, form: asked.form, client, share }).await
+            }
             Err(error) => Err(error),
         };
         match outcome {

@@ -4,9 +4,17 @@ mod member;
 
 use std::fmt::Display;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
+use cmq_access::{Access, LENIENT, Policy, keys_in};
+use cmq_cluster::{Rates, Rules, Waits};
 use cmq_harness::process::Ports;
+use cmq_metrics::Metrics;
+use cmq_net::http::limits::Limits;
+use cmq_queues::claims::Protections;
+use cmq_service::Service;
+use cmq_service::testing::TestNode;
 use futures_util::future::join_all;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,14 +24,9 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::client;
-use cmq_access::{Access, LENIENT, Policy, keys_in};
-pub(crate) use cmq_base::testing::SOON;
-use cmq_metrics::Metrics;
-use cmq_net::http::limits::Limits;
-use cmq_service::claims::Protections;
-use cmq_service::testing::TestNode;
-use cmq_service::{Rates, Rules, Service, Waits};
 use member::Member;
+
+pub(crate) use cmq_base::testing::SOON;
 
 /// A file of access keys that has one.
 pub(crate) const ONE_KEY: &str = "[{id: AKIDexample, secret: example-secret-key}]";
@@ -113,7 +116,7 @@ impl Broker {
         let access = setup.keys.map_or_else(Access::open, |keys| Access::signed(keys_in(keys), policy));
         let host = if access.is_open() { "mq.test" } else { "mq.example" };
         let (service, metrics) = (node.service.clone(), Metrics::new());
-        service.set_protections(Protections {
+        service.queues().set_protections(Protections {
             has_credentials: !access.is_open(),
             has_tls: false,
             has_encrypted_volumes: setup.has_encrypted_volumes,
@@ -151,7 +154,7 @@ impl Broker {
 
     /// Waits until every broker of the cluster has heard of all that was answered.
     pub(crate) async fn come_level(&self) {
-        self.service.catch_up().await.unwrap();
+        self.service.cluster().catch_up().await.unwrap();
         join_all(self.others.iter().map(Member::catch_up)).await;
     }
 

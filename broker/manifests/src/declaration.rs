@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use cmq_declarations::apply::{Prune, Wanted};
+use cmq_declarations::declare::{QueueDeclaration, Takeover};
 use cmq_engine::catalogue::{ObjectRef, QueueEntry, Realm};
 use cmq_service::Service;
-use cmq_service::apply::{Prune, Wanted};
-use cmq_service::declare::{QueueDeclaration, Takeover};
 
 use super::object::Object;
 use super::{Existing, ManifestError, Manifests, Queue, resolve};
@@ -18,10 +18,10 @@ impl Manifests {
     #[must_use]
     pub fn with_names_of(mut self, service: &Service) -> Self {
         for object in &mut self.objects {
-            let stored = service.declared_queue_name(&object.namespace, object.content.wire_name());
+            let stored = service.queues().declared_queue_name(&object.namespace, object.content.wire_name());
             object.content.set_wire_name(stored);
         }
-        service.resolve_declarations(REALM, &mut self.topic_objects);
+        service.topics().resolve_declarations(REALM, &mut self.topic_objects);
         self
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cmq_service::omission::Guarded;
+use cmq_topics::omission::Guarded;
 use serde_json::Value;
 
 use super::definition::{API_VERSION, Kind};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cmq_service::schedules::{self, Cron, Invalid};
+use cmq_queues::schedules::{self, Cron, Invalid};
 use serde::Serialize;
 
 use crate::field::{FieldError, FieldPath, Step};

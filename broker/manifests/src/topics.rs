@@ -4,14 +4,15 @@ use std::collections::HashMap;
 
 use cmq_admin::names::Naming;
 use cmq_admin::topics::{DeclareTopicsRequest, DeclaredSubscription, HttpTarget, Secret, Target};
+use cmq_topics::{TopicError, check_declared_subscription, check_declared_topic};
 
 use super::object::Object;
 use super::queue::Queue;
 use super::resolve::{Index, index, name_clash};
 use super::{Manifests, Problem, Warning};
-use cmq_service::topics::{TopicError, check_declared_subscription, check_declared_topic};
-pub(super) use secrets::Secrets;
 use spec::{Http, Reference, SecretKeyRef};
+
+pub(super) use secrets::Secrets;
 pub(super) use spec::{Subscription, Topic, read};
 
 mod secrets;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_base::{text, wall_clock};
-use cmq_service::topics::{PushMessage, PushSettings};
+use cmq_topics::{PushMessage, PushSettings};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::{CONTENT_LENGTH, RETRY_AFTER};
 use hyper::http::response::Parts;

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_service::topics::{
-    FailureCause, GiveUpReason, Leased, MessageKind, Outbox, PushMessage, PushSettings, Retry,
-};
+use cmq_topics::{FailureCause, GiveUpReason, Leased, MessageKind, Outbox, PushMessage, PushSettings, Retry};
 use futures_util::future::OptionFuture;
 use tokio::task::JoinSet;
 use tokio::time::Instant;

@@ -1,7 +1,8 @@
 //! The headers of a push: those of the subscription's protocol, and its credentials.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use cmq_service::topics::{Dialect, HttpTarget, MessageKind, PublishId, PushMessage, PushSettings};
+use cmq_cluster::types::PublishId;
+use cmq_topics::{Dialect, HttpTarget, MessageKind, PushMessage, PushSettings};
 use hmac::{Hmac, KeyInit, Mac};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use sha2::Sha256;
@@ -95,7 +96,7 @@ impl Credentials {
 
 #[cfg(test)]
 mod tests {
-    use cmq_service::topics::Secret;
+    use cmq_topics::Secret;
 
     use super::*;
 

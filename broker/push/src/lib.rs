@@ -25,16 +25,17 @@ mod url;
 
 use std::sync::Arc;
 
+use cmq_topics::{Endpoints, FailureCause, HttpTarget, Outbox, PushMessage, PushSettings};
 use tokio::sync::Semaphore;
 
 use client::Client;
-use cmq_service::topics::{Endpoints, FailureCause, HttpTarget, Outbox, PushMessage, PushSettings};
 use connector::Connector;
 use guard::{Guard, Site};
 use headers::Credentials;
+use resolver::Resolver;
+
 pub use headers::USER_AGENTS;
 pub use options::PushOptions;
-use resolver::Resolver;
 
 /// Concurrent pushes of one broker. Further ones wait in order of arrival.
 const REQUESTS_MAX: usize = 4_096;

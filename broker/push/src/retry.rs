@@ -2,7 +2,7 @@
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use cmq_service::topics::{BackoffFunction, Retry, RetryPhases};
+use cmq_topics::{BackoffFunction, Retry, RetryPhases};
 
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3_600);
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_service::topics::{Outbox, PushMessage, PushSettings};
+use cmq_topics::{Outbox, PushMessage, PushSettings};
 use hyper::StatusCode;
 
 use crate::client::PushError;

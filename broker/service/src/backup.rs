@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cmq_base::wall_clock;
+use cmq_cluster::types::ServiceError;
 use cmq_engine::version::CONSISTENT_BACKUPS_SINCE;
 use cmq_replication::GroupId;
 use cmq_replication::backup::format::{Beginning, Block, BlockWriter};
@@ -11,8 +12,8 @@ use cmq_replication::backup::{COPY_MS_MAX, CopyError, GroupCopy, HOLD_MS_MAX, No
 use tokio::sync::mpsc::Sender;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::types::ServiceError;
-use super::{Core, Service};
+use crate::Service;
+use crate::layers::Cores;
 
 /// How often a backup of a cluster under load has deletes held back.
 ///
@@ -42,31 +43,15 @@ pub struct Backup {
     copies: Vec<GroupCopy>,
 }
 
-impl From<NotNow> for ServiceError {
-    fn from(error: NotNow) -> Self {
-        match error {
-            NotNow::Busy => Self::Busy("another backup is being made"),
-            NotNow::Behind => Self::Busy("it is behind the others, or has not finished the previous backup"),
-            NotNow::Removals => Self::Busy(
-                "it follows the others too slowly to capture all shards between two deletes; ask another broker",
-            ),
-            NotNow::Holder => Self::Busy(
-                "a broker that stores one of the shards is making another backup, or does not answer",
-            ),
-            NotNow::Query(error) => error.into(),
-        }
-    }
-}
-
 impl Service {
     /// Waits until this broker has everything that was acknowledged before, by whichever of its cluster, and holds on to it.
     ///
     /// # Errors
     /// When no majority answers, or the broker stays behind, or is busy.
     pub async fn begin_backup(&self) -> Result<Backup, ServiceError> {
-        let copies = self.core.capture().await?;
-        let cluster_id = self.cluster_id().await?;
-        let (shown_ms, is_turned) = self.clock();
+        let copies = self.cores.capture().await?;
+        let cluster_id = self.cluster().cluster_id().await?;
+        let (shown_ms, is_turned) = self.cluster().clock();
         let beginning = Beginning {
             written_by: env!("CARGO_PKG_VERSION").to_owned(),
             made_ms: wall_clock::now_ms(),
@@ -78,19 +63,21 @@ impl Service {
     }
 }
 
-impl Core {
+impl Cores {
     /// Captures all groups at a moment at which they fit together.
     async fn capture(&self) -> Result<Vec<GroupCopy>, ServiceError> {
-        self.catch_up().await?;
-        if self.has_transfers() && !self.replica.catalogue_has_reached(CONSISTENT_BACKUPS_SINCE).await? {
+        self.cluster.catch_up().await?;
+        if self.topics.has_transfers()
+            && !self.cluster.replica.catalogue_has_reached(CONSISTENT_BACKUPS_SINCE).await?
+        {
             let capture = async {
-                self.catch_up().await?;
-                Ok(self.node.copy().await?)
+                self.cluster.catch_up().await?;
+                Ok(self.cluster.node.copy().await?)
             };
-            return self.behind_barrier(capture).await;
+            return self.topics.behind_barrier(capture).await;
         }
         // Where nobody deletes just now, nobody need wait, and nothing is written.
-        let mut copied = self.node.copy().await;
+        let mut copied = self.cluster.node.copy().await;
         for hold in 0..HOLDS_MAX {
             if !matches!(copied, Err(NotNow::Removals)) {
                 break;
@@ -101,7 +88,7 @@ impl Core {
                 );
                 sleep(HOLD_PAUSE).await;
             }
-            copied = self.behind_barrier(async { Ok(self.copy_once_removals_end().await) }).await?;
+            copied = self.topics.behind_barrier(async { Ok(self.copy_once_removals_end().await) }).await?;
         }
         Ok(copied?)
     }
@@ -110,7 +97,7 @@ impl Core {
     async fn copy_once_removals_end(&self) -> Result<Vec<GroupCopy>, NotNow> {
         let until = Instant::now() + Duration::from_millis(HOLD_MS_MAX);
         loop {
-            match self.node.copy().await {
+            match self.cluster.node.copy().await {
                 Err(NotNow::Removals) if Instant::now() < until => {}
                 copied => return copied,
             }
@@ -159,6 +146,8 @@ impl Backup {
 #[cfg(test)]
 mod tests {
     use cmq_base::testing::{SOON, share};
+    use cmq_cluster::Rules;
+    use cmq_cluster::types::Outgoing;
     use cmq_engine::attributes::QueueAttributes;
     use cmq_engine::command::StaleHandle;
     use cmq_replication::backup::GroupCopy;
@@ -171,9 +160,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::Rules;
     use crate::testing::TestNode;
-    use crate::types::Outgoing;
 
     /// Bodies in a copy of everything.
     async fn bodies(copies: Vec<GroupCopy>) -> usize {
@@ -190,8 +177,12 @@ mod tests {
     async fn failure_after(change: fn(Vec<u8>) -> Option<Vec<u8>>) -> String {
         let dir = tempfile::tempdir().unwrap();
         let node = TestNode::start_in(dir.path(), 1, Rules::default()).await;
-        node.service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
-        node.service.send("q", vec![Outgoing::text("a"), Outgoing::text("b")]).await.unwrap();
+        node.service
+            .declarations()
+            .create_queue("q", QueueAttributes::default(), Default::default(), None)
+            .await
+            .unwrap();
+        node.service.queues().send("q", vec![Outgoing::text("a"), Outgoing::text("b")]).await.unwrap();
         node.end().await;
         {
             let store =
@@ -239,10 +230,14 @@ mod tests {
     async fn what_is_deleted_stays_until_it_is_copied() {
         let node = TestNode::start(2, Rules::default()).await;
         let service = &node.service;
-        service.create_queue("q", QueueAttributes::default(), Default::default(), None).await.unwrap();
+        service
+            .declarations()
+            .create_queue("q", QueueAttributes::default(), Default::default(), None)
+            .await
+            .unwrap();
         let send = async || {
             for number in 0..20 {
-                service.send("q", vec![Outgoing::text(number.to_string())]).await.unwrap();
+                service.queues().send("q", vec![Outgoing::text(number.to_string())]).await.unwrap();
             }
         };
         send().await;
@@ -252,10 +247,13 @@ mod tests {
         send().await;
         let mut deleted = 0;
         while deleted < 40 {
-            let held =
-                service.receive("q", 16, Some(Duration::from_secs(1)), None, &mut share()).await.unwrap();
+            let held = service
+                .queues()
+                .receive("q", 16, Some(Duration::from_secs(1)), None, &mut share())
+                .await
+                .unwrap();
             let handles: Vec<&str> = held.iter().map(|message| message.receipt_handle.as_str()).collect();
-            service.delete("q", &handles, StaleHandle::Refuse).await.unwrap();
+            service.queues().delete("q", &handles, StaleHandle::Refuse).await.unwrap();
             deleted += held.len();
         }
         // Long enough for a checkpoint, and for the deletes to reach the disk.

@@ -1,15 +1,14 @@
 //! Receipt handles, encoded bodies, gossip, and the file of quotas.
 
 use cmq_base::fuzzing::{Target, texts_as_seeds};
+use cmq_cluster::handle::Handles;
+use cmq_cluster::recording;
 use cmq_engine::attributes::QueueId;
 use cmq_engine::message::{DeliveryId, LaneId, QueueEpoch};
+use cmq_queues::quotas::Policy;
 use cmq_replication::GroupId;
-
-use super::handle::Handles;
-use super::quotas::Policy;
-use super::recording;
-use super::triage::DECODED_BYTES_MAX;
-use super::triage::decode::Decoder;
+use cmq_triage::DECODED_BYTES_MAX;
+use cmq_triage::decode::Decoder;
 
 pub const TARGETS: &[Target] = &[
     Target {

@@ -1,313 +1,125 @@
 //! The typed operations of the product: names become queues, handles become deliveries, and every wait for the log ends
 //! in an outcome that a protocol can put into its own words.
 //!
-//! It never sees the bytes of a protocol. Start at [`Service`] and [`send`]; [`node`] opens the volume and starts the driver below it.
+//! The operations are in six layers, each a crate beside this file. This one puts them together: a [`Service`] is their shared state with
+//! one caller, and hands out a handle for each layer.
 
 // Tests look at the driver directly.
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
-pub mod account;
-pub mod apply;
-pub mod autoscaling;
 pub mod backup;
-pub mod claims;
-mod cluster;
-mod cmq_rules;
-pub mod completion;
-mod core;
-mod creation;
-pub mod declare;
-mod directory;
-pub mod dispatch;
-pub mod envelope;
-#[cfg(test)]
-mod epoch_tests;
-mod figures;
-pub mod filter;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
-pub mod grants;
-mod handle;
-pub mod handover;
+mod layers;
 mod manual_clock;
-pub mod members;
-mod messages;
-pub mod names;
-pub mod node;
-pub mod omission;
-mod place;
-pub mod problems;
-mod queues;
-pub mod quotas;
-mod rates;
-#[cfg(test)]
-mod receive_tests;
-mod recording;
-pub mod reference;
-mod refusals;
-mod replica;
-mod room;
-pub mod schedules;
-mod scope;
-pub mod send;
-pub mod stats;
+mod quota_file;
 #[cfg(any(test, feature = "test-support"))]
 #[doc(hidden)]
 pub mod testing;
-pub mod topics;
-pub mod trace;
-pub mod trail;
-pub mod trash;
-pub mod triage;
-pub mod types;
-mod undo_time;
-pub mod upgrade;
-pub mod uuid;
-pub mod view;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use cmq_admin::access::Right;
-use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
-use cmq_engine::catalogue::{CatalogueEvent, QueueEntry};
-use cmq_replication::membership::upgrade::EngineWait;
-use cmq_replication::runtime::{AdvanceError, NodeHandle};
+use cmq_cluster::recording::CallerName;
+use cmq_cluster::trail::Trail;
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::{Caller, Cluster, Scope};
+use cmq_declarations::Declarations;
+use cmq_monitor::Monitor;
+use cmq_queues::Queues;
+use cmq_topics::Topics;
+use cmq_triage::Triage;
 
-use self::core::{Core, failure, run_to_end};
-use self::uuid::Uuids;
-use directory::Directory;
-use trail::{Object, Trail};
-use types::ServiceError;
+use layers::Cores;
 
-pub use account::{AccountId, InvalidAccountId};
-pub use rates::Rates;
-pub use scope::Scope;
+pub use layers::Feed;
+pub use quota_file::{QuotaFile, QuotaFileError};
 
-/// What the service is told about the catalogue, before it can serve: hand [`Feed::apply`] to the driver.
-#[derive(Clone, Debug, Default)]
-pub struct Feed {
-    directory: Directory,
-}
-
-impl Feed {
-    /// Takes a change of the catalogue.
-    pub fn apply(&self, event: CatalogueEvent) {
-        self.directory.apply(event);
-    }
-}
-
-/// How long the same call is refused after one that takes a while elsewhere (the hosted services: 10 to 60 seconds).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Waits {
-    /// For so long after its deletion a name cannot be used again.
-    pub recreate: Duration,
-    /// For so long after a purge a queue cannot be purged again.
-    pub purge: Duration,
-}
-
-/// What holds for the calls of clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
-    /// How long the same call is refused.
-    pub waits: Waits,
-    /// How often queues may be called.
-    pub rates: Rates,
-    /// Whether calls may create queues.
-    pub creates_queues: bool,
-    /// Whether the broker follows files that declare queues. If not, the queues that files once declared can be adopted.
-    pub has_manifests: bool,
-}
-
-impl Default for Rules {
-    /// Everything is allowed, at once and as often as one likes.
-    fn default() -> Self {
-        Self { waits: Waits::default(), rates: Rates::default(), creates_queues: true, has_manifests: true }
-    }
-}
-
-/// Handle of the running broker for one caller, whose scope and rights apply to its methods; cheap to clone.
+/// The running broker for one caller, whose scope and rights apply to every operation; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Service {
-    core: Arc<Core>,
-    overseers: Arc<Overseers>,
-    /// The queues that the caller may know of.
-    directory: Directory,
-    /// Sources of one dead-letter queue, for calls that bind one.
-    sources_max: u16,
-    account: AccountId,
-    /// What an identity needs on each queue or topic that it looks up.
-    right: Option<Right>,
-    trail: Option<Trail>,
-    /// None: the broker itself.
-    caller: Option<trace::Caller>,
-}
-
-/// The shared state of the features that no other feature depends on, which therefore stays out of [`Core`].
-#[derive(Debug, Default)]
-struct Overseers {
-    problems: problems::Surveyor,
-    problem_sources: problems::Sources,
-    trash: trash::TrashKeeper,
-    creations: creation::Creations,
+    cores: Arc<Cores>,
+    caller: Caller,
 }
 
 impl Service {
-    /// The service of a node whose catalogue `feed` follows.
-    pub fn new(node: NodeHandle, feed: Feed, rules: Rules) -> Self {
-        Self {
-            core: Arc::new(Core::new(node, feed.directory.clone(), rules)),
-            overseers: Arc::default(),
-            directory: feed.directory,
-            sources_max: DEAD_LETTER_SOURCES_MAX,
-            account: AccountId::default(),
-            right: None,
-            trail: None,
-            caller: None,
-        }
+    /// Members, the clock, and the state of this broker.
+    pub fn cluster(&self) -> Cluster<'_> {
+        Cluster::new(&self.cores.cluster, &self.caller)
     }
 
-    /// The same service for a protocol that lets fewer than [`DEAD_LETTER_SOURCES_MAX`] queues share a dead-letter queue.
+    /// Sends, receives, deletes, and changes of queues.
+    pub fn queues(&self) -> Queues<'_> {
+        Queues::new(&self.cores.queues, &self.caller)
+    }
+
+    /// Topics, subscriptions and publishes.
+    pub fn topics(&self) -> Topics<'_> {
+        Topics::new(&self.cores.topics, &self.caller)
+    }
+
+    /// What a person does to stored messages.
+    pub fn triage(&self) -> Triage<'_> {
+        Triage::new(&self.cores.triage, &self.caller)
+    }
+
+    /// Creations, declarations and their plans.
+    pub fn declarations(&self) -> Declarations<'_> {
+        Declarations::new(&self.cores.declarations, &self.caller)
+    }
+
+    /// Statistics, problems and traces.
+    pub fn monitor(&self) -> Monitor<'_> {
+        Monitor::new(&self.cores.monitor, &self.caller)
+    }
+
+    /// The service for one call within a scope, whose action needs `right` on the queue or topic that it names.
+    ///
+    /// # Errors
+    /// The caller is on the deny list.
+    pub fn for_call(&self, scope: Arc<Scope>, right: Right) -> Result<Self, ServiceError> {
+        Ok(self.of(self.queues().caller_for(scope, right)?))
+    }
+
+    /// The same service, as if there were no queues but those of a scope.
+    #[must_use]
+    pub fn within(&self, scope: Arc<Scope>) -> Self {
+        self.of(self.caller.within(scope))
+    }
+
+    /// The same service for a second object of the call, on which it needs another right.
+    #[must_use]
+    pub fn needing(&self, right: Right) -> Self {
+        self.of(self.caller.needing(right))
+    }
+
+    /// The same service, which adds its lookups to `trail`.
+    #[must_use]
+    pub fn with_trail(&self, trail: Trail) -> Self {
+        self.of(Caller { trail: Some(trail), ..self.caller.clone() })
+    }
+
+    /// The same service, whose calls have this name in traces and lists of consumers.
+    #[must_use]
+    pub fn named(&self, name: CallerName) -> Self {
+        self.of(Caller { name: Some(name), ..self.caller.clone() })
+    }
+
+    /// The same service for a protocol that lets fewer queues share a dead-letter queue than the engine does.
     #[must_use]
     pub fn with_dead_letter_sources(&self, sources_max: u16) -> Self {
-        Self { sources_max, ..self.clone() }
+        self.of(Caller { sources_max, ..self.caller.clone() })
     }
 
-    /// Counts a client's call that is about queues rather than messages.
-    ///
-    /// # Errors
-    /// There are more of them than the broker is meant to take.
-    pub fn admit_management(&self) -> Result<(), ServiceError> {
-        if self.core.limiter.manage() {
-            return Ok(());
-        }
-        self.core.note_refusal(refusals::Limit::ManageRate);
-        Err(ServiceError::ManageRate)
+    /// Notes for the audit log that some or all of the call was refused, although its response has the status of a success.
+    pub fn note_refusal(&self) {
+        self.caller.note_refusal();
     }
 
-    /// Sends clients to the other brokers with their next calls; says whether there are any.
-    pub fn leave(&self) -> bool {
-        let has_others = !self.directory.wanted_beside(self.core.node.id()).is_empty();
-        self.core.is_leaving.store(has_others, Ordering::Relaxed);
-        has_others
-    }
-
-    /// Whether clients should call other brokers, because this one leaves or cannot serve them.
-    pub fn sends_clients_away(&self) -> bool {
-        self.core.is_leaving.load(Ordering::Relaxed) || self.core.node.sends_clients_away()
-    }
-
-    /// Shards of the broker, as far as this node has heard.
-    pub fn shards(&self) -> u16 {
-        self.directory.shards()
-    }
-
-    /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.
-    pub fn clock(&self) -> (u64, bool) {
-        self.core.node.clock()
-    }
-
-    /// Turns the clock of queues forward, and answers what it shows when everything that became due is done.
-    ///
-    /// # Errors
-    /// When this clock cannot be turned, or too much became due.
-    pub async fn advance_clock(&self, by: Duration) -> Result<u64, AdvanceError> {
-        manual_clock::advance(self, by.as_millis() as u64).await
-    }
-
-    /// What holds for the calls of clients.
-    pub fn rules(&self) -> &Rules {
-        &self.core.rules
-    }
-
-    /// How many queues exist.
-    pub fn queue_count(&self) -> usize {
-        self.directory.len()
-    }
-
-    /// Identity of the cluster, which its volumes remember; None: the catalogue of this volume was never founded.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    pub async fn founded(&self) -> Result<Option<u128>, ServiceError> {
-        let id =
-            self.core.replica.cluster_id().await?.ok_or(ServiceError::Busy("the catalogue is not here"))?;
-        Ok(Some(id).filter(|id| *id != 0))
-    }
-
-    /// Identity of the cluster.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    pub async fn cluster_id(&self) -> Result<u128, ServiceError> {
-        self.founded().await?.ok_or(ServiceError::Busy("the cluster is being founded"))
-    }
-
-    /// The engine version that rules, and what a newer one waits for.
-    ///
-    /// # Errors
-    /// The broker cannot take the call now.
-    pub async fn engine(&self) -> Result<(u32, Option<EngineWait>), ServiceError> {
-        Ok(self.core.replica.engine().await?)
-    }
-
-    /// What makes UUIDs of numbers.
-    ///
-    /// # Errors
-    /// The cluster is not founded yet.
-    pub fn uuids(&self) -> Result<Uuids, ServiceError> {
-        self.core.uuids()
-    }
-
-    /// The queue of a name. Before it refuses, this node refreshes its catalogue: another may just have added the queue or a grant.
-    ///
-    /// # Errors
-    /// Queue missing, the caller lacks the right of its call, or the broker cannot take the call now.
-    pub async fn find(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        if let Ok(entry) = self.known_queue(name) {
-            return Ok(entry);
-        }
-        self.core.refresh().await?;
-        self.known_queue(name)
-    }
-
-    /// As [`Service::find`], with every change that was answered before, by whichever broker.
-    ///
-    /// # Errors
-    /// As there.
-    pub async fn find_latest(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        self.core.refresh().await?;
-        self.known_queue(name)
-    }
-
-    fn known_queue(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        Ok(self.keep_alias(self.stored_queue(&self.stored_queue_name(name))?, name))
-    }
-
-    /// As [`Service::find`], for a name that is resolved already.
-    async fn find_stored(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        if let Ok(entry) = self.stored_queue(name) {
-            return Ok(entry);
-        }
-        self.core.refresh().await?;
-        self.stored_queue(name)
-    }
-
-    /// The queue of a stored name, if the caller has the right of its call on it.
-    fn stored_queue(&self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
-        self.add_to_trail(Object::Queue(name));
-        let entry = self.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))?;
-        self.authorize(&entry)?;
-        Ok(entry)
-    }
-
-    /// Waits until this broker has everything that any of its cluster answered before.
-    ///
-    /// # Errors
-    /// No majority answers in time, or the broker cannot take the call now.
-    pub async fn catch_up(&self) -> Result<(), ServiceError> {
-        self.core.catch_up().await
+    fn of(&self, caller: Caller) -> Self {
+        Self { cores: self.cores.clone(), caller }
     }
 }

@@ -2,10 +2,14 @@
 
 #![allow(clippy::unwrap_used, reason = "in a test a failure may panic")]
 
+pub mod topics;
+
 use std::path::Path;
 use std::sync::Arc;
 
 use cmq_base::testing::SOON;
+use cmq_cluster::Rules;
+use cmq_cluster::node::{self, Meeting};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_replication::driver;
 use cmq_replication::membership::upgrade::UPGRADE_WAIT_HOURS;
@@ -19,8 +23,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
-use crate::node::{self, Meeting};
-use crate::{Feed, Rules, Service};
+use crate::{Feed, Service};
 
 const MEMORY_BYTES: u64 = 256 << 20;
 
@@ -37,7 +40,7 @@ pub async fn hold_driver(node: &NodeHandle) -> oneshot::Sender<()> {
 
 /// The queues, each with its owner and its dead-letter queue where it has them, and `!` where it is closed.
 pub fn shown(service: &Service) -> Vec<String> {
-    let entries = service.queues();
+    let entries = service.queues().all();
     let show = |entry: &Arc<QueueEntry>| {
         let owner = entry.owner.as_ref().map_or(String::new(), |owner| format!(" by {}", owner.object));
         let target = entry.attributes.dead_letter.and_then(|policy| {
@@ -64,7 +67,7 @@ pub struct TestNode {
 impl TestNode {
     /// Measures the backlogs of subscriptions, as the dispatcher does periodically.
     pub async fn measure_backlogs(&self) {
-        self.service.core.measure_backlogs().await.unwrap();
+        self.service.cores.topics.measure_backlogs().await.unwrap();
     }
 
     /// Starts one on a directory of its own, and waits until it is ready.
@@ -85,12 +88,9 @@ impl TestNode {
         let store = DiskStore::open(&Options::new(data, budget)).unwrap();
         let feed = Feed::default();
         let (recovered, mut has_recovered) = watch::channel(false);
-        let on_event = {
-            let feed = feed.clone();
-            move |event| feed.apply(event)
-        };
         let node =
-            Node::start(config, store, budget.inbound as usize, Outlets::alone(on_event), recovered).unwrap();
+            Node::start(config, store, budget.inbound as usize, Outlets::alone(feed.listener()), recovered)
+                .unwrap();
         timeout(SOON, has_recovered.wait_for(|recovered| *recovered)).await.unwrap().unwrap();
         Self::serve(node, feed, rules)
     }
@@ -126,7 +126,7 @@ impl TestNode {
         let (feed, budget) = (Feed::default(), MemoryBudget::split(MEMORY_BYTES).unwrap());
         let (recovered, mut has_recovered) = watch::channel(false);
         let peers = Some(meeting.join().await);
-        let (node, _) = node::start(&config, budget, peers, feed.clone(), recovered).await.unwrap();
+        let (node, _) = node::start(&config, budget, peers, feed.listener(), recovered).await.unwrap();
         timeout(SOON, has_recovered.wait_for(|recovered| *recovered)).await.unwrap().unwrap();
         Self { dir: Some(dir), _stop: Some(stop), ..Self::serve(node, feed, rules) }
     }

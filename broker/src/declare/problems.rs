@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use cmq_admin::problems::Subject;
 use cmq_admin::{ApplyAction, Loss};
-use cmq_service::apply::Plan;
-use cmq_service::problems::Report;
+use cmq_declarations::apply::Plan;
+use cmq_monitor::problems::Report;
 use tokio::time::Instant;
 
 use super::grace::Grace;

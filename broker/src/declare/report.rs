@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use cmq_base::text::escape;
-use cmq_service::apply::Plan;
+use cmq_declarations::apply::Plan;
 
 use super::REALM;
 

@@ -1,12 +1,12 @@
 //! Manifests and a whole broker in one process: what is declared, changed and taken away again.
 
 use cmq_base::testing::{SOON, share, until};
+use cmq_cluster::Rules;
+use cmq_cluster::types::{IfInUse, Outgoing};
 use cmq_engine::attributes::{DeduplicationScope, QueueAttributes, QueueKind};
 use cmq_engine::command::StaleHandle;
 use cmq_metrics::Metrics;
-use cmq_service::Rules;
 use cmq_service::testing::{TestNode, shown};
-use cmq_service::types::{IfInUse, Outgoing};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -85,7 +85,7 @@ impl Running {
     }
 
     fn names(&self) -> Vec<String> {
-        self.service.queues().iter().map(|entry| entry.name.to_string()).collect()
+        self.service.queues().all().iter().map(|entry| entry.name.to_string()).collect()
     }
 
     async fn until(&self, what: &str, is_true: impl Fn(&Self) -> bool) {
@@ -93,12 +93,14 @@ impl Running {
     }
 
     async fn send(&self, queue: &str) -> Result<(), ServiceError> {
-        self.service.send(queue, vec![Outgoing::text("body")]).await.map(drop)
+        self.service.queues().send(queue, vec![Outgoing::text("body")]).await.map(drop)
     }
 
     async fn receive_and_delete(&self, queue: &str) {
-        let message = self.service.receive(queue, 1, None, None, &mut share()).await.unwrap().remove(0);
+        let message =
+            self.service.queues().receive(queue, 1, None, None, &mut share()).await.unwrap().remove(0);
         self.service
+            .queues()
             .delete(queue, &[&message.receipt_handle], StaleHandle::Refuse)
             .await
             .unwrap()
@@ -135,12 +137,12 @@ async fn changes_of_the_files_are_followed() {
     place.write("c.yaml", &queue("c", ""));
     broker
         .until("the change", |it| {
-            let first = it.service.queues()[0].attributes.settings.visibility_timeout_seconds;
+            let first = it.service.queues().all()[0].attributes.settings.visibility_timeout_seconds;
             it.names() == ["a", "b", "c"] && first == 7
         })
         .await;
     assert_eq!(broker.metrics.files.reloads.errors.get(), 0);
-    let described = broker.service.describe_queue("a").await.unwrap();
+    let described = broker.service.queues().describe_queue("a").await.unwrap();
     assert_eq!((described.attributes.settings.visibility_timeout_seconds, described.counts.active), (7, 1));
 
     // The relation is turned round.
@@ -171,7 +173,8 @@ async fn changes_of_the_files_are_followed() {
     place.write("c.yaml", &queue("c", "  delaySeconds: 1\n"));
     broker
         .until("the good file after them", |it| {
-            it.service.queues()[2].attributes.settings.delay_seconds == 1 && it.metrics.pending.get() == 0
+            it.service.queues().all()[2].attributes.settings.delay_seconds == 1
+                && it.metrics.pending.get() == 0
         })
         .await;
     assert_eq!(broker.metrics.files.reloads.is_refused.get(), 0);
@@ -191,7 +194,12 @@ async fn queues_that_disappear_follow_their_policy() {
     for queue in ["deleted", "retained", "full", "letters"] {
         broker.send(queue).await.unwrap();
     }
-    broker.service.create_queue("by-call", Default::default(), Default::default(), None).await.unwrap();
+    broker
+        .service
+        .declarations()
+        .create_queue("by-call", Default::default(), Default::default(), None)
+        .await
+        .unwrap();
     place.write("a.yaml", "# none\n");
     broker
         .until("the end of the empty one", |it| it.names() == ["by-call", "full", "letters", "retained"])
@@ -201,18 +209,19 @@ async fn queues_that_disappear_follow_their_policy() {
     // Closed: no more messages in, the ones that are there come out.
     assert_eq!(broker.send("full").await, Err(ServiceError::QueueClosed("full".into())));
     broker.send("retained").await.unwrap();
-    broker.service.delete_queue("retained", IfInUse::Refuse).await.unwrap();
+    broker.service.queues().delete_queue("retained", IfInUse::Refuse).await.unwrap();
     assert!(matches!(
-        broker.service.delete_queue("full", IfInUse::Refuse).await,
+        broker.service.queues().delete_queue("full", IfInUse::Refuse).await,
         Err(ServiceError::Declared(..))
     ));
     // What is in flight is not gone.
-    let held = broker.service.receive("full", 1, None, None, &mut share()).await.unwrap().remove(0);
+    let held = broker.service.queues().receive("full", 1, None, None, &mut share()).await.unwrap().remove(0);
     sleep(3 * file_watch::PERIOD).await;
     assert_eq!(broker.names(), ["by-call", "full", "letters"]);
     assert_eq!(broker.metrics.closing.get(), 2);
     broker
         .service
+        .queues()
         .delete("full", &[&held.receipt_handle], StaleHandle::Refuse)
         .await
         .unwrap()
@@ -251,7 +260,12 @@ async fn with_refused_files(place: &Place) -> Running {
     let broker = place.start().await;
     let kind = QueueKind::Fifo { deduplication: DeduplicationScope::MessageGroup };
     let attributes = QueueAttributes { kind, ..QueueAttributes::default() };
-    broker.service.create_queue("jobs.fifo", attributes, Default::default(), None).await.unwrap();
+    broker
+        .service
+        .declarations()
+        .create_queue("jobs.fifo", attributes, Default::default(), None)
+        .await
+        .unwrap();
     place.write("a.yaml", &(queue("jobs", "  queueName: jobs.fifo\n  fifo: {}\n") + &queue("other", "")));
     broker.until("the refusal", |it| it.metrics.files.reloads.errors.get() == 1).await;
     broker
@@ -263,7 +277,7 @@ async fn refused_files_are_taken_when_the_queue_in_their_way_is_gone() {
     let broker = with_refused_files(&place).await;
     sleep(2 * file_watch::PERIOD).await;
     assert_eq!(broker.names(), ["a", "jobs.fifo"]);
-    broker.service.delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
+    broker.service.queues().delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
     broker.until("the change", |it| it.names().contains(&"other".to_owned())).await;
     assert_eq!(broker.metrics.files.reloads.errors.get(), 1);
     broker.end().await;
@@ -273,11 +287,11 @@ async fn refused_files_are_taken_when_the_queue_in_their_way_is_gone() {
 async fn refused_files_are_not_taken_once_they_have_changed_again() {
     let place = Place::new();
     let broker = with_refused_files(&place).await;
-    let first = broker.service.queues()[0].id;
+    let first = broker.service.queues().all()[0].id;
     place.write("a.yaml", &(queue("a", "") + &queue("b", "")));
-    broker.service.delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
+    broker.service.queues().delete_queue("jobs.fifo", IfInUse::Refuse).await.unwrap();
     broker.until("the change", |it| it.names() == ["a", "b"]).await;
-    assert_eq!(broker.service.queues()[0].id, first, "it was deleted in between");
+    assert_eq!(broker.service.queues().all()[0].id, first, "it was deleted in between");
     broker.end().await;
 }
 
@@ -317,7 +331,7 @@ async fn files_that_changed_while_the_broker_was_down() {
     let broker = place.start().await;
     broker.until("the end of the empty one", |it| it.names() == ["full", "retained", "stays"]).await;
     assert_eq!(broker.queues()[0], "full! by Queue default/full (manifests)");
-    assert_eq!(broker.service.queues()[2].attributes.settings.delay_seconds, 3);
+    assert_eq!(broker.service.queues().all()[2].attributes.settings.delay_seconds, 3);
     broker.end().await;
 
     // Closed is closed after a restart too, and a directory without files takes nothing away.
@@ -378,7 +392,7 @@ async fn thousands_of_queues_are_declared_and_changed() {
     place.write("a.yaml", &all(2));
     broker
         .until("the change of all", |it| {
-            it.service.queues().iter().all(|entry| entry.attributes.settings.delay_seconds == 2)
+            it.service.queues().all().iter().all(|entry| entry.attributes.settings.delay_seconds == 2)
         })
         .await;
     broker.end().await;
@@ -417,7 +431,7 @@ async fn a_queue_of_another_kind_waits_until_the_closed_one_is_gone() {
     let broker = place.start().await;
     broker.send("f.fifo").await.unwrap();
     place.write("a.yaml", "# none");
-    broker.until("closing", |it| it.service.queues()[0].attributes.closed).await;
+    broker.until("closing", |it| it.service.queues().all()[0].attributes.closed).await;
     place.write("a.yaml", &fifo("MessageGroup"));
     broker
         .until("a look", |it| it.metrics.pending.get() == 1 || it.metrics.files.reloads.errors.get() > 0)

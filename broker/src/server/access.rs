@@ -7,11 +7,11 @@ use cmq_access::exchange::Exchange;
 use cmq_access::settings::{self, Source};
 use cmq_access::{Access, Keys};
 use cmq_admin::access::{Grant, Subject};
+use cmq_cluster::trail::Object;
 use cmq_metrics::AccessMetrics;
+use cmq_queues::claims::Protections;
+use cmq_queues::grant_changes::GrantObserver;
 use cmq_service::Service;
-use cmq_service::claims::Protections;
-use cmq_service::grants::GrantObserver;
-use cmq_service::trail::Object;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -83,9 +83,9 @@ impl AccessFiles {
         stop: &watch::Receiver<bool>,
     ) -> Vec<JoinHandle<()>> {
         let Self { access, protections, identity, deny_list } = self;
-        service.set_protections(protections);
-        service.observe_grants(Arc::new(GrantLog(access.clone())));
-        service.set_credentials(Arc::new(access.clone()));
+        service.queues().set_protections(protections);
+        service.queues().observe_grants(Arc::new(GrantLog(access.clone())));
+        service.triage().set_credentials(Arc::new(access.clone()));
         let mut tasks = Vec::new();
         if let Some(source) = identity {
             let apply = move |exchange| access.set_exchange(exchange);

@@ -3,13 +3,15 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use cmq_cluster::node::NodeError;
+use cmq_cluster::types::ServiceError;
 use cmq_manifests::ManifestError;
 use cmq_net::tls;
 use cmq_peers::MembersError;
 use cmq_replication::Fatal;
-use cmq_service::node::NodeError;
-use cmq_service::types::ServiceError;
+use cmq_service::QuotaFileError;
 use cmq_storage::StoreError;
+use cmq_topics::envelope::key::KeyError;
 
 use super::anonymous::OpenPorts;
 use crate::container::NoVolume;
@@ -34,11 +36,11 @@ pub(crate) enum Failure {
     #[error("--deny would refuse nobody, because calls are not signed: add --identity or --access-keys")]
     DenyWhileOpen,
     #[error(transparent)]
-    Quotas(#[from] cmq_service::quotas::QuotaFileError),
+    Quotas(#[from] QuotaFileError),
     #[error(transparent)]
     Tls(#[from] tls::Error),
     #[error(transparent)]
-    SigningKey(#[from] cmq_service::envelope::KeyError),
+    SigningKey(#[from] KeyError),
     #[error(
         "{}: the volume is of cluster {found:032x}, and --cluster-id asks for {wanted:032x}: mount the right volume, or leave \
          --cluster-id out to use this one", dir.display()

@@ -12,26 +12,23 @@ use cmq_access::{self as access, Access};
 use cmq_admin::trash::UNDO_SECONDS_DEFAULT;
 use cmq_api as api;
 use cmq_api::admin::{Console, ConsoleKey, ConsoleOptions, NotReady, Readiness, Settings, VolumeState};
+use cmq_cluster::node::{self, Meeting};
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::upgrade::FinishError;
 use cmq_metrics::Metrics;
 use cmq_metrics::node::Source;
+use cmq_monitor::trace::Tracer;
 use cmq_net::http::limits::Limits;
 use cmq_net::tls::{self, Tls};
 use cmq_peers::Members;
 use cmq_push::Pusher;
-use cmq_recovery::repair;
-use cmq_recovery::repair::force;
+use cmq_recovery::repair::{self, force};
 use cmq_replication::runtime::{HANG_LOOKS_EVERY, Node, NodeHandle};
-use cmq_service::dispatch;
-use cmq_service::envelope::SigningKey;
-use cmq_service::node::{self, Meeting};
-use cmq_service::quotas::QuotaFile;
-use cmq_service::trace::Tracer;
-use cmq_service::types::ServiceError;
-use cmq_service::upgrade::FinishError;
-use cmq_service::{Feed, Service};
+use cmq_service::{Feed, QuotaFile, Service};
 use cmq_storage::Room;
 use cmq_storage::budget::MemoryBudget;
 use cmq_storage::disk::DiskStore;
+use cmq_topics::envelope::key::SigningKey;
 use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::{Mutex, watch};
@@ -189,33 +186,39 @@ impl Parts {
         };
         let (recovered, has_recovered) = watch::channel(false);
         let (budget, feed) = (memory(config), Feed::default());
-        let (node, store) = node::start(&options, budget, peers, feed.clone(), recovered).await?;
+        let (node, store) = node::start(&options, budget, peers, feed.listener(), recovered).await?;
         if let Some(iops) = config.disk_iops.and_then(NonZeroU32::new) {
             node.handle().limit_iops(iops);
         }
-        let service = Service::new(node.handle(), feed, config.rules()).with_account(config.account_id);
-        service.set_naming(config.naming);
+        let service = Service::new(node.handle(), feed, config.rules());
+        service.queues().set_naming(config.naming);
         service
+            .triage()
             .set_undo_time(Duration::from_secs(config.undo_seconds.unwrap_or(UNDO_SECONDS_DEFAULT).into()));
         if let Some(region) = &config.region {
-            service.set_region(region.clone());
+            service.topics().set_region(region.clone());
         }
         if config.push_paused {
-            service.pause_pushes();
+            service.topics().pause_pushes();
             tracing::warn!(
                 "all pushes to HTTP endpoints are paused: restart without --push-paused to resume"
             );
         }
         let trace_bytes = config.trace_memory.unwrap_or_else(|| default_trace_bytes(budget)) as usize;
         let log = config.trace_log.then(|| ephemeral::event_output(config));
-        let tracing =
-            Tracer::start(service.clone(), trace_bytes, log, self.stop.subscribe(), self.is_over.subscribe());
+        let tracing = Tracer::start(
+            service.monitor(),
+            trace_bytes,
+            log,
+            self.stop.subscribe(),
+            self.is_over.subscribe(),
+        );
         self.tasks
             .push(tokio::spawn(tracing.map_err(|error| Failure::System("start the trace log", error))?));
         if let Some(url) = super::console::client_url(config, client) {
-            service.set_client_url(&url);
+            service.topics().set_client_url(&url);
         }
-        service.set_endpoints(Arc::new(self.pusher.clone()));
+        service.topics().set_endpoints(Arc::new(self.pusher.clone()));
         if DiskStore::has_aside(&config.data_dir) {
             let forget = node::forget_replaced(node.handle(), config.data_dir.clone());
             self.tasks.push(tokio::spawn(forget));
@@ -240,7 +243,7 @@ impl Parts {
         recovered.wait_for(|recovered| *recovered).await.map_err(|_| Failure::NodeEnded)?;
         if !self.config.is_alone() {
             // A newcomer hears of the others before it has what they have.
-            while let Err(error) = service.catch_up().await {
+            while let Err(error) = service.cluster().catch_up().await {
                 let ServiceError::Busy(_) = error else { return Err(Failure::NodeEnded) };
                 sleep(CATCH_UP_PAUSE).await;
             }
@@ -276,7 +279,8 @@ impl Parts {
 
     /// Has the service sign SNS messages, and follows the files of the key.
     pub(super) fn sign_with(&mut self, key: Option<SigningKey>, service: &Service) {
-        self.tasks.extend(key.map(|key| tokio::spawn(service.signer().watch(key, self.stop.subscribe()))));
+        self.tasks
+            .extend(key.map(|key| tokio::spawn(service.topics().signer().watch(key, self.stop.subscribe()))));
     }
 
     /// Serves clients, and follows the files that say what they may do.
@@ -306,8 +310,8 @@ impl Parts {
             client,
             admin,
             data_dir = %self.config.data_dir.display(),
-            shards = service.shards(),
-            queues = service.queue_count(),
+            shards = service.cluster().shards(),
+            queues = service.queues().queue_count(),
             version = env!("CARGO_PKG_VERSION"),
             "cmq-broker serves"
         );
@@ -330,7 +334,7 @@ impl Parts {
         let (stop, stopped) = watch::channel(false);
         let pusher = self.pusher.clone();
         let push = move |outbox, settings| pusher.clone().deliver(outbox, settings);
-        (stop, tokio::spawn(dispatch::run(service.clone(), push, stopped)))
+        (stop, tokio::spawn(service.clone().run(push, stopped)))
     }
 
     /// Waits for a signal or for the end of the node, and stops everything in order.
@@ -356,7 +360,7 @@ impl Parts {
         // Until it has ended, it could say *ready* once more.
         let _ = following.await;
         // First, so that whoever sees that it is not ready is sent to the others too.
-        let has_others = early.is_none() && service.leave();
+        let has_others = early.is_none() && service.cluster().leave();
         _ = self.ready.send_replace(Err(NotReady::Stopping));
         // Dispatchers need the node to finish or hand back their messages.
         stop_dispatching.send_replace(true);
@@ -481,7 +485,7 @@ fn default_trace_bytes(
 /// The admin API, manifests, clients and dispatchers all begin after this, and a version never goes back.
 async fn finish_earlier_upgrades(service: &Service, ready: &watch::Sender<Readiness>) -> Result<(), Failure> {
     let (began, mut logged) = (Instant::now(), None);
-    while let Err(error) = service.finish_earlier_upgrades().await {
+    while let Err(error) = service.cluster().finish_earlier_upgrades().await {
         match &error {
             FinishError::Service(ServiceError::Stopping) => return Err(Failure::NodeEnded),
             _ if began.elapsed() < MEMBERS_HEARD_AFTER || logged.as_ref() == Some(&error) => {}
@@ -503,7 +507,7 @@ async fn finish_earlier_upgrades(service: &Service, ready: &watch::Sender<Readin
 
 /// Refuses a volume that is not of the wanted cluster.
 async fn check_cluster(service: &Service, dir: &Path, wanted: u128) -> Result<(), Failure> {
-    match service.founded().await {
+    match service.cluster().founded().await {
         Ok(Some(found)) if found == wanted => Ok(()),
         Ok(Some(found)) => Err(Failure::OtherCluster { dir: dir.to_owned(), found, wanted }),
         Ok(None) => Err(node::NodeError::NoCluster { dir: dir.to_owned(), wanted }.into()),
@@ -518,7 +522,7 @@ fn figures_of(service: Service, store: DiskStore, budget: MemoryBudget, queues_m
     Box::new(move || {
         let (service, store, reading) = (service.clone(), store.clone(), reading.clone());
         Box::pin(async move {
-            let mut figures = service.figures(queues_max).await?;
+            let mut figures = service.monitor().figures(queues_max).await?;
             figures.memory = Some(budget);
             figures.takes_sends = store.room() == Room::AboveReserve;
             figures.is_damaged = store.is_damaged();
@@ -545,10 +549,10 @@ async fn force_new_cluster(config: &Config) -> Result<(), Failure> {
 mod tests {
     use clap::Parser;
     use cmq_base::testing::until;
+    use cmq_cluster::Rules;
     use cmq_engine::catalogue::Member;
     use cmq_engine::version::SERVED_SINCE;
     use cmq_replication::driver;
-    use cmq_service::Rules;
     use cmq_service::testing::{TestNode, hold_driver};
     use cmq_storage::options::Options;
 
@@ -563,13 +567,16 @@ mod tests {
         tokio::spawn(report_readiness(node.handle.clone(), serves, tell));
         until("being ready", || ready.borrow().is_ok()).await;
         let held = hold_driver(&node.handle).await;
-        assert!(node.service.figures(1).await.is_none(), "the page of metrics goes without them");
+        assert!(node.service.monitor().figures(1).await.is_none(), "the page of metrics goes without them");
         until("the hang", || *ready.borrow() == Err(NotReady::DiskHangs)).await;
-        assert_eq!(node.service.catch_up().await, Err(ServiceError::Busy("its disk does not answer")));
-        assert_eq!(node.service.leads().await, Err(ServiceError::Busy("its disk does not answer")));
+        assert_eq!(
+            node.service.cluster().catch_up().await,
+            Err(ServiceError::Busy("its disk does not answer"))
+        );
+        assert_eq!(node.service.monitor().leads().await, Err(ServiceError::Busy("its disk does not answer")));
         drop(held);
         until("being ready again", || ready.borrow().is_ok()).await;
-        node.service.catch_up().await.unwrap();
+        node.service.cluster().catch_up().await.unwrap();
     }
 
     #[tokio::test]
@@ -581,7 +588,7 @@ mod tests {
         TestNode::start_as(&data, old, Rules::default()).await.end().await;
         let node = TestNode::start_in(&data, 1, Rules::default()).await;
         let member = |slot: u8| Member { slot, volume: slot.into(), address: "".into(), zone: "".into() };
-        node.service.order(vec![member(1), member(2)], None, None).await.unwrap();
+        node.service.cluster().order(vec![member(1), member(2)], None, None).await.unwrap();
 
         let options = Options::new(dir.path().join("other"), MemoryBudget::split(64 << 20).unwrap());
         let (store, console) = (DiskStore::open(&options).unwrap(), Console::new(Settings::default()));
@@ -590,7 +597,7 @@ mod tests {
             _ = parts.declare(None, &node.service, store, watch::channel(true).1, &console) => panic!("the start went on"),
             _ = until("the cause", || *parts.ready.borrow() == Err(NotReady::EngineTooOld)) => {}
         }
-        assert_eq!(node.service.engine().await.unwrap().0, SERVED_SINCE - 1);
+        assert_eq!(node.service.cluster().engine().await.unwrap().0, SERVED_SINCE - 1);
     }
 
     #[tokio::test]

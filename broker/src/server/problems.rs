@@ -2,8 +2,8 @@
 
 use cmq_admin::problems::CertificateName;
 use cmq_metrics::Metrics;
+use cmq_monitor::problems::Report;
 use cmq_net::tls::Tls;
-use cmq_service::problems::Report;
 
 use super::Inputs;
 

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::net::TcpStream;
 use std::process::Command;
 
-use cmq_service::schedules::rfc3339;
+use cmq_queues::schedules::rfc3339;
 
 use super::*;
 

@@ -7,8 +7,12 @@ use cmq_admin::names::Naming;
 use cmq_admin::schedules::SchedulePage;
 use cmq_admin::{DeclareAnswer, EngineInfo, GrantsRequest, HandoverKind, HandoverRequest, HandoverResponse};
 use cmq_operator::admin::{BrokerInfo, BrokerTls, CallError, PodAddress, QueueDetails, QueueList};
-use cmq_service::schedules::statuses_without_ticks;
+use cmq_queues::schedules::statuses_without_ticks;
 use serde_json::{Map, Value};
+
+use members::Cluster;
+use queues::Queues;
+use tls::Loaded;
 
 mod contract;
 mod members;
@@ -17,10 +21,7 @@ mod restore;
 pub(crate) mod tls;
 pub(crate) mod topics;
 
-use members::Cluster;
 pub(crate) use queues::Queue;
-use queues::Queues;
-use tls::Loaded;
 
 /// All processes and all volumes of a cluster.
 #[derive(Clone, Default)]

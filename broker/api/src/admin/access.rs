@@ -1,8 +1,8 @@
 //! The calls that explain who may do what.
 
 use cmq_admin::access::{AccessInfo, Decision, Identity, Right};
-use cmq_service::trail::Object;
-use cmq_service::types::NAME_BYTES_MAX;
+use cmq_cluster::trail::Object;
+use cmq_cluster::types::NAME_BYTES_MAX;
 use hyper::StatusCode;
 
 use super::frame::Need::Read;
@@ -46,11 +46,11 @@ async fn can_i(call: Call) -> Result<Decision, ApiError> {
     // A team also sees the topics of others that admit it, but not whom else they admit.
     if let Object::Topic(name) = object
         && !call.acts_for(Some(identity.parts().0))
-        && !call.acts_for(call.service()?.topic(name).await?.namespace())
+        && !call.acts_for(call.service()?.topics().topic(name).await?.namespace())
     {
         return Err(not_for_teams());
     }
-    let decision = call.service()?.decide(&identity, right, object).await?;
+    let decision = call.service()?.topics().decide(&identity, right, object).await?;
     if call.console.options().access.is_open() {
         let reason = format!("this broker is open to anybody; if it enforced grants: {}", decision.reason);
         return Ok(Decision { allowed: true, reason });
@@ -64,7 +64,7 @@ async fn info(call: Call) -> Result<AccessInfo, ApiError> {
     };
     let exchange = keys.exchange();
     let issuer_keys = exchange.iter().flat_map(|exchange| exchange.key_ids()).map(str::to_owned).collect();
-    let mut deny = call.service()?.denied();
+    let mut deny = call.service()?.queues().denied();
     deny.retain(|subject| call.acts_for(subject.split('/').next()));
     let policy = exchange.map(|exchange| exchange.policy().clone()).unwrap_or_default();
     let creators = exchange.iter().flat_map(|exchange| exchange.creators()).map(|it| it.as_str().to_owned());

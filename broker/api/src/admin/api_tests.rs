@@ -4,11 +4,11 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use cmq_base::testing::{SOON, share};
+use cmq_cluster::walk::{CALL_LOOKS_MAX, WALKS_MAX};
 use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId, QueueSettings};
 use cmq_engine::command::StaleHandle;
 use cmq_replication::figures::SurveyCursor;
 use cmq_replication::runtime::browse::STEP_LOOKS_MAX;
-use cmq_service::triage::{CALL_LOOKS_MAX, WALKS_MAX};
 use futures_util::future::join_all;
 use http_body_util::Full;
 use hyper::client::conn::http2;
@@ -35,7 +35,12 @@ async fn queues_are_listed_and_described() {
             dead_letter: Some(DeadLetterPolicy { queue: QueueId(0), rule }),
             ..QueueAttributes::default()
         };
-        broker.service.create_queue(name, attributes, Default::default(), Some("dead")).await.unwrap();
+        broker
+            .service
+            .declarations()
+            .create_queue(name, attributes, Default::default(), Some("dead"))
+            .await
+            .unwrap();
     }
     broker.send("orders-eu", &[b"1", b"2", b"3"], None).await;
     broker.send("orders-eu", &[b"later"], Some(Duration::from_secs(60))).await;
@@ -117,7 +122,7 @@ async fn messages_are_seen_by_state_and_filter() {
         broker.messages("q", "state=ready").await[1..]
     );
     // SQS tells the same message by a UUID.
-    let uuid = broker.service.uuids().unwrap().of(taken[0].id);
+    let uuid = broker.service.cluster().uuids().unwrap().of(taken[0].id);
     assert_eq!(broker.messages("q", &format!("id={uuid}")).await[0]["id"], flying[0]["id"]);
     let sent_ms = ready[0]["sentMs"].as_u64().unwrap();
     assert_eq!(broker.messages("q", &format!("sent_before={sent_ms}")).await.len(), 0);
@@ -176,7 +181,7 @@ async fn single_messages_are_deleted_and_returned() {
     }
     assert_eq!(broker.refused("POST", &format!("{}/return", path_of("m3")), BY).await, "409 wrong_state");
     let handles: Vec<&str> = taken.iter().map(|message| message.receipt_handle.as_str()).collect();
-    let verdicts = broker.service.delete("q", &handles, StaleHandle::Refuse).await.unwrap();
+    let verdicts = broker.service.queues().delete("q", &handles, StaleHandle::Refuse).await.unwrap();
     assert!(verdicts.iter().all(Result::is_err), "the handles are stale: {verdicts:?}");
 
     let mut received = broker.receive("q", 16).await;
@@ -245,7 +250,7 @@ async fn queues_are_purged_and_rewound() {
     broker.send("q", &[b"one", b"two"], None).await;
     let cursor = broker.get("queues/q/messages?limit=1").await["cursor"].as_str().unwrap().to_owned();
     let taken = broker.receive("q", 1).await;
-    broker.service.delete("q", &[&taken[0].receipt_handle], StaleHandle::Refuse).await.unwrap()[0]
+    broker.service.queues().delete("q", &[&taken[0].receipt_handle], StaleHandle::Refuse).await.unwrap()[0]
         .as_ref()
         .unwrap();
     // Deleted by an operator is deleted: a rewind brings both back.
@@ -288,12 +293,17 @@ async fn dead_letters_are_sent_back() {
         settings: QueueSettings { visibility_timeout_seconds: 0, ..own.settings },
         ..own
     };
-    broker.service.create_queue("q", attributes, Default::default(), Some("dead")).await.unwrap();
+    broker
+        .service
+        .declarations()
+        .create_queue("q", attributes, Default::default(), Some("dead"))
+        .await
+        .unwrap();
     for _ in 0..3 {
         broker.send("q", &[b"one", b"two"], None).await;
     }
     while !broker.messages("q", "").await.is_empty() {
-        broker.service.receive("q", 16, Some(Duration::ZERO), None, &mut share()).await.unwrap();
+        broker.service.queues().receive("q", 16, Some(Duration::ZERO), None, &mut share()).await.unwrap();
     }
     let dead = broker.messages("dead", "").await;
     assert_eq!((dead.len(), &dead[0]["givenUp"]["by"]), (6, &json!("q")), "{dead:?}");
@@ -337,7 +347,7 @@ async fn dead_letters_are_sent_back() {
     for _ in 0..20 {
         broker.send("q", &[&b"more"[..]; 10], None).await;
     }
-    broker.service.redrive("q", Some("other"), Some(1)).await.unwrap();
+    broker.service.triage().redrive("q", Some("other"), Some(1)).await.unwrap();
     let (status, stopped) = broker.ask("DELETE", "/api/v1/queues/q/redrive", BY).await;
     assert_eq!((status, &stopped["state"]), (200, &json!("stopped")));
     broker.end().await;
@@ -389,7 +399,7 @@ async fn a_deep_backlog_is_walked_while_it_moves() {
                 let handles: Vec<&str> =
                     taken.iter().skip(1).map(|message| message.receipt_handle.as_str()).collect();
                 deleted += handles.len();
-                broker.service.delete("q", &handles, StaleHandle::Refuse).await.unwrap();
+                broker.service.queues().delete("q", &handles, StaleHandle::Refuse).await.unwrap();
             }
             deleted
         })

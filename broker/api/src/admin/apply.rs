@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use cmq_admin::{ApplyRequest, ApplyResponse, ManifestFile};
+use cmq_declarations::apply::{ApplyMode, Prune};
 use cmq_manifests::{FILES_MAX, ManifestError, Manifests, Texts};
 use cmq_service::Service;
-use cmq_service::apply::{ApplyMode, Prune};
 use hyper::StatusCode;
 
 use super::frame::Need::Change;
@@ -34,7 +34,7 @@ async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     }
     let mode = match request {
         ApplyRequest { dry_run: true, .. } => ApplyMode::DryRun,
-        _ if service.rules().has_manifests => {
+        _ if service.cluster().rules().has_manifests => {
             let message =
                 "this broker follows its own files (--manifests), which would undo the change: edit those";
             return Err(ApiError::new(StatusCode::CONFLICT, "follows_manifests", message));
@@ -44,7 +44,7 @@ async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
     };
     let (is_dry_run, accept_only) = (request.dry_run, request.accept_only.take());
     let lock = call.console.begin_declaring()?;
-    service.catch_up().await?;
+    service.cluster().catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
     let work = tokio::spawn(async move {
         let (_lock, reader) = (lock, service.clone());
@@ -55,7 +55,7 @@ async fn apply(call: Call) -> Result<ApplyResponse, ApiError> {
             })
         })
         .await??;
-        let mut report = service.apply_wanted(&wanted, mode, accept_only.as_deref()).await?;
+        let mut report = service.declarations().apply(&wanted, mode, accept_only.as_deref()).await?;
         if !(report.applied || is_dry_run) || report.objects.iter().any(|object| object.problem.is_some()) {
             service.note_refusal();
         }
@@ -75,8 +75,8 @@ fn read(request: &ApplyRequest, service: &Service) -> Result<Manifests, Manifest
     {
         return Err(error);
     }
-    let manifests = cmq_manifests::parse(&texts, service.naming())?.with_names_of(service);
-    manifests.check_against(&service.queues())?;
+    let manifests = cmq_manifests::parse(&texts, service.queues().naming())?.with_names_of(service);
+    manifests.check_against(&service.queues().all())?;
     Ok(manifests)
 }
 

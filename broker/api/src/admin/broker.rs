@@ -23,24 +23,24 @@ async fn status(call: Call) -> Result<BrokerStatus, ApiError> {
     Ok(BrokerStatus {
         name: options.name.clone(),
         client_url: options.client_url.clone(),
-        account_id: service.account().to_string(),
+        account_id: service.cluster().account().to_string(),
         signed: !options.access.is_open(),
         shows_bodies: call.shows_bodies(),
         allows_changes: call.may_change,
-        creates_queues: service.rules().creates_queues
+        creates_queues: service.cluster().rules().creates_queues
             && call.namespace().is_none()
             && call.has_role(Role::Admin),
-        now_ms: service.clock().0,
+        now_ms: service.cluster().clock().0,
         namespace: call.namespace().map(Into::into),
         person: call.principal.person().cloned(),
-        undo_seconds: service.undo_seconds(),
-        undo_bytes_max: service.trash_bytes_max(),
+        undo_seconds: service.triage().undo_seconds(),
+        undo_bytes_max: service.triage().trash_bytes_max(),
         info,
     })
 }
 
 async fn cluster(call: Call) -> Result<Cluster, ApiError> {
-    let mut cluster = call.service()?.cluster(call.console.options().name.clone()).await?;
+    let mut cluster = call.service()?.cluster().status(call.console.options().name.clone()).await?;
     cluster.alone = call.console.members().is_none();
     Ok(cluster)
 }
@@ -49,7 +49,7 @@ async fn info(call: &Call) -> Result<BrokerInfo, ApiError> {
     let (service, settings) = (call.service()?, call.console.settings());
     let volume = (call.console.opened()?.volume)();
     let tls = [&settings.admin_tls, &settings.client_tls].map(|tls| tls.as_ref().map(Tls::facts));
-    let (version, wait) = service.engine().await?;
+    let (version, wait) = service.cluster().engine().await?;
     let hex = |hash: [u8; 32]| base16ct::lower::encode_string(&hash);
     let [admin, client] = tls.map(|tls| {
         tls.map(|facts| LoadedCertificate {
@@ -62,13 +62,13 @@ async fn info(call: &Call) -> Result<BrokerInfo, ApiError> {
         wait.map(|wait| EngineWait { version: wait.version, left_ms: wait.left_ms, nodes: wait.members });
     Ok(BrokerInfo {
         version: env!("CARGO_PKG_VERSION").into(),
-        cluster_id: format!("{:032x}", service.cluster_id().await?),
-        shards: service.shards(),
-        leads: service.leads().await?,
+        cluster_id: format!("{:032x}", service.cluster().cluster_id().await?),
+        shards: service.cluster().shards(),
+        leads: service.monitor().leads().await?,
         ready: call.is_ready,
         takes_sends: volume.takes_sends,
         damaged: volume.is_damaged,
-        queues: service.queue_count() as u64,
+        queues: service.queues().queue_count() as u64,
         free_bytes: volume.free_bytes,
         volume_bytes: volume.total_bytes,
         engine: EngineInfo { version, waits_for },

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cmq_admin::Clock;
+use cmq_cluster::types::ServiceError;
 use cmq_replication::runtime::AdvanceError;
-use cmq_service::types::ServiceError;
 use hyper::StatusCode;
 
 use super::frame::Need::{Change, Read};
@@ -28,7 +28,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn get(call: Call) -> Result<Clock, ApiError> {
-    let (now_ms, is_manual) = call.service()?.clock();
+    let (now_ms, is_manual) = call.service()?.cluster().clock();
     Ok(Clock { clock: if is_manual { "manual" } else { "system" }.into(), now_ms })
 }
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 use cmq_admin::MessageList;
 use cmq_admin::people::Role;
 use cmq_admin::topics::CopiesDone;
-use cmq_service::triage::{PAGE_MESSAGES_MAX, Selection, TriageError};
-use cmq_service::types::ServiceError;
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::walk::{PAGE_MESSAGES_MAX, TriageError};
+use cmq_triage::Selection;
 use tokio::time::Instant;
 
 use super::frame::Need::{Change, Read};
@@ -105,23 +106,24 @@ pub(super) fn routes() -> Vec<Route> {
 async fn list_parked(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = read_query(&call.query, call.shows_bodies())?;
     let subscription = named(&call).await?;
-    Ok(call.service()?.parked_messages(&subscription, query, order).await?)
+    Ok(call.service()?.triage().parked_messages(&subscription, query, order).await?)
 }
 
 async fn redrive_parked(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
-    Ok(paced(&call, call.service()?.redrive_parked(&subscription, query)).await?)
+    Ok(paced(&call, call.service()?.triage().redrive_parked(&subscription, query)).await?)
 }
 
 async fn purge_parked(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
-    Ok(paced(&call, call.service()?.purge_parked(&subscription, query)).await?)
+    Ok(paced(&call, call.service()?.triage().purge_parked(&subscription, query)).await?)
 }
 
 async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiError> {
     let (query, subscription) = (selection(&call)?, named(&call).await?);
     let Some(queue) = &subscription.settings.dead_letter_queue else { return Ok(CopiesDone::default()) };
-    match paced(&call, call.service()?.redrive_dead_copies(queue, Some(&subscription), query)).await {
+    match paced(&call, call.service()?.triage().redrive_dead_copies(queue, Some(&subscription), query)).await
+    {
         // A subscription may name a dead-letter queue that does not exist yet.
         Err(TriageError::Service(ServiceError::QueueMissing(_))) => Ok(CopiesDone::default()),
         done => Ok(done?),
@@ -129,12 +131,19 @@ async fn redrive_dead_letters(call: Call) -> Result<CopiesDone, ApiError> {
 }
 
 async fn redrive_queue(call: Call) -> Result<CopiesDone, ApiError> {
-    Ok(paced(&call, call.service()?.redrive_dead_copies(call.path("queue"), None, selection(&call)?)).await?)
+    Ok(paced(
+        &call,
+        call.service()?.triage().redrive_dead_copies(call.path("queue"), None, selection(&call)?),
+    )
+    .await?)
 }
 
 async fn redrive_selected(call: Call) -> Result<CopiesDone, ApiError> {
-    let step =
-        call.service()?.redrive_selected(call.path("queue"), call.query.get(TO.name), selection(&call)?);
+    let step = call.service()?.triage().redrive_selected(
+        call.path("queue"),
+        call.query.get(TO.name),
+        selection(&call)?,
+    );
     Ok(paced(&call, step).await?)
 }
 

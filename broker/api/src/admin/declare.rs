@@ -8,11 +8,11 @@ use std::collections::{HashMap, HashSet};
 
 use cmq_admin::names::Naming;
 use cmq_admin::{DeclareAnswer, DeclareRequest, DeclaredQueue, ProblemCode, StoredName};
+use cmq_declarations::declare::{Claim, Leaving, QueueDeclaration, Withdrawal, is_of_former_object};
 use cmq_engine::catalogue::{Declarer, DeletionPolicy, ObjectRef, QueueEntry, Realm};
 use cmq_manifests::{Existing, Queue};
+use cmq_queues::names::declared_name;
 use cmq_service::Service;
-use cmq_service::declare::{Claim, Leaving, QueueDeclaration, Withdrawal, is_of_former_object};
-use cmq_service::names::declared_name;
 use serde_json::value::RawValue;
 
 use super::frame::Need::Operate;
@@ -56,10 +56,10 @@ pub(super) fn routes() -> Vec<Route> {
 async fn declare(call: Call) -> Result<DeclareAnswer, ApiError> {
     let (service, lock) = (call.service()?.clone(), call.console.begin_declaring()?);
     // On a stale replica, a queue that exists may seem to be gone.
-    service.catch_up().await?;
+    service.cluster().catch_up().await?;
     // The task runs to its end if the caller leaves, so that half of it cannot mix with the next call.
     let work = tokio::spawn(async move {
-        let (_lock, present, naming) = (lock, service.queues(), service.naming());
+        let (_lock, present, naming) = (lock, service.queues().all(), service.queues().naming());
         // Thousands of objects take a while, in which a worker would serve no client.
         let reading = tokio::task::spawn_blocking(move || {
             let declaration = Declaration::read(&call.body, present.iter().map(AsRef::as_ref), naming);
@@ -229,13 +229,17 @@ impl Declaration {
 
     /// Makes the queues what is declared. It must not be cut off in the middle, nor may two run at once.
     pub(super) async fn carry_out(mut self, service: &Service) -> DeclareAnswer {
-        let declared = service.declare_queues(REALM, &self.wanted, Leaving::Named(&self.withdrawals)).await;
+        let declared = service
+            .declarations()
+            .declare_queues(REALM, &self.wanted, Leaving::Named(&self.withdrawals))
+            .await;
         self.add_outcome(declared);
         if !self.answer.problems.is_empty() {
             service.note_refusal();
         }
         // Every later change gets a higher one.
-        self.answer.revision = Some(service.queues().iter().map(|entry| entry.revision).max().unwrap_or(0));
+        self.answer.revision =
+            Some(service.queues().all().iter().map(|entry| entry.revision).max().unwrap_or(0));
         self.answer
     }
 }
@@ -243,7 +247,7 @@ impl Declaration {
 /// The same call on a broker without a node.
 #[cfg(any(test, feature = "test-support"))]
 pub fn declare_in_memory(
-    broker: &mut cmq_service::declare::in_memory::InMemory,
+    broker: &mut cmq_declarations::declare::in_memory::InMemory,
     naming: Naming,
     body: &[u8],
 ) -> DeclareAnswer {

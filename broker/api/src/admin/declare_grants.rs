@@ -23,7 +23,7 @@ async fn replace_grants(call: Call) -> Result<HandoverResponse, ApiError> {
     // The command repeats the settings of its queue, so no declaration may come between, even if the caller leaves.
     let work = tokio::spawn(async move {
         let _lock = lock;
-        service.replace_grants(&request).await
+        service.declarations().replace_grants(&request).await
     });
     Ok(HandoverResponse { changed: work.await?? })
 }

@@ -24,7 +24,7 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn declare(call: Call) -> Result<DeclareTopicsResponse, ApiError> {
     let (service, request) = (call.service()?, read_declaration(&call.body)?);
-    let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await?;
+    let outcomes = service.topics().declare_topics(Realm::Cluster, &request).await?;
     if outcomes.problems().next().is_some() {
         service.note_refusal();
     }

@@ -2,12 +2,12 @@
 
 use cmq_admin::names::Naming;
 use cmq_base::fuzzing::{Target, texts, texts_as_seeds};
-use cmq_service::topics::{check_declared_subscription, check_declared_topic};
+use cmq_topics::{check_declared_subscription, check_declared_topic};
 use hyper::Method;
 
 use super::declare::Declaration;
-use super::frame::Query;
-use super::{ROUTES, declare_topics, frame, messages, queues};
+use super::frame::{self, Query};
+use super::{ROUTES, declare_topics, messages, queues};
 
 pub(crate) const ADMIN_CALL: Target =
     Target { name: "admin_call", run: admin_call, seeds: || texts_as_seeds(&CALLS) };

@@ -16,12 +16,12 @@ pub(super) fn routes() -> Vec<Route> {
 async fn hand_over(call: Call) -> Result<HandoverResponse, ApiError> {
     let request: HandoverRequest = call.json(r#"{"kind", "namespace", "from", "to"}"#)?;
     check_name("the body", "to", &request.to, NAME_LENGTH_MAX)?;
-    Ok(HandoverResponse { changed: cmq_service::handover::hand_over(call.service()?, &request).await? })
+    Ok(HandoverResponse { changed: call.service()?.declarations().hand_over(&request).await? })
 }
 
 #[cfg(test)]
 mod tests {
-    use cmq_service::topics::testing::{message, publish};
+    use cmq_service::testing::topics::{message, publish};
     use serde_json::{Value, json};
 
     use crate::admin::testing::{BY, Broker};
@@ -53,7 +53,7 @@ mod tests {
         post(&broker, "declare", json!({"queues": [queue("dead", json!({})), queue("old", spec)]})).await;
         let (_, declared) = post(&broker, "declare/topics", topic_objects("old")).await;
         publish(&broker.service, "t", message("waits")).await.unwrap();
-        let before = broker.service.queues().pop().unwrap();
+        let before = broker.service.queues().all().pop().unwrap();
 
         let request = |kind, to| json!({"kind": kind, "namespace": "shop", "from": "old", "to": to});
         assert_eq!(post(&broker, "handover", request("Queue", "dead")).await.0, 400);
@@ -65,7 +65,7 @@ mod tests {
             }
         }
 
-        let after = broker.service.queues().pop().unwrap();
+        let after = broker.service.queues().all().pop().unwrap();
         assert_eq!(
             (after.id, &after.attributes, &after.labels),
             (before.id, &before.attributes, &before.labels)

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 
 use cmq_admin::{MemberStatus, MembersAnswer, MembersRequest};
+use cmq_cluster::members::Membership;
 use cmq_engine::catalogue::{MEMBERS_MAX, Member, REPLICATION_FACTORS, ZONE_BYTES_MAX};
 use cmq_engine::limits::SHARDS_MAX;
 use cmq_peers::{Members, PeerAddress};
 use cmq_replication::GroupId;
 use cmq_replication::figures::Standing;
 use cmq_service::Service;
-use cmq_service::members::Membership;
 use hyper::StatusCode;
 
 use super::frame::Need::{Operate, Read};
@@ -99,7 +99,7 @@ async fn answer(
     if let Some(order) = order {
         match (service, &identity) {
             (Some(service), _) => {
-                service.order(order.members, order.replication_factor, order.shards).await?
+                service.cluster().order(order.members, order.replication_factor, order.shards).await?
             }
             (None, Some(_)) => return Err(ApiError::starting()),
             (None, None) => found(own, *wanted, &order.members)?,
@@ -107,7 +107,7 @@ async fn answer(
     }
     let Membership { members, is_settled, is_degraded, replication_factor } = match service {
         // Without a majority, it still says who it is.
-        Some(service) => service.members().await.unwrap_or_default(),
+        Some(service) => service.cluster().members().await.unwrap_or_default(),
         None => Default::default(),
     };
     let status = |Standing { seat, votes, follows, holds, fills, is_reachable, leads }| MemberStatus {
@@ -138,7 +138,7 @@ async fn answer(
         settled: is_settled,
         degraded: is_degraded,
         replication_factor,
-        shards: service.map_or(0, Service::shards),
+        shards: service.map_or(0, |service| service.cluster().shards()),
         members: members.into_iter().map(status).collect(),
     };
     Ok(answer)

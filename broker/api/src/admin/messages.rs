@@ -2,10 +2,11 @@
 
 use cmq_admin::people::Role;
 use cmq_admin::{ListedMessage, MessageDone, MessageList, RedriveRequest};
+use cmq_cluster::reference::{Cursor, MessageRef};
+use cmq_cluster::types::MessageId;
+use cmq_cluster::walk::{BodyPart, MessageQuery, SortKey};
 use cmq_engine::browse::Visited;
-use cmq_service::reference::{Cursor, MessageRef};
-use cmq_service::triage::{BodyPart, MessageName, MessageOrder, MessageQuery, Selection, SortKey};
-use cmq_service::types::MessageId;
+use cmq_triage::{MessageName, MessageOrder, Selection};
 
 use super::frame::Need::{Change, Read};
 use super::frame::Values::{Any, Flag, Number, OneOf, Text};
@@ -121,25 +122,28 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn list(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = read_query(&call.query, call.shows_bodies())?;
-    Ok(call.service()?.list_messages(call.path("queue"), query, order).await?)
+    Ok(call.service()?.triage().list_messages(call.path("queue"), query, order).await?)
 }
 
 async fn get(call: Call) -> Result<ListedMessage, ApiError> {
     let body = if call.shows_bodies() { BodyPart::Whole } else { BodyPart::None };
-    Ok(call.service()?.listed_message(call.path("queue"), named(&call)?, body).await?)
+    Ok(call.service()?.triage().listed_message(call.path("queue"), named(&call)?, body).await?)
 }
 
 async fn delete(call: Call) -> Result<MessageDone, ApiError> {
-    Ok(done(call.service()?.remove_message(call.path("queue"), named(&call)?).await?, "deleted"))
+    Ok(done(call.service()?.triage().remove_message(call.path("queue"), named(&call)?).await?, "deleted"))
 }
 
 async fn make_ready(call: Call) -> Result<MessageDone, ApiError> {
-    Ok(done(call.service()?.return_message(call.path("queue"), named(&call)?).await?, "returned"))
+    Ok(done(call.service()?.triage().return_message(call.path("queue"), named(&call)?).await?, "returned"))
 }
 
 async fn redrive(call: Call) -> Result<MessageDone, ApiError> {
     let (message, to) = (named(&call)?, redrive_target(&call)?);
-    Ok(done(call.service()?.redrive_message(call.path("queue"), message, to.as_deref()).await?, "redriven"))
+    Ok(done(
+        call.service()?.triage().redrive_message(call.path("queue"), message, to.as_deref()).await?,
+        "redriven",
+    ))
 }
 
 fn done(message: MessageRef, done: &str) -> MessageDone {
@@ -185,12 +189,11 @@ pub(super) fn read_query(query: &Query, shows_bodies: bool) -> Result<(Selection
         min_receives: query.number("min_receives").unwrap_or(0) as u32,
         id,
         group: text("group"),
-        contains: text("contains"),
         body,
     };
     let mut selection = Selection::from(messages);
-    [selection.search, selection.attribute, selection.source, selection.cause] =
-        ["search", "attribute", "source", "cause"].map(text);
+    [selection.contains, selection.search, selection.attribute, selection.source, selection.cause] =
+        ["contains", "search", "attribute", "source", "cause"].map(text);
     selection.decodes = query.flag("decode");
     if !shows_bodies && (body != BodyPart::None || selection.filters_by_content()) {
         return Err(ApiError::bodies_off().allowing("body=none, no contains, search or attribute"));
@@ -204,8 +207,8 @@ mod tests {
 
     use super::*;
 
-    fn messages(query: &str, shows_bodies: bool) -> Result<MessageQuery, ApiError> {
-        Ok(read_query(&Query::parse(query, LIST)?, shows_bodies)?.0.query)
+    fn messages(query: &str, shows_bodies: bool) -> Result<Selection, ApiError> {
+        Ok(read_query(&Query::parse(query, LIST)?, shows_bodies)?.0)
     }
 
     #[test]
@@ -241,12 +244,12 @@ mod tests {
             refused(query);
         }
         assert!(refused(&format!("contains={}", "x".repeat(257))).0.ends_with("… is not allowed"));
-        let query =
+        let Selection { query, contains, .. } =
             messages("state=in_flight&limit=7&min_receives=3&body=prefix&contains=a%20b+c", true).unwrap();
         assert_eq!(query.visited, Visited { ready: false, delayed: false, ..Visited::STORED });
         assert_eq!((query.limit, query.min_receives, query.body), (7, 3, BodyPart::Prefix(256)));
-        assert_eq!(query.contains.as_deref(), Some("a b c"));
-        assert_eq!(messages("", true).unwrap().limit, 20);
+        assert_eq!(contains.as_deref(), Some("a b c"));
+        assert_eq!(messages("", true).unwrap().query.limit, 20);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use cmq_admin::people::Role;
 use cmq_admin::{QueueDone, Redrive, RedriveRequest, RedriveState, RewindRequest};
 use cmq_engine::shard::RedriveProgress;
-use cmq_service::triage::Redriven;
+use cmq_triage::Redriven;
 
 use super::frame::Need::{Change, Read};
 use super::frame::{ApiError, Call, Parameter, Route, Values};
@@ -48,33 +48,33 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn purge(call: Call) -> Result<QueueDone, ApiError> {
     let queue = call.path("queue");
-    call.service()?.purge_queue(queue).await?;
+    call.service()?.queues().purge_queue(queue).await?;
     Ok(QueueDone { queue: queue.into(), done: "purged".into() })
 }
 
 async fn rewind(call: Call) -> Result<QueueDone, ApiError> {
     let (queue, RewindRequest { start }) =
         (call.path("queue"), call.json(r#"{"start": Unix time in seconds}"#)?);
-    call.service()?.rewind_queue(queue, start).await?;
+    call.service()?.queues().rewind_queue(queue, start).await?;
     Ok(QueueDone { queue: queue.into(), done: "rewound".into() })
 }
 
 async fn start_redrive(call: Call) -> Result<Redrive, ApiError> {
     let (queue, to) = (call.path("queue"), redrive_target(&call)?);
     let rate = call.query.number(RATE.name).map(|rate| rate as u16);
-    progress(&call, call.service()?.redrive(queue, to.as_deref(), rate).await?)
+    progress(&call, call.service()?.triage().redrive(queue, to.as_deref(), rate).await?)
 }
 
 async fn redrive_progress(call: Call) -> Result<Redrive, ApiError> {
     let (service, queue) = (call.service()?, call.path("queue"));
     // On a stale replica, a redrive that another broker has just begun would seem to be over.
-    service.catch_up().await?;
-    progress(&call, service.redrive_progress(queue).await?)
+    service.cluster().catch_up().await?;
+    progress(&call, service.triage().redrive_progress(queue).await?)
 }
 
 async fn stop_redrive(call: Call) -> Result<Redrive, ApiError> {
     let queue = call.path("queue");
-    progress(&call, call.service()?.stop_redrive(queue, None).await?)
+    progress(&call, call.service()?.triage().stop_redrive(queue, None).await?)
 }
 
 pub(super) fn redrive_target(call: &Call) -> Result<Option<String>, ApiError> {
@@ -91,7 +91,7 @@ fn progress(call: &Call, redriven: Redriven) -> Result<Redrive, ApiError> {
         (_, false, false) => RedriveState::Done,
     };
     let stop_reason = match state {
-        RedriveState::Stopped => call.service()?.redrive_stop_reason(queue, number).map(Into::into),
+        RedriveState::Stopped => call.service()?.triage().redrive_stop_reason(queue, number).map(Into::into),
         _ => None,
     };
     Ok(Redrive {

@@ -2,7 +2,7 @@
 
 use cmq_admin::QUEUES_PAGE_MAX;
 use cmq_admin::problems::ProblemList;
-use cmq_service::problems::ProblemQuery;
+use cmq_monitor::problems::ProblemQuery;
 
 use super::frame::Need::Read;
 use super::frame::Values::{Number, Text};
@@ -26,7 +26,7 @@ async fn list(call: Call) -> Result<ProblemList, ApiError> {
     query.namespace = call.query.get("namespace").map(Into::into);
     query.limit = call.query.limit();
     if let Some(name) = call.query.get("queue") {
-        query.queue = Some(service.stored_queue_name(name).into_owned());
+        query.queue = Some(service.queues().stored_queue_name(name).into_owned());
     }
-    Ok(service.problems(call.console.options().name.clone(), &query).await?)
+    Ok(service.monitor().problems(call.console.options().name.clone(), &query).await?)
 }

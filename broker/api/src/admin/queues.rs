@@ -5,8 +5,8 @@ pub(super) mod manage;
 use cmq_admin::triage::MarkedHistory;
 use cmq_admin::{QueueDetails, QueueList, ShardCounts, Totals};
 use cmq_base::wall_clock;
-use cmq_service::stats::{QueueQuery, Ranking, Span};
-use cmq_service::view;
+use cmq_cluster::view;
+use cmq_monitor::stats::{QueueQuery, Ranking, Span};
 use hyper::StatusCode;
 
 use super::frame::Need::Read;
@@ -71,21 +71,22 @@ async fn list(call: Call) -> Result<QueueList, ApiError> {
         limit: call.query.limit(),
         with_history: call.query.flag("history"),
     };
-    let list = call.monitor()?.list(&query).await?;
+    let list = call.service()?.monitor().list_queues(&query).await?;
     Ok(QueueList { cursor: list.cursor.map(cursor_after), ..list })
 }
 
 async fn totals(call: Call) -> Result<Totals, ApiError> {
-    Ok(call.monitor()?.totals().await?)
+    Ok(call.service()?.monitor().queue_totals().await?)
 }
 
 async fn history(call: Call) -> Result<MarkedHistory, ApiError> {
-    let (service, monitor) = (call.service()?, call.monitor()?);
+    let service = call.service()?;
+    let monitor = service.monitor();
     let span = if call.query.get("range") == Some("day") { Span::Day } else { Span::Hour };
     Ok(match (call.query.get("queue"), call.query.get("topic")) {
         (None, None) => monitor.marked_history(None, span).await?,
-        (Some(name), None) => monitor.marked_history(Some(service.find(name).await?), span).await?,
-        (None, Some(name)) => monitor.topic_history(&service.topic(name).await?, span).await?,
+        (Some(name), None) => monitor.marked_history(Some(service.queues().find(name).await?), span).await?,
+        (None, Some(name)) => monitor.topic_history(&service.topics().topic(name).await?, span).await?,
         (Some(_), Some(_)) => {
             let message = "name a queue or a topic, not both";
             return Err(ApiError::new(StatusCode::BAD_REQUEST, "invalid_parameter", message));
@@ -99,18 +100,23 @@ async fn get(call: Call) -> Result<QueueDetails, ApiError> {
 
 async fn describe(call: &Call) -> Result<QueueDetails, ApiError> {
     let (service, name) = (call.service()?, call.path("queue"));
-    let (queue, details) = (service.describe_queue(name).await?, service.details(name).await?);
-    let entry = service.find(name).await?;
-    let stats = service.stats_of(std::slice::from_ref(&entry)).await?[0];
-    let (now_ms, _) = service.clock();
+    let (queue, details) =
+        (service.queues().describe_queue(name).await?, service.triage().details(name).await?);
+    let entry = service.queues().find(name).await?;
+    let stats = service.monitor().stats_of(std::slice::from_ref(&entry)).await?[0];
+    let (now_ms, _) = service.cluster().clock();
     let shards = details
         .shards
         .iter()
         .map(|(shard, counts)| ShardCounts { shard: shard.0, counts: view::counts(counts, now_ms) });
     let asks_for_encryption = crate::sqs::asks_for_encryption(&queue);
-    let (account, client_url) = (service.account(), &call.console.options().client_url);
+    let (account, client_url) = (service.cluster().account(), &call.console.options().client_url);
     let url = format!("{}/{account}/{}", client_url.trim_end_matches('/'), queue.name);
-    let arn = account.arn("sqs", service.region().unwrap_or(&service.default_origin().region), &queue.name);
+    let arn = account.arn(
+        "sqs",
+        service.topics().region().unwrap_or(&service.topics().default_origin().region),
+        &queue.name,
+    );
     Ok(QueueDetails {
         name: queue.name,
         id: queue.id.0,
@@ -123,7 +129,7 @@ async fn describe(call: &Call) -> Result<QueueDetails, ApiError> {
             .attributes
             .dead_letter
             .map(|policy| view::dead_letter(policy.rule, queue.dead_letter_queue)),
-        grants: cmq_service::grants::of(&entry),
+        grants: cmq_cluster::grants::of(&entry),
         dead_letter_sources: details.dead_letter_sources,
         counts: view::counts(&queue.counts, now_ms),
         shards: shards.collect(),
@@ -136,7 +142,10 @@ async fn describe(call: &Call) -> Result<QueueDetails, ApiError> {
         url,
         arn,
         asks_for_encryption,
-        retention_in_force_seconds: service.retentions_of(std::slice::from_ref(&entry)).await?[0],
-        removals: service.removal_counts(entry.id).await?,
+        retention_in_force_seconds: service
+            .declarations()
+            .retentions_of(std::slice::from_ref(&entry))
+            .await?[0],
+        removals: service.monitor().removal_counts(entry.id).await?,
     })
 }

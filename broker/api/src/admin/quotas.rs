@@ -14,5 +14,5 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn list(call: Call) -> Result<QuotaList, ApiError> {
-    Ok(call.service()?.quota_usage().await?)
+    Ok(call.service()?.topics().quota_usage().await?)
 }

@@ -21,11 +21,12 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn list(call: Call) -> Result<SchedulePage, ApiError> {
-    let mut page = call.service()?.schedule_page(call.query.after()?.as_deref(), call.query.limit()).await?;
+    let mut page =
+        call.service()?.queues().schedule_page(call.query.after()?.as_deref(), call.query.limit()).await?;
     page.cursor = page.cursor.map(cursor_after);
     Ok(page)
 }
 
 async fn get(call: Call) -> Result<QueueSchedules, ApiError> {
-    Ok(call.service()?.schedules(call.path("queue"), call.shows_bodies()).await?)
+    Ok(call.service()?.queues().schedules(call.path("queue"), call.shows_bodies()).await?)
 }

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_base::testing::{SOON, share};
+use cmq_cluster::Rules;
+use cmq_cluster::types::{Outgoing, ReceivedMessage, ServiceError};
 use cmq_engine::attributes::QueueAttributes;
 use cmq_metrics::Metrics;
 use cmq_replication::runtime::NodeHandle;
+use cmq_service::Service;
 use cmq_service::testing::TestNode;
-use cmq_service::types::{Outgoing, ReceivedMessage, ServiceError};
-use cmq_service::{Rules, Service};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -20,8 +21,9 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-pub use super::declare::declare_in_memory;
 use super::{Console, Settings, VolumeState, serve};
+
+pub use super::declare::declare_in_memory;
 
 /// The header that a call must have which changes something.
 pub const BY: &str = "x-requested-by: test\r\n";
@@ -67,20 +69,20 @@ impl Broker {
     pub async fn queue(&self, name: &str, change: impl FnOnce(&mut QueueAttributes)) {
         let mut attributes = QueueAttributes::default();
         change(&mut attributes);
-        self.service.create_queue(name, attributes, Default::default(), None).await.unwrap();
+        self.service.declarations().create_queue(name, attributes, Default::default(), None).await.unwrap();
     }
 
     pub async fn send(&self, queue: &str, bodies: &[&[u8]], delay: Option<Duration>) {
         let message = |body: &&[u8]| Outgoing { delay, ..Outgoing::text(body.to_vec()) };
-        self.service.send(queue, bodies.iter().map(message).collect()).await.unwrap();
+        self.service.queues().send(queue, bodies.iter().map(message).collect()).await.unwrap();
     }
 
     pub async fn try_send(&self, queue: &str) -> Result<(), ServiceError> {
-        self.service.send(queue, vec![Outgoing::text("body")]).await.map(drop)
+        self.service.queues().send(queue, vec![Outgoing::text("body")]).await.map(drop)
     }
 
     pub async fn receive(&self, queue: &str, max: usize) -> Vec<ReceivedMessage> {
-        self.service.receive(queue, max, Some(Duration::ZERO), None, &mut share()).await.unwrap()
+        self.service.queues().receive(queue, max, Some(Duration::ZERO), None, &mut share()).await.unwrap()
     }
 
     /// One request with extra header lines; status and JSON.

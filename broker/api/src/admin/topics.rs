@@ -10,9 +10,9 @@ use cmq_admin::topics::{
     ListedTopic, SubscriptionList, SubscriptionStatus, TopicDetails, TopicPage, TopicRow,
 };
 use cmq_admin::triage::{FilterResults, FilterTest};
-use cmq_service::topics::{Subscription, SubscriptionKey, Topic, TopicError};
-use cmq_service::types::Class;
-use cmq_service::view;
+use cmq_cluster::types::Class;
+use cmq_cluster::view;
+use cmq_topics::{Subscription, SubscriptionKey, Topic, TopicError};
 use hyper::StatusCode;
 
 use super::frame::Need::Read;
@@ -64,20 +64,20 @@ pub(super) fn routes() -> Vec<Route> {
 
 async fn list(call: Call) -> Result<TopicPage, ApiError> {
     let service = call.service()?;
-    let (topics, cursor) = page(service.topics().await?, &call.query, |topic| topic.name.clone())?;
+    let (topics, cursor) = page(service.topics().all().await?, &call.query, |topic| topic.name.clone())?;
     Ok(TopicPage { topics: rows(&call, &topics).await?, cursor })
 }
 
 async fn get(call: Call) -> Result<TopicDetails, ApiError> {
     let service = call.service()?;
-    let topic = service.topic(call.path("topic")).await?;
+    let topic = service.topics().topic(call.path("topic")).await?;
     let listed = rows(&call, std::slice::from_ref(&topic)).await?.remove(0);
-    Ok(TopicDetails { listed, traffic: service.topic_traffic(&topic).await? })
+    Ok(TopicDetails { listed, traffic: service.monitor().topic_traffic(&topic).await? })
 }
 
 /// Of another team's topic, a team sees only the grants that it has itself.
 async fn rows(call: &Call, topics: &[Arc<Topic>]) -> Result<Vec<ListedTopic>, ApiError> {
-    let rows = call.service()?.topic_rows(topics).await?;
+    let rows = call.service()?.topics().topic_rows(topics).await?;
     let shown = |(mut row, topic): (TopicRow, &Arc<Topic>)| {
         let is_own = call.acts_for(topic.namespace());
         row.grants.retain(|grant| is_own || call.acts_for(grant.namespace.as_deref()));
@@ -96,16 +96,16 @@ async fn subscriptions(call: Call) -> Result<SubscriptionList, ApiError> {
 
 async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<SubscriptionList, ApiError> {
     let service = call.service()?;
-    let mut all = service.subscriptions(topic).await?;
+    let mut all = service.topics().subscriptions(topic).await?;
     if call.query.flag("failing") {
-        all = service.failing(all).await?;
+        all = service.topics().failing(all).await?;
     }
     let (parked, suspended) = (call.query.flag("parked"), call.query.flag("suspended"));
     if parked || suspended {
         let is_wanted = |status: &SubscriptionStatus| {
             (!parked || status.parked > 0) && (!suspended || status.suspended_since_ms.is_some())
         };
-        let statuses = service.subscription_statuses(&all).await?;
+        let statuses = service.topics().subscription_statuses(&all).await?;
         all = all
             .into_iter()
             .zip(statuses)
@@ -114,33 +114,39 @@ async fn subscription_page(call: &Call, topic: Option<&str>) -> Result<Subscript
     }
     // A space sorts before every character of a name, so the keys are in the order of the list.
     let (found, cursor) = page(all, &call.query, |one| format!("{} {}", one.topic_name, one.name))?;
-    Ok(SubscriptionList { subscriptions: service.subscription_statuses(&found).await?, cursor })
+    Ok(SubscriptionList { subscriptions: service.topics().subscription_statuses(&found).await?, cursor })
 }
 
 async fn subscription(call: Call) -> Result<SubscriptionStatus, ApiError> {
-    Ok(call.service()?.subscription_statuses(&[named(&call).await?]).await?.remove(0))
+    Ok(call.service()?.topics().subscription_statuses(&[named(&call).await?]).await?.remove(0))
 }
 
 async fn outbox(call: Call) -> Result<MessageList, ApiError> {
     let (query, order) = messages::read_query(&call.query, call.shows_bodies())?;
     let subscription = named(&call).await?;
-    Ok(call.service()?.list_outbox(&subscription, query, order).await?)
+    Ok(call.service()?.triage().list_outbox(&subscription, query, order).await?)
 }
 
 async fn test_filters(call: Call) -> Result<FilterResults, ApiError> {
     let FilterTest { message, filter } =
         call.json(r#"{"message": {"body": {"text": …}, "attributes", "tags", "routingKey"}, "filter"}"#)?;
     let message = content::sample(message).map_err(invalid)?;
-    let topic = call.service()?.topic(call.path("topic")).await?;
+    let topic = call.service()?.topics().topic(call.path("topic")).await?;
     // The call moves along, so that its body counts against the port's memory until the work is done.
     tokio::task::spawn_blocking(move || {
-        Ok(FilterResults { results: call.service()?.test_filters(&topic, &message, filter.as_ref())? })
+        Ok(FilterResults {
+            results: call.service()?.topics().test_filters(&topic, &message, filter.as_ref())?,
+        })
     })
     .await?
 }
 
 pub(super) async fn named(call: &Call) -> Result<Arc<Subscription>, ApiError> {
-    Ok(call.service()?.subscription(call.path("topic"), SubscriptionKey::Name(call.path("name"))).await?)
+    Ok(call
+        .service()?
+        .topics()
+        .subscription(call.path("topic"), SubscriptionKey::Name(call.path("name")))
+        .await?)
 }
 
 /// One page of items that are sorted by `key`, and the cursor of the next.
@@ -179,7 +185,7 @@ impl From<TopicError> for ApiError {
 
 #[cfg(test)]
 mod tests {
-    use cmq_service::topics::testing::{message, publish, subscribe, topic};
+    use cmq_service::testing::topics::{message, publish, subscribe, topic};
     use serde_json::json;
 
     use crate::admin::testing::{BY, Broker};

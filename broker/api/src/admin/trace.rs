@@ -1,8 +1,8 @@
 //! Traces of messages, and the consumers of a queue.
 
 use cmq_admin::trace::{Consumers, Trace, TraceSwitch};
-use cmq_service::trace::{AnyId, EVENTS_MAX, Tracer};
-use cmq_service::trail::Object;
+use cmq_cluster::trail::Object;
+use cmq_monitor::trace::{AnyId, EVENTS_MAX, Tracer};
 use hyper::StatusCode;
 
 use super::frame::Need::{Change, Read};
@@ -85,7 +85,7 @@ async fn set_switch(call: Call) -> Result<TraceSwitch, ApiError> {
 }
 
 fn tracer(call: &Call) -> Result<Tracer<'_>, ApiError> {
-    Ok(Tracer::new(call.service()?, call.shows_bodies()))
+    Ok(Tracer::new(call.service()?.monitor(), call.shows_bodies()))
 }
 
 fn object(call: &Call) -> Object<'_> {

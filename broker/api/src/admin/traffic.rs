@@ -11,11 +11,11 @@ use cmq_admin::{
     AcknowledgeRequest, AcknowledgeResponse, PublishRequest, PublishResponse, ReceiveRequest,
     ReceiveResponse, ReceivedMessage, SendRequest, SendResponse, SendResult, Sent, VisibilityRequest,
 };
+use cmq_cluster::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
+use cmq_cluster::view;
+use cmq_cluster::walk::BodyPart;
 use cmq_engine::attributes::VISIBILITY_TIMEOUT_SECONDS;
 use cmq_engine::command::StaleHandle;
-use cmq_service::triage::BodyPart;
-use cmq_service::types::{BATCH_MESSAGES_MAX, MessageId, Outgoing, ServiceError};
-use cmq_service::view;
 use hyper::StatusCode;
 use schemars::SchemaGenerator;
 use serde_json::Value;
@@ -65,7 +65,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn send(call: Call) -> Result<SendResponse, ApiError> {
     let (service, SendRequest { messages }) = (call.service()?, call.json(SEND_FORM)?);
     let count = within("the number of messages", messages.len(), BATCH)?;
-    let (queue, uuids) = (service.find(call.path("queue")).await?, service.uuids()?);
+    let (queue, uuids) = (service.queues().find(call.path("queue")).await?, service.cluster().uuids()?);
     let mut valid = Vec::with_capacity(count);
     for (index, message) in messages.into_iter().enumerate() {
         valid.push(
@@ -75,7 +75,7 @@ async fn send(call: Call) -> Result<SendResponse, ApiError> {
 
     let mut stored: Vec<Result<MessageId, ServiceError>> = Vec::with_capacity(count);
     for step in steps(valid) {
-        match service.send_each(&queue.name, step).await {
+        match service.queues().send_each(&queue.name, step).await {
             Ok(outcomes) => stored.extend(outcomes),
             Err(error) => stored.push(Err(error)),
         }
@@ -136,8 +136,8 @@ async fn receive(call: Call) -> Result<Received, ApiError> {
         [Some(wait), request.visibility_seconds].map(|seconds| Some(Duration::from_secs(seconds?.into())));
 
     let service = call.service()?;
-    let (uuids, mut memory) = (service.uuids()?, call.caller.answer_share());
-    let received = service.receive(call.path("queue"), max, wait, visibility, &mut memory).await?;
+    let (uuids, mut memory) = (service.cluster().uuids()?, call.caller.answer_share());
+    let received = service.queues().receive(call.path("queue"), max, wait, visibility, &mut memory).await?;
     let messages = received.into_iter().map(|message| ReceivedMessage {
         id: message.id.0.to_string(),
         sqs_id: uuids.of(message.id),
@@ -158,7 +158,7 @@ async fn acknowledge(call: Call) -> Result<AcknowledgeResponse, ApiError> {
     let AcknowledgeRequest { receipt_handles } = call.json(r#"{"receiptHandles": […]}"#)?;
     within("the number of receipt handles", receipt_handles.len(), BATCH)?;
     let handles = Vec::from_iter(receipt_handles.iter().map(String::as_str));
-    let outcomes = call.service()?.delete(call.path("queue"), &handles, StaleHandle::Accept).await?;
+    let outcomes = call.service()?.queues().delete(call.path("queue"), &handles, StaleHandle::Accept).await?;
     per_handle(&call, outcomes)
 }
 
@@ -169,7 +169,8 @@ async fn change_visibility(call: Call) -> Result<AcknowledgeResponse, ApiError> 
     let hidden = Duration::from_secs(seconds.into());
     let handles = Vec::from_iter(request.receipt_handles.iter().map(|handle| (handle.as_str(), hidden)));
     let service = call.service()?;
-    let outcomes = service.change_visibility(call.path("queue"), &handles, StaleHandle::Accept).await?;
+    let outcomes =
+        service.queues().change_visibility(call.path("queue"), &handles, StaleHandle::Accept).await?;
     per_handle(&call, outcomes)
 }
 
@@ -188,7 +189,7 @@ fn per_handle(call: &Call, outcomes: Vec<Result<(), ServiceError>>) -> Result<Ac
 
 async fn publish(call: Call) -> Result<PublishResponse, ApiError> {
     let request = call.json(PUBLISH_FORM)?;
-    let publisher = call.service()?.publisher(call.path("topic")).await?;
+    let publisher = call.service()?.topics().publisher(call.path("topic")).await?;
     let message = content::publication(request, &publisher.topic().settings).map_err(invalid)?;
     let published = publisher.publish(vec![message]).await?.remove(0)?;
     Ok(PublishResponse { id: published.id.to_string(), matched: published.matched })

@@ -2,7 +2,7 @@
 
 use cmq_admin::people::Role;
 use cmq_admin::trash::{Erased, Trash, UndoRequest, Undone};
-use cmq_service::trash::UndoError;
+use cmq_triage::trash::UndoError;
 use hyper::StatusCode;
 
 use super::frame::Need::{Change, Read};
@@ -33,7 +33,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn list(call: Call) -> Result<Trash, ApiError> {
-    Ok(call.service()?.trash().await?)
+    Ok(call.service()?.triage().trash().await?)
 }
 
 async fn undo(call: Call) -> Result<Undone, ApiError> {
@@ -41,15 +41,15 @@ async fn undo(call: Call) -> Result<Undone, ApiError> {
     if let Some(name) = new_name.clone() {
         tokio::task::spawn_blocking(move || read_spec(name, Spec::new())).await??;
     }
-    Ok(call.service()?.undo(entry(&call)?, new_name.as_deref()).await?)
+    Ok(call.service()?.triage().undo(entry(&call)?, new_name.as_deref()).await?)
 }
 
 async fn erase(call: Call) -> Result<Erased, ApiError> {
-    Ok(call.service()?.erase_trash(Some(entry(&call)?)).await?)
+    Ok(call.service()?.triage().erase_trash(Some(entry(&call)?)).await?)
 }
 
 async fn empty(call: Call) -> Result<Erased, ApiError> {
-    Ok(call.service()?.erase_trash(None).await?)
+    Ok(call.service()?.triage().erase_trash(None).await?)
 }
 
 fn entry(call: &Call) -> Result<u64, ApiError> {

@@ -38,11 +38,11 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 async fn blocked_groups(call: Call) -> Result<BlockedGroups, ApiError> {
-    Ok(call.service()?.blocked_groups(call.path("queue"), call.query.limit()).await?)
+    Ok(call.service()?.triage().blocked_groups(call.path("queue"), call.query.limit()).await?)
 }
 
 async fn dead_letter_groups(call: Call) -> Result<DeadLetterGroups, ApiError> {
-    let mut report = call.service()?.dead_letter_groups(call.path("queue")).await?;
+    let mut report = call.service()?.triage().dead_letter_groups(call.path("queue")).await?;
     if !call.shows_bodies() {
         // Lists show the origin of a copy only with its body.
         report.groups.iter_mut().for_each(|group| group.last_error = None);
@@ -59,6 +59,7 @@ async fn replace(call: Call) -> Result<Replaced, ApiError> {
     let attributes = attributes.map(content::attributes).transpose().map_err(invalid)?;
     Ok(call
         .service()?
+        .triage()
         .replace_message(call.path("queue"), named(&call)?, body, attributes, to.as_deref())
         .await?)
 }

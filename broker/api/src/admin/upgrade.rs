@@ -1,8 +1,8 @@
 //! `POST /api/v1/upgrade/finish`.
 
 use cmq_admin::EngineInfo;
+use cmq_cluster::upgrade::FinishError;
 use cmq_service::Service;
-use cmq_service::upgrade::FinishError;
 use hyper::StatusCode;
 
 use super::frame::Need::Change;
@@ -21,7 +21,7 @@ async fn serve(call: Call) -> Result<EngineInfo, ApiError> {
 
 /// Ends the time in which the brokers can be rolled back.
 async fn finish(service: &Service) -> Result<EngineInfo, ApiError> {
-    match service.finish_upgrade().await {
+    match service.cluster().finish_upgrade().await {
         Ok(version) => Ok(EngineInfo { version, waits_for: None }),
         Err(FinishError::Service(error)) => Err(error.into()),
         Err(error @ FinishError::MembersNotReady(_)) => {
@@ -34,10 +34,10 @@ async fn finish(service: &Service) -> Result<EngineInfo, ApiError> {
 mod tests {
     use std::path::Path;
 
+    use cmq_cluster::Rules;
     use cmq_engine::catalogue::Member;
     use cmq_engine::version::{ENGINE_VERSIONS, SERVED_SINCE};
     use cmq_replication::driver::Config;
-    use cmq_service::Rules;
     use cmq_service::testing::TestNode;
     use serde_json::json;
 
@@ -55,7 +55,7 @@ mod tests {
     async fn all_shards_have_the_new_version_when_the_call_returns() {
         let dir = tempfile::tempdir().unwrap();
         let node = upgraded(dir.path()).await;
-        assert_eq!(node.service.engine().await.unwrap().0, SERVED_SINCE);
+        assert_eq!(node.service.cluster().engine().await.unwrap().0, SERVED_SINCE);
         finish(&node.service).await.unwrap();
         assert!(node.handle.query(|driver| driver.has_reached_engine(*ENGINE_VERSIONS.end())).await.unwrap());
         node.end().await;
@@ -66,11 +66,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let node = upgraded(dir.path()).await;
         let member = |slot: u8| Member { slot, volume: slot.into(), address: "".into(), zone: "".into() };
-        node.service.order(vec![member(1), member(2)], None, None).await.unwrap();
+        node.service.cluster().order(vec![member(1), member(2)], None, None).await.unwrap();
         let refused = finish(&node.service).await.unwrap_err();
         assert_eq!((refused.status, refused.code), (StatusCode::CONFLICT, "members_not_ready"));
         assert!(refused.message.starts_with("nodes [2] "), "{}", refused.message);
-        assert_eq!(node.service.engine().await.unwrap().0, SERVED_SINCE);
+        assert_eq!(node.service.cluster().engine().await.unwrap().0, SERVED_SINCE);
         node.end().await;
     }
 

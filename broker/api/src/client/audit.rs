@@ -3,23 +3,23 @@
 use std::net::IpAddr;
 
 use cmq_access::audit::{Audit, Event, Level, Record};
-use cmq_service::Service;
-use cmq_service::trail::Trail;
+use cmq_cluster::trail::Trail;
 
 use super::{Answer, Read};
 use crate::cmq;
+use crate::gate::Gate;
 use crate::rules::{CallSummary, Class};
 
 /// A call that is being audited.
 pub(super) struct Audited {
     record: Record,
     trail: Trail,
-    service: Service,
+    gate: Gate,
 }
 
 impl Audited {
     /// None: the audit log is off, or the request is no call. Boxed, so that other long polls do not hold its memory.
-    pub(super) fn begin(audit: &Audit, read: &Read, address: IpAddr, service: &Service) -> Option<Box<Self>> {
+    pub(super) fn begin(audit: &Audit, read: &Read, address: IpAddr, gate: &Gate) -> Option<Box<Self>> {
         let CallSummary { api, request_id, action, key } = match read {
             _ if !audit.is_on() => return None,
             Read::Cmq(request, _) => request.summary(),
@@ -40,12 +40,12 @@ impl Audited {
         };
         let level = if class == Class::Change { Level::Changes } else { Level::All };
         let (record, trail) = (audit.begin(level, Some(request_id), event), Trail::default());
-        Some(Box::new(Self { record, service: service.with_trail(trail.clone()), trail }))
+        Some(Box::new(Self { record, gate: gate.with_trail(trail.clone()), trail }))
     }
 
-    /// The service through which the call must go.
-    pub(super) fn service(&self) -> &Service {
-        &self.service
+    /// The gate through which the call must go.
+    pub(super) fn gate(&self) -> &Gate {
+        &self.gate
     }
 
     pub(super) fn finish(&mut self, answer: &Answer) {

@@ -11,15 +11,14 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use cmq_access::audit::{Event, Level};
 use cmq_access::{Access, Key};
+use cmq_cluster::trail::Trail;
+use cmq_cluster::types::{NAME_BYTES_MAX, ServiceError};
 use cmq_engine::attributes::QueueKind;
 use cmq_metrics::{CallMetrics, Metrics};
 use cmq_net::http::callers::Caller;
 use cmq_net::http::limits::{BODY_BYTES_MAX, BODY_WITHIN};
 use cmq_net::http::{Response, body};
-use cmq_service::Service;
-use cmq_service::topics::TopicError;
-use cmq_service::trail::Trail;
-use cmq_service::types::{NAME_BYTES_MAX, ServiceError};
+use cmq_topics::TopicError;
 use hyper::body::Incoming;
 use hyper::header::AUTHORIZATION;
 use hyper::http::request::Parts;
@@ -27,8 +26,9 @@ use hyper::{Method, StatusCode};
 use serde_json::json;
 use tokio::time::Instant;
 
+use crate::gate::Gate;
 use crate::pages::{self, Foreign};
-use crate::rules::{self, Right};
+use crate::rules::Right;
 use crate::sqs::value::is_word;
 use error::{Error, Kind};
 use message::Message;
@@ -56,16 +56,16 @@ pub(super) fn target(head: &Parts) -> Option<(Target, &str)> {
 /// Serves the POSTs of one port.
 pub(super) struct Inbox {
     access: Access,
-    service: Service,
+    gate: Gate,
     is_tls: bool,
     calls: CallMetrics,
 }
 
 impl Inbox {
-    pub(super) fn new(access: Access, service: Service, is_tls: bool, metrics: &Metrics) -> Self {
+    pub(super) fn new(access: Access, gate: Gate, is_tls: bool, metrics: &Metrics) -> Self {
         Self {
             access,
-            service,
+            gate,
             is_tls,
             calls: CallMetrics::new(metrics.registry(), API, ACTIONS, Kind::outcome_codes()),
         }
@@ -88,10 +88,13 @@ impl Inbox {
                 let (event, key) = (record.event(), key.as_deref());
                 event.key_id = key.map(|key| key.id().into());
                 event.identity = key.and_then(Key::identity).map(ToString::to_string);
-                let service = crate::caller::identify(key, address, &head.headers)
-                    .calling(&self.service.with_trail(trail.clone()));
+                let gate = self.gate.with_trail(trail.clone()).named(crate::caller::identify(
+                    key,
+                    address,
+                    &head.headers,
+                ));
                 match body::read(head, body, BODY_BYTES_MAX, started + BODY_WITHIN, caller).await {
-                    Ok((bytes, _in_use)) => store(&service, key, (target, name), head, bytes).await,
+                    Ok((bytes, _in_use)) => store(&gate, key, (target, name), head, bytes).await,
                     Err(error) => Err(error.into()),
                 }
             }
@@ -148,30 +151,32 @@ fn password(head: &Parts) -> Option<String> {
 
 /// Sends or publishes the message, and returns the id that SQS and SNS clients see.
 async fn store(
-    service: &Service,
+    gate: &Gate,
     key: Option<&Key>,
     (target, name): (Target, &str),
     head: &Parts,
     body: Bytes,
 ) -> Result<String, Error> {
-    let restricted = rules::restrict(service, key, Right::Send)?;
-    let (service, message) = (restricted.as_ref().unwrap_or(service), Message::read(head, body)?);
+    let (service, message) = (&*gate.for_key(key, Right::Send)?, Message::read(head, body)?);
     if !is_word(name.strip_suffix(".fifo").unwrap_or(name), NAME_BYTES_MAX) {
         return Err(Error::new(Kind::Missing, "the path must end in the name of a queue or topic"));
     }
     match target {
         Target::Queue => {
-            let (queue, uuids) = (service.find(name).await?, service.uuids()?);
+            let (queue, uuids) = (service.queues().find(name).await?, service.cluster().uuids()?);
             let is_fifo = queue.attributes.kind != QueueKind::Standard;
             match queue.attributes.kind {
                 QueueKind::Standard => message.check_standard()?,
                 QueueKind::Fifo { .. } => message.check_fifo(queue.attributes.content_based_deduplication)?,
             }
-            let sent = service.send(name, vec![message.into_outgoing(is_fifo, key.map(Key::sender))]).await?;
+            let sent = service
+                .queues()
+                .send(name, vec![message.into_outgoing(is_fifo, key.map(Key::sender))])
+                .await?;
             Ok(uuids.of(*sent.first().ok_or(ServiceError::Unknown)?))
         }
         Target::Topic => {
-            let publisher = service.publisher(name).await.map_err(|error| match error {
+            let publisher = service.topics().publisher(name).await.map_err(|error| match error {
                 // The topic is draining, which like a closed queue ends when it is declared again.
                 TopicError::Invalid(_) => Error::new(Kind::OverLimit, error),
                 error => error.into(),

@@ -3,6 +3,7 @@
 //! KEDA's `prometheus` trigger takes both a bearer token and a private CA from a `TriggerAuthentication`. Its `metrics-api`
 //! trigger ignores the CA unless it has a client certificate, and `aws-sqs-queue` takes neither.
 
+use std::borrow::Cow;
 use std::net::IpAddr;
 use std::num::NonZeroU64;
 use std::sync::Arc;
@@ -12,11 +13,10 @@ use cmq_access::exchange::Holder;
 use cmq_access::{Access, Key};
 use cmq_admin::access::scaler_token;
 use cmq_base::wall_clock;
+use cmq_cluster::trail::Trail;
+use cmq_cluster::types::{Class, NAME_BYTES_MAX, ServiceError};
+use cmq_monitor::autoscaling::ScalingPolicy;
 use cmq_net::http::{Response, text};
-use cmq_service::autoscaling::ScalingPolicy;
-use cmq_service::trail::Trail;
-use cmq_service::types::{Class, NAME_BYTES_MAX, ServiceError};
-use cmq_service::{Scope, Service};
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
@@ -24,8 +24,9 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::admin::bearer_token;
+use crate::gate::Gate;
 use crate::pages;
-use crate::rules::{self, Right};
+use crate::rules::Right;
 use crate::sqs::assume_role::Throttle;
 
 const PATH: &str = "/scaler/api/v1/query";
@@ -46,13 +47,13 @@ enum Caller {
 /// Serves the queries of one port.
 pub(super) struct Scaler {
     access: Access,
-    service: Service,
+    gate: Gate,
     throttle: Mutex<Throttle>,
 }
 
 impl Scaler {
-    pub(super) fn new(access: Access, service: Service) -> Self {
-        Self { access, service, throttle: Mutex::default() }
+    pub(super) fn new(access: Access, gate: Gate) -> Self {
+        Self { access, gate, throttle: Mutex::default() }
     }
 
     /// Serves and audits a request.
@@ -72,21 +73,21 @@ impl Scaler {
         trail: &Trail,
         event: &mut Event,
     ) -> Result<u64, Error> {
-        let mut service = self.service.with_trail(trail.clone());
-        match self.authenticate(head, address)? {
-            Caller::Anybody => {}
+        let gate = self.gate.with_trail(trail.clone());
+        let service = match self.authenticate(head, address)? {
+            Caller::Anybody => gate.for_key(None, Right::View)?,
             Caller::Key(key) => {
                 event.key_id = Some(key.id().into());
                 event.identity = key.identity().map(ToString::to_string);
-                service = rules::restrict(&service, Some(&key), Right::View)?.unwrap_or(service);
+                gate.for_key(Some(&key), Right::View)?
             }
             Caller::ServiceAccount(holder) => {
                 (event.identity, event.pod) = (Some(holder.identity.to_string()), holder.pod);
-                service = service.for_call(Arc::new(Scope::of_identity(holder.identity)), Right::View)?;
+                Cow::Owned(gate.for_identity(holder.identity, Right::View)?)
             }
-        }
+        };
         let (queue, policy) = parse(head.uri.query().unwrap_or_default())?;
-        Ok(service.desired_workers(&queue, &policy).await?)
+        Ok(service.monitor().desired_workers(&queue, &policy).await?)
     }
 
     fn authenticate(&self, head: &Parts, address: IpAddr) -> Result<Caller, Error> {

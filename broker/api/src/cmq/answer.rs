@@ -4,8 +4,8 @@ pub(super) mod fields;
 mod message;
 
 use bytes::Bytes;
+use cmq_cluster::types::{MessageId, QueueDescription, QueuePage, ReceivedMessage};
 use cmq_engine::attributes::{AttributesPatch, QueueId};
-use cmq_service::types::{MessageId, QueueDescription, QueuePage, ReceivedMessage};
 use serde::Serialize;
 
 use super::error::Error;

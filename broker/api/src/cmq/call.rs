@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cmq_cluster::types::{BATCH_MESSAGES_MAX, LIST_PAGE_MAX, Outgoing};
 use cmq_engine::attributes::{AttributesPatch, DELAY_SECONDS, POLLING_WAIT_SECONDS, QueueAttributes};
-use cmq_service::types::{BATCH_MESSAGES_MAX, LIST_PAGE_MAX, Outgoing};
 
 use super::action::Action;
 use super::attributes;

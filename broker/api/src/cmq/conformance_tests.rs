@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use cmq_cluster::Waits;
 use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId};
-use cmq_service::Waits;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -118,7 +118,7 @@ async fn dead_letters_by_count_and_by_age() {
     let rule = DeadLetterRule::MaxTimeToLiveSeconds(1);
     let dead_letter = Some(DeadLetterPolicy { queue: QueueId(0), rule });
     let old = QueueAttributes { dead_letter, ..QueueAttributes::default() };
-    broker.service.create_queue("old", old, Default::default(), Some("dead")).await.unwrap();
+    broker.service.declarations().create_queue("old", old, Default::default(), Some("dead")).await.unwrap();
 
     let sent = call(&broker, "SendMessage&queueName=often&msgBody=m").await;
     receive(&broker, "often").await;

@@ -10,10 +10,10 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 
 use cmq_access::Repeated;
+use cmq_cluster::types::{BATCH_MESSAGES_MAX, Class, QuotaExceeded, ServiceError};
 use cmq_engine::attributes::{DELAY_SECONDS, MAX_TIME_TO_LIVE_SECONDS};
-use cmq_service::filter::{FilterError, KEY_BYTES_MAX, TAG_CHARS_MAX};
-use cmq_service::topics::TopicError;
-use cmq_service::types::{BATCH_MESSAGES_MAX, Class, QuotaExceeded, ServiceError};
+use cmq_topics::TopicError;
+use cmq_topics::filter::{FilterError, KEY_BYTES_MAX, TAG_CHARS_MAX};
 
 use super::v3::Code;
 use crate::pages::Foreign;

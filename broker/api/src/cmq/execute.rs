@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use cmq_base::answers::AnswerShare;
+use cmq_cluster::types::{IfInUse, QueueDescription, ReceivedMessage, ServiceError};
 use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, QueueId};
 use cmq_engine::catalogue::{LabelChange, Labels};
 use cmq_engine::command::StaleHandle;
 use cmq_service::Service;
-use cmq_service::types::{IfInUse, QueueDescription, ReceivedMessage, ServiceError};
 
 use super::answer::Outcome;
 use super::call::{Call, Page};
@@ -29,18 +29,21 @@ pub(super) async fn execute(
         Call::CreateQueue { queue, attributes, dead_letter_queue } => {
             let (service, labels) =
                 (service.with_dead_letter_sources(SOURCES_MAX), Labels::default().with(labels));
-            service.check_cmq_creation(&queue, dead_letter_queue.as_deref()).await?;
-            let id = service.create_queue(&queue, attributes, labels, dead_letter_queue.as_deref()).await?;
+            service.queues().check_cmq_creation(&queue, dead_letter_queue.as_deref()).await?;
+            let id = service
+                .declarations()
+                .create_queue(&queue, attributes, labels, dead_letter_queue.as_deref())
+                .await?;
             Outcome::QueueCreated(id)
         }
         Call::ListQueue { page: Page { search, offset, limit } } => {
-            Outcome::Queues(service.list_queues(&search, offset, limit).await?)
+            Outcome::Queues(service.queues().list_queues(&search, offset, limit).await?)
         }
         Call::GetQueueAttributes { queue } => {
             let mut described =
-                QueueDescription { name: queue.clone(), ..service.describe_queue(&queue).await? };
+                QueueDescription { name: queue.clone(), ..service.queues().describe_queue(&queue).await? };
             described.dead_letter_queue =
-                described.dead_letter_queue.map(|name| service.local_queue_name(&name).into());
+                described.dead_letter_queue.map(|name| service.queues().local_queue_name(&name).into());
             Outcome::Queue(Box::new(described))
         }
         Call::SetQueueAttributes { queue, changes } => {
@@ -50,41 +53,41 @@ pub(super) async fn execute(
             }
             let service = service.with_dead_letter_sources(SOURCES_MAX);
             if let DeadLetterChange::Bind { queue: target, .. } = &changes.dead_letter {
-                service.check_cmq_binding(&queue, target).await?;
+                service.queues().check_cmq_binding(&queue, target).await?;
             }
-            let id = service.change_queue(&queue, changes.clone(), labels.to_vec()).await?;
+            let id = service.queues().change_queue(&queue, changes.clone(), labels.to_vec()).await?;
             Outcome::QueueChanged(id, Box::new(changes))
         }
         Call::UnbindDeadLetterQueue { queue } => {
             let unbind = AttributesPatch { dead_letter: DeadLetterChange::Unbind, ..Default::default() };
-            service.change_queue(&queue, unbind, Vec::new()).await?;
+            service.queues().change_queue(&queue, unbind, Vec::new()).await?;
             Outcome::Done
         }
         Call::ListDeadLetterSourceQueues { queue, page: Page { search, offset, limit } } => {
-            Outcome::Queues(service.list_sources(&queue, &search, offset, limit).await?)
+            Outcome::Queues(service.queues().list_sources(&queue, &search, offset, limit).await?)
         }
         Call::ClearQueue { queue } => {
-            service.purge_queue(&queue).await?;
+            service.queues().purge_queue(&queue).await?;
             Outcome::Done
         }
         Call::RewindQueue { queue, start } => {
-            service.rewind_queue(&queue, start).await?;
+            service.queues().rewind_queue(&queue, start).await?;
             Outcome::Done
         }
         Call::QueryQueueRoute { queue } => {
-            service.find(&queue).await?;
+            service.queues().find(&queue).await?;
             return Err(Error::no_route());
         }
         Call::DeleteQueue { queue } => {
-            service.delete_queue(&queue, IfInUse::Refuse).await?;
+            service.queues().delete_queue(&queue, IfInUse::Refuse).await?;
             Outcome::Done
         }
         Call::SendMessage { queue, messages } => {
-            let ids = service.send(&queue, messages).await?;
+            let ids = service.queues().send(&queue, messages).await?;
             Outcome::Sent(ids.into_iter().next().ok_or(Error::INTERNAL)?)
         }
         Call::BatchSendMessage { queue, messages } => {
-            Outcome::SentBatch(service.send(&queue, messages).await?)
+            Outcome::SentBatch(service.queues().send(&queue, messages).await?)
         }
         Call::ReceiveMessage { queue, wait } => {
             let message = receive(service, &queue, 1, wait, share).await?.into_iter().next();
@@ -95,6 +98,7 @@ pub(super) async fn execute(
         }
         Call::DeleteMessage { queue, handle } => {
             service
+                .queues()
                 .delete(&queue, &[&handle], StaleHandle::Refuse)
                 .await?
                 .into_iter()
@@ -116,10 +120,10 @@ async fn declared_like(
     labels: &[LabelChange],
 ) -> Result<Option<QueueId>, ServiceError> {
     let service = service.needing(Right::View);
-    if service.may_change(&*service.find_latest(queue).await?) {
+    if service.queues().may_change(&*service.queues().find_latest(queue).await?) {
         return Ok(None);
     }
-    let queue = service.describe_queue(queue).await?;
+    let queue = service.queues().describe_queue(queue).await?;
     let (mut attributes, present_rule) =
         (queue.attributes.clone(), queue.attributes.dead_letter.map(|policy| policy.rule));
     changes.apply(&mut attributes);
@@ -128,7 +132,7 @@ async fn declared_like(
         DeadLetterChange::Unbind => present_rule.is_none(),
         DeadLetterChange::Bind { queue: target, rule } => {
             queue.dead_letter_queue.as_deref().zip(present_rule)
-                == Some((&*service.stored_queue_name(target), *rule))
+                == Some((&*service.queues().stored_queue_name(target), *rule))
         }
     };
     let keeps_labels = queue.labels.with(labels) == queue.labels;
@@ -142,13 +146,13 @@ async fn receive(
     wait: Option<Duration>,
     share: &mut AnswerShare,
 ) -> Result<Vec<ReceivedMessage>, Error> {
-    let messages = service.receive(queue, max, wait, None, share).await?;
+    let messages = service.queues().receive(queue, max, wait, None, share).await?;
     if messages.is_empty() { Err(Error::NO_MESSAGE) } else { Ok(messages) }
 }
 
 async fn delete_batch(service: &Service, queue: &str, handles: Vec<String>) -> Result<Outcome, Error> {
     let borrowed: Vec<&str> = handles.iter().map(String::as_str).collect();
-    let outcomes = service.delete(queue, &borrowed, StaleHandle::Refuse).await?;
+    let outcomes = service.queues().delete(queue, &borrowed, StaleHandle::Refuse).await?;
     let asked = handles.len();
     if outcomes.len() != asked {
         return Err(Error::INTERNAL);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use cmq_access::{self as access, Access, AtValues, LENIENT, Policy};
 use cmq_base::fuzzing::{Target, texts, texts_as_seeds};
-use cmq_service::types::BATCH_MESSAGES_MAX;
+use cmq_cluster::types::BATCH_MESSAGES_MAX;
 
 use super::action::SERVED;
 use super::call::Call;

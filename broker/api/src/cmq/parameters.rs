@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use cmq_cluster::types::BATCH_MESSAGES_MAX;
 use cmq_net::http::limits::READ_BUFFER_BYTES;
-use cmq_service::types::BATCH_MESSAGES_MAX;
 
 use super::error::Error;
 use crate::percent;

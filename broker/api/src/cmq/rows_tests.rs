@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+use cmq_cluster::{Rates, Waits};
+use cmq_declarations::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_engine::attributes::{QueueAttributes, QueueSettings};
 use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::limits::QUEUES_MAX;
 use cmq_model::QueueDefinition;
 use cmq_net::http::limits::Limits;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
-use cmq_service::{Rates, Waits};
 use tokio::task::JoinSet;
 
 use super::error::ROWS;
@@ -150,7 +150,8 @@ async fn queues(caused: &mut Caused) {
         takeover: Takeover::Nothing,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Retain, ..QueueDefinition::default() },
     };
-    let outcome = broker.service.declare_queues(Realm::Manifests, &[declared], Leaving::Others).await;
+    let outcome =
+        broker.service.declarations().declare_queues(Realm::Manifests, &[declared], Leaving::Others).await;
     assert_eq!(outcome.problems, []);
     done(&broker, "Action=CreateQueue&queueName=q").await;
     done(&broker, "Action=CreateQueue&queueName=gone").await;
@@ -226,10 +227,10 @@ async fn messages(caused: &mut Caused) {
     done(&broker, "Action=CreateQueue&queueName=q&maxMsgSize=1024").await;
     let narrow =
         QueueAttributes::from(QueueSettings { max_in_flight: 1, max_delayed: 1, ..QueueSettings::default() });
-    broker.service.create_queue("narrow", narrow, Default::default(), None).await.unwrap();
+    broker.service.declarations().create_queue("narrow", narrow, Default::default(), None).await.unwrap();
     // Fewer than a call or a manifest can ask for, so that the test needs few.
     let shallow = QueueAttributes::from(QueueSettings { max_messages: 2, ..QueueSettings::default() });
-    broker.service.create_queue("shallow", shallow, Default::default(), None).await.unwrap();
+    broker.service.declarations().create_queue("shallow", shallow, Default::default(), None).await.unwrap();
 
     let large = "x".repeat(1_025);
     caused.by(&broker, &format!("Action=SendMessage&queueName=q&msgBody={large}"), (4400, 10230)).await;
@@ -287,6 +288,7 @@ async fn bounds(caused: &mut Caused) {
         making.spawn(async move {
             for number in (part..QUEUES_MAX).step_by(AT_ONCE) {
                 service
+                    .declarations()
                     .create_queue(&format!("q{number}"), QueueAttributes::default(), Default::default(), None)
                     .await
                     .unwrap();

@@ -5,11 +5,11 @@ pub(super) mod subscriptions;
 
 use std::ops::RangeInclusive;
 
+use cmq_cluster::types::LIST_PAGE_MAX;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::catalogue::{LabelChange, Labels};
 use cmq_service::Service;
-use cmq_service::topics::{FilterType, IfSubscribed, Topic, TopicSettings};
-use cmq_service::types::LIST_PAGE_MAX;
+use cmq_topics::{FilterType, IfSubscribed, Topic, TopicSettings};
 use serde_json::{Value, json};
 
 use super::action::Action;
@@ -88,25 +88,26 @@ impl TopicCall {
     pub(super) async fn execute(self, labels: &[LabelChange], service: &Service) -> Result<Outcome, Error> {
         Ok(match self {
             Self::Create { topic, settings } => {
-                let topic = service.create_topic(&topic, settings, Labels::default().with(labels)).await?;
+                let topic =
+                    service.topics().create_topic(&topic, settings, Labels::default().with(labels)).await?;
                 Outcome::Fields(json!({"topicId": id(&topic)}))
             }
             Self::List { page } => {
-                let mut topics = service.topics().await?;
+                let mut topics = service.topics().all().await?;
                 topics.retain(|topic| topic.name.contains(&page.search));
                 let rows = rows(
                     &topics,
                     &page,
-                    |topic| json!({"topicId": id(topic), "topicName": service.local_topic_name(&topic.name)}),
+                    |topic| json!({"topicId": id(topic), "topicName": service.topics().local_topic_name(&topic.name)}),
                 );
                 Outcome::Fields(json!({"totalCount": topics.len(), "topicList": rows}))
             }
             Self::GetAttributes { topic } => {
-                let topic = service.topic(&topic).await?;
-                Outcome::Fields(describe(service, &topic, service.topic_backlog(&topic).await?))
+                let topic = service.topics().topic(&topic).await?;
+                Outcome::Fields(describe(service, &topic, service.topics().topic_backlog(&topic).await?))
             }
             Self::SetAttributes { topic, max_message_bytes } => {
-                let update = service.update_topic(&topic, |settings, present| {
+                let update = service.topics().update_topic(&topic, |settings, present| {
                     *present = present.with(labels);
                     settings.max_message_bytes = max_message_bytes.unwrap_or(settings.max_message_bytes);
                     Ok::<_, Error>(())
@@ -115,16 +116,18 @@ impl TopicCall {
                 Outcome::Done
             }
             Self::Delete { topic } => {
-                service.delete_topic(&topic, IfSubscribed::Refuse).await?;
+                service.topics().delete_topic(&topic, IfSubscribed::Refuse).await?;
                 Outcome::Done
             }
             Self::QueryRoute { topic } => {
-                service.topic(&topic).await?;
+                service.topics().topic(&topic).await?;
                 return Err(Error::no_route());
             }
-            Self::Publish { topic, publish } => publish.execute(service.publisher(&topic).await?).await?,
+            Self::Publish { topic, publish } => {
+                publish.execute(service.topics().publisher(&topic).await?).await?
+            }
             Self::ListSubscriptions { topic, page } => {
-                let mut found = service.subscriptions(Some(&topic)).await?;
+                let mut found = service.topics().subscriptions(Some(&topic)).await?;
                 found.retain(|subscription| subscription.name.contains(&page.search));
                 let rows = rows(&found, &page, |subscription| subscriptions::summary(service, subscription));
                 Outcome::Fields(json!({"totalCount": found.len(), "subscriptionList": rows}))
@@ -170,7 +173,7 @@ fn id(topic: &Topic) -> String {
 pub(super) fn describe(service: &Service, topic: &Topic, backlog: u64) -> Value {
     json!({
         "topicId": id(topic),
-        "topicName": service.local_topic_name(&topic.name),
+        "topicName": service.topics().local_topic_name(&topic.name),
         "msgCount": backlog,
         "maxMsgSize": topic.settings.max_message_bytes,
         "msgRetentionSeconds": RETENTION_SECONDS,

@@ -19,14 +19,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use cmq_access::{Access, Key};
 use cmq_base::answers::AnswerShare;
-use cmq_service::Service;
 use hyper::Method;
 use hyper::http::request::Parts;
 use serde_json::{Value, json};
 
 use super::error::Error;
 use super::parameters::Parameters;
-use crate::rules::{self, CallSummary, Class, Right};
+use crate::gate::Gate;
+use crate::rules::{CallSummary, Class, Right};
 use action::Action;
 
 pub(crate) use action::ACTIONS;
@@ -110,18 +110,17 @@ impl Request {
     }
 
     /// Does what is asked and writes the answer.
-    pub(crate) async fn serve(self, service: &Service, share: &mut AnswerShare) -> Answer {
-        Answer::new(self.id, self.action, self.execute(service, share).await)
+    pub(crate) async fn serve(self, gate: &Gate, share: &mut AnswerShare) -> Answer {
+        Answer::new(self.id, self.action, self.execute(gate, share).await)
     }
 
-    async fn execute(self, service: &Service, share: &mut AnswerShare) -> Result<Value, Error> {
+    async fn execute(self, gate: &Gate, share: &mut AnswerShare) -> Result<Value, Error> {
         let (fields, action) = (self.fields?, self.action.ok_or(Error::INTERNAL)?);
         let rules = action.rules();
-        let restricted = rules::restrict(service, self.key.as_deref(), rules.right)?;
+        let service = &*gate.for_key(self.key.as_deref(), rules.right)?;
         if rules.class != Class::Message {
-            service.admit_management()?;
+            service.cluster().admit_management()?;
         }
-        let service = restricted.as_ref().unwrap_or(service);
         match rules.class {
             Class::Read => describe::serve(action, &fields, service).await,
             Class::Change | Class::Message => translate::serve(action.base, fields, service, share).await,

@@ -85,7 +85,7 @@ async fn check(
         (Err(error), Some(refusal)) if error.contains(refusal) => {}
         other => panic!("{action}: {other:?}"),
     }
-    assert_eq!(teams.broker.service.queue_count(), 5, "{action}");
+    assert_eq!(teams.broker.service.queues().queue_count(), 5, "{action}");
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn no_action_of_sqs_reaches_the_queue_of_another() {
     // A task that is over: its handle is known, and no message moves while states are compared.
     let mut tasks = BTreeMap::from([("none", Uuid::nil())]);
     for queue in ["shop", "bank", "free"] {
-        let task = teams.broker.service.redrive(queue, None, None).await.unwrap();
+        let task = teams.broker.service.triage().redrive(queue, None, None).await.unwrap();
         tasks.insert(queue, Uuid::from_u64_pair(task.started_ms.unwrap(), task.progress.number));
     }
     for action in sqs::ACTIONS {
@@ -112,7 +112,7 @@ async fn no_action_of_cmq_reaches_the_queue_of_another() {
     for (action, name) in cmq::SERVED.into_iter().filter(|(_, name)| !topics::is_topic_action(name)) {
         let call = async |queue: &str, handle: &str| {
             let (parameters, refusal) =
-                cmq_row(action, queue, handle, teams.broker.service.clock().0 / 1_000);
+                cmq_row(action, queue, handle, teams.broker.service.cluster().clock().0 / 1_000);
             let mut answer = teams.cmq("shop", name, &parameters).await;
             if let Ok(answer) = &mut answer {
                 answer["requestId"] = Value::Null;

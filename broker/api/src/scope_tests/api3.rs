@@ -33,7 +33,7 @@ impl Teams {
         let named_by = if action == "UnbindCmqDeadLetter" { "SourceQueueName" } else { "QueueName" };
         json!({
             named_by: queue, "TopicName": topic, "SubscriptionName": "s", "Protocol": "queue", "Endpoint": "shop",
-            "MsgContent": "m", "Trace": true, "StartConsumeTime": self.broker.service.clock().0 - 60_000,
+            "MsgContent": "m", "Trace": true, "StartConsumeTime": self.broker.service.cluster().clock().0 - 60_000,
         })
     }
 }
@@ -56,7 +56,7 @@ async fn no_action_reaches_what_is_foreign() {
         );
     }
     assert_eq!(teams.state("bank").await, before);
-    assert_eq!(teams.broker.service.subscriptions(Some("bank")).await.unwrap().len(), 1);
+    assert_eq!(teams.broker.service.topics().subscriptions(Some("bank")).await.unwrap().len(), 1);
     for (key, count) in [("all", 1), ("shop", 0)] {
         let fields = json!({"QueryType": "queue", "QueueName": "shop"});
         assert_eq!(

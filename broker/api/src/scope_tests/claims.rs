@@ -3,8 +3,8 @@
 use cmq_admin::problems::ProblemKind;
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::Labels;
-use cmq_service::problems::ProblemQuery;
-use cmq_service::topics::TopicSettings;
+use cmq_monitor::problems::ProblemQuery;
+use cmq_topics::TopicSettings;
 
 use super::*;
 
@@ -46,7 +46,8 @@ impl Teams {
     async fn false_claims(&self) -> Vec<String> {
         let query = ProblemQuery { limit: 20, ..ProblemQuery::default() };
         self.broker.come_level().await;
-        let mut problems = self.broker.service.problems("broker".into(), &query).await.unwrap().problems;
+        let mut problems =
+            self.broker.service.monitor().problems("broker".into(), &query).await.unwrap().problems;
         problems.retain(|problem| problem.kind == ProblemKind::NotEnforced);
         problems.into_iter().map(|problem| problem.summary).collect()
     }
@@ -76,7 +77,7 @@ async fn no_call_stores_a_false_claim() {
     assert_refused(by_query.map(Value::from), "--volumes-encrypted");
 
     assert_refused(teams.sqs("all", "GetQueueUrl", json!({"QueueName": "new"})).await, MISSING);
-    assert!(teams.broker.service.topic("new").await.is_err());
+    assert!(teams.broker.service.topics().topic("new").await.is_err());
     assert_eq!(teams.false_claims().await, [""; 0]);
 }
 
@@ -107,8 +108,8 @@ async fn a_stored_claim_may_be_repeated_and_is_listed_until_it_is_removed() {
     let stored = [("KmsMasterKeyId", "k"), ("Policy", DENY)];
     let labels =
         |prefix| Labels::from_iter(stored.map(|(name, it)| (format!("{prefix}{name}").into(), it.into())));
-    service.create_queue("old", QueueAttributes::default(), labels(""), None).await.unwrap();
-    service.create_topic("old", TopicSettings::default(), labels("attribute:")).await.unwrap();
+    service.declarations().create_queue("old", QueueAttributes::default(), labels(""), None).await.unwrap();
+    service.topics().create_topic("old", TopicSettings::default(), labels("attribute:")).await.unwrap();
     for action in [OF_QUEUES, OF_TOPICS].concat() {
         for (name, value) in stored {
             teams.claim("all", action, "old", name, value).await.unwrap();

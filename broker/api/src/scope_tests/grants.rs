@@ -9,9 +9,9 @@ use cmq_admin::access::Right::{Manage, Receive, Send, View};
 use cmq_admin::access::{Grant, Right};
 use cmq_admin::topics::{DeclareTopicsRequest, DeclaredTopic, ObjectName, Outcome};
 use cmq_base::testing::SOON;
+use cmq_cluster::Scope;
+use cmq_cluster::trail::Object;
 use cmq_model::QueueDefinition;
-use cmq_service::Scope;
-use cmq_service::trail::Object;
 
 use super::*;
 
@@ -28,7 +28,7 @@ impl Teams {
     /// Replaces the grants of a declared queue.
     async fn grant(&self, queue: &str, rights: &[Right]) {
         let service = &self.broker.service;
-        let entry = service.find(queue).await.unwrap();
+        let entry = service.queues().find(queue).await.unwrap();
         let team = entry.namespace().unwrap();
         let wanted = QueueDeclaration {
             name: queue.into(),
@@ -43,7 +43,14 @@ impl Teams {
                 ..QueueDefinition::default()
             },
         };
-        assert_eq!(service.declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[])).await.problems, []);
+        assert_eq!(
+            service
+                .declarations()
+                .declare_queues(Realm::Cluster, &[wanted], Leaving::Named(&[]))
+                .await
+                .problems,
+            []
+        );
         self.broker.come_level().await;
     }
 
@@ -52,7 +59,7 @@ impl Teams {
         let object = ObjectName { namespace: "shop".into(), name: "news".into() };
         let topic = DeclaredTopic { object, topic_name: "news".into(), grants, ..DeclaredTopic::default() };
         let request = DeclareTopicsRequest { topics: vec![topic], ..DeclareTopicsRequest::default() };
-        let response = self.broker.service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+        let response = self.broker.service.topics().declare_topics(Realm::Cluster, &request).await.unwrap();
         assert!(matches!(response.topics[0], Outcome::Done(_)), "{response:?}");
     }
 
@@ -131,7 +138,11 @@ async fn a_subscription_needs_send_and_does_not_follow_its_queue_to_another_team
     for owner in ["shop", "bank"] {
         teams.declare(owner, "shop", None).await;
         teams.cmq("web", "PublishMessage", "topicName=news&msgBody=m").await.unwrap();
-        assert_eq!(teams.broker.service.describe_queue("shop").await.unwrap().counts.active, 1, "{owner}");
+        assert_eq!(
+            teams.broker.service.queues().describe_queue("shop").await.unwrap().counts.active,
+            1,
+            "{owner}"
+        );
     }
 }
 
@@ -152,10 +163,11 @@ async fn receive_for_a_whole_namespace_admits_its_subscriptions() {
                 rights: vec![right],
             }])
             .await;
-        let response = teams.broker.service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+        let response = teams.broker.service.topics().declare_topics(Realm::Cluster, &request).await.unwrap();
         assert_eq!(matches!(response.subscriptions[0], Outcome::Done(_)), is_admitted, "{response:?}");
         let identity = "bank/web".parse().unwrap();
-        let decision = teams.broker.service.decide(&identity, Receive, Object::Topic("news")).await.unwrap();
+        let decision =
+            teams.broker.service.topics().decide(&identity, Receive, Object::Topic("news")).await.unwrap();
         assert_eq!(decision.allowed, is_admitted, "{decision:?}");
     }
 }
@@ -167,5 +179,8 @@ async fn grants_reach_neither_other_keys_nor_a_call_that_names_no_right() {
     assert_refused(teams.sqs("shop", "PurgeQueue", json!({"QueueUrl": "bank"})).await, MISSING);
     teams.sqs("both", "PurgeQueue", json!({"QueueUrl": "bank"})).await.unwrap();
     let unchecked = teams.broker.service.within(Arc::new(Scope::of_identity("shop/web".parse().unwrap())));
-    assert!(unchecked.find("bank").await.is_err() && unchecked.needing(View).find("bank").await.is_ok());
+    assert!(
+        unchecked.queues().find("bank").await.is_err()
+            && unchecked.needing(View).queues().find("bank").await.is_ok()
+    );
 }

@@ -47,7 +47,7 @@ async fn sources_and_targets_of_another_team_are_not_named() {
     // Now `bank-source` sends its dead letters to the shop, and `shop-source` to the bank.
     teams.declare("shop", "bank", None).await;
     teams.declare("bank", "shop", None).await;
-    service.redrive("bank", Some("bank-source"), None).await.unwrap();
+    service.triage().redrive("bank", Some("bank-source"), None).await.unwrap();
     let handle = teams.fill("bank-source", 1).await;
     let give_up = json!({"QueueUrl": "bank-source", "ReceiptHandle": handle, "VisibilityTimeout": 0});
     teams.sqs("all", "ChangeMessageVisibility", give_up.clone()).await.unwrap();
@@ -99,7 +99,7 @@ async fn dead_letters_go_back_to_no_former_source_of_another() {
     for (key, moved_and_kept) in [("shop", (1, 1)), ("all", (1, 0))] {
         teams.sqs(key, "StartMessageMoveTask", json!({"SourceArn": arn("shop")})).await.unwrap();
         let ended = loop {
-            let progress = teams.broker.service.redrive_progress("shop").await.unwrap().progress;
+            let progress = teams.broker.service.triage().redrive_progress("shop").await.unwrap().progress;
             if !progress.is_running {
                 break progress;
             }
@@ -121,7 +121,7 @@ async fn a_move_task_ends_when_one_of_its_queues_passes_to_another_team() {
         let asked = json!({"SourceArn": arn("shop"), "DestinationArn": arn("shop-source"), "MaxNumberOfMessagesPerSecond": 1});
         teams.sqs(key, "StartMessageMoveTask", asked).await.unwrap();
         teams.declare("bank", passing, None).await;
-        let tasks = teams.broker.service.redrives("shop").await.unwrap();
+        let tasks = teams.broker.service.triage().redrives("shop").await.unwrap();
         assert_eq!(tasks[0].is_stopped, is_ended, "{key}, {passing}");
     }
 }
@@ -136,8 +136,10 @@ async fn a_move_task_fails_when_its_key_is_removed() {
     teams.sqs("shop", "StartMessageMoveTask", asked.clone()).await.unwrap();
     let (service, (_stop, stopped)) = (&teams.broker.service, tokio::sync::watch::channel(false));
     let others = cmq_access::keys_in("[{id: AKIDboth, secret: s, namespaces: [bank, shop]}]");
-    service.set_credentials(std::sync::Arc::new(cmq_access::Access::signed(others, cmq_access::LENIENT)));
-    tokio::spawn(cmq_service::dispatch::run(service.clone(), |_, _| async {}, stopped));
+    service
+        .triage()
+        .set_credentials(std::sync::Arc::new(cmq_access::Access::signed(others, cmq_access::LENIENT)));
+    tokio::spawn(service.clone().run(|_, _| async {}, stopped));
     let ended = async {
         loop {
             let task =

@@ -15,11 +15,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use cmq_admin::names::Naming;
+use cmq_cluster::Rules;
 use cmq_metrics::Metrics;
 use cmq_replication::driver::Config;
+use cmq_service::Service;
 use cmq_service::testing::TestNode;
-use cmq_service::topics::testing::bodies;
-use cmq_service::{Rules, Service};
+use cmq_service::testing::topics::bodies;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -81,7 +82,7 @@ impl Site {
         if let Some(team) = old {
             site.declare_base(team, rights).await;
         }
-        site.service.set_naming(Naming::PerNamespace);
+        site.service.queues().set_naming(Naming::PerNamespace);
         for team in ["prod", "staging"] {
             let made = site.declare_base(team, rights).await;
             let stored = if old == Some(team) { "jobs".into() } else { format!("{team}__jobs") };

@@ -14,7 +14,7 @@ async fn no_action_reaches_a_foreign_topic() {
     let subscription = "subscriptionName=s&protocol=queue&endpoint=free";
     teams.cmq("all", "CreateTopic", "topicName=foreign").await.unwrap();
     teams.cmq("all", "Subscribe", &format!("topicName=foreign&{subscription}")).await.unwrap();
-    let uuid = service.subscriptions(None).await.unwrap()[0].uuid.clone();
+    let uuid = service.topics().subscriptions(None).await.unwrap()[0].uuid.clone();
 
     for (_, action) in cmq::SERVED.into_iter().filter(|(_, name)| is_topic_action(name)) {
         let rest = match action {
@@ -45,5 +45,5 @@ async fn no_action_reaches_a_foreign_topic() {
         assert_eq!(response, call("none").await, "{action}");
         assert!(!response.contains("foreign") && !response.contains("Signature"), "{response}");
     }
-    assert_eq!(service.subscriptions(Some("foreign")).await.unwrap().len(), 1);
+    assert_eq!(service.topics().subscriptions(Some("foreign")).await.unwrap().len(), 1);
 }

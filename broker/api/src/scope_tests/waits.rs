@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_base::testing::SOON;
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::{Rules, Scope};
 use cmq_engine::catalogue::CatalogueEvent;
-use cmq_service::types::ServiceError;
-use cmq_service::{Feed, Rules, Scope, Service};
+use cmq_service::{Feed, Service};
 use tokio::time::{sleep, timeout};
 
 use super::*;
@@ -64,7 +65,7 @@ async fn a_long_poll_outlasts_changes_of_other_keys_and_queues() {
     let changes = async {
         teams.broker.replace_keys("[{id: AKIDshop, secret: s, namespaces: [shop]}]").await;
         teams.declare("bank", "free", None).await;
-        teams.broker.service.send("shop", vec![Outgoing::text("mine")]).await.unwrap();
+        teams.broker.service.queues().send("shop", vec![Outgoing::text("mine")]).await.unwrap();
     };
     assert_eq!(teams.poll_during(changes).await.unwrap()["Messages"][0]["Body"], "mine");
 }
@@ -73,10 +74,10 @@ async fn a_long_poll_outlasts_changes_of_other_keys_and_queues() {
 async fn a_broker_that_is_behind_purges_no_queue_of_another_team() {
     let teams = Teams::start().await;
     let feed = Feed::default();
-    feed.apply(CatalogueEvent::Reloaded(teams.broker.service.queues()));
+    feed.listener()(CatalogueEvent::Reloaded(teams.broker.service.queues().all()));
     let behind = Service::new(teams.broker.node.handle.clone(), feed, Rules::default());
     let behind = behind.within(Arc::new(Scope::new(vec!["shop".into()])));
-    assert_eq!(behind.purge_queue("shop").await, Ok(()));
+    assert_eq!(behind.queues().purge_queue("shop").await, Ok(()));
     teams.declare("bank", "shop", None).await;
-    assert_eq!(behind.purge_queue("shop").await, Err(ServiceError::QueueMissing("shop".into())));
+    assert_eq!(behind.queues().purge_queue("shop").await, Err(ServiceError::QueueMissing("shop".into())));
 }

@@ -1,6 +1,6 @@
 //! The ARNs of topics and subscriptions. As with queues, only the name counts: partition, region and account are ignored.
 
-use cmq_service::topics::{Subscription, SubscriptionKey};
+use cmq_topics::{Subscription, SubscriptionKey};
 use uuid::Uuid;
 
 use super::{Context, Error, Parameters, SERVICE};
@@ -37,7 +37,7 @@ impl Parameters {
 
 impl Context {
     pub(super) fn topic_arn(&self, topic: &str) -> String {
-        self.origin.topic_arn(&self.service.local_topic_name(topic))
+        self.origin.topic_arn(&self.service.topics().local_topic_name(topic))
     }
 
     pub(super) fn subscription_arn(&self, subscription: &Subscription) -> String {
@@ -45,12 +45,16 @@ impl Context {
     }
 
     pub(super) fn queue_arn(&self, queue: &str) -> String {
-        self.service.account().arn("sqs", &self.origin.region, &self.service.local_queue_name(queue))
+        self.service.cluster().account().arn(
+            "sqs",
+            &self.origin.region,
+            &self.service.queues().local_queue_name(queue),
+        )
     }
 
     /// The ARN of the root user of an account.
     pub(super) fn principal_arn(&self, account: &str) -> String {
-        format!("arn:{}:iam::{account}:root", cmq_service::account::partition(&self.origin.region))
+        format!("arn:{}:iam::{account}:root", cmq_cluster::account::partition(&self.origin.region))
     }
 }
 

@@ -2,9 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use cmq_service::topics::{
-    BackoffFunction, DeliveryPolicy, Retry, RetryPhases, SubscriptionSettings, TopicSettings,
-};
+use cmq_topics::{BackoffFunction, DeliveryPolicy, Retry, RetryPhases, SubscriptionSettings, TopicSettings};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
-use cmq_service::claims::FalseClaim;
-use cmq_service::filter::FilterError;
-use cmq_service::topics::TopicError;
-use cmq_service::types::{Class, ServiceError};
+use cmq_cluster::types::{Class, ServiceError};
+use cmq_queues::claims::FalseClaim;
+use cmq_topics::TopicError;
+use cmq_topics::filter::FilterError;
 use hyper::StatusCode;
 
 use crate::sqs;

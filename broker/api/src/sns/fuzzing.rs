@@ -2,7 +2,7 @@
 
 use cmq_base::fuzzing::{Target, texts, texts_as_seeds};
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{self as service, Dialect, Origin, SubscriptionSettings, TopicSettings};
+use cmq_topics::{self as service, Dialect, Origin, SubscriptionSettings, TopicSettings};
 
 use super::publish::message::Message;
 use super::subscriptions::attributes::Editor;

@@ -73,7 +73,7 @@ async fn edit_statements(
     topic: &str,
     edit: impl Fn(&mut Vec<Value>) -> Result<(), Error>,
 ) -> Result<Value, Error> {
-    let update = context.service.update_topic(topic, |_, labels| {
+    let update = context.service.topics().update_topic(topic, |_, labels| {
         let mut policy: Map<String, Value> = parameters::json("Policy", &policy(context, topic, labels))?;
         let mut statements = match policy.remove("Statement") {
             Some(Value::Array(statements)) => statements,

@@ -3,8 +3,8 @@
 mod attributes;
 pub(super) mod message;
 
-use cmq_service::topics::Published;
-use cmq_service::types::ServiceError;
+use cmq_cluster::types::ServiceError;
+use cmq_topics::Published;
 use serde_json::{Value, json};
 
 use super::parameters::missing;
@@ -113,7 +113,7 @@ async fn publish(
     too_long: fn() -> Error,
 ) -> Result<Vec<Result<Value, Error>>, Error> {
     let region = region.unwrap_or(&context.origin.region);
-    let publisher = context.service.publisher(topic).await?.in_region(region);
+    let publisher = context.service.topics().publisher(topic).await?.in_region(region);
     let settings = &publisher.topic().settings;
     if messages.iter().map(Message::size).sum::<usize>() > settings.max_message_bytes as usize {
         return Err(too_long());

@@ -5,7 +5,7 @@ pub(super) mod endpoint;
 
 use cmq_admin::access::Right;
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{
+use cmq_topics::{
     Dialect, Format, Subscribed, Subscription, SubscriptionSettings, Target, TopicError,
     with_unsubscribe_token,
 };
@@ -29,7 +29,7 @@ pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> 
     let target = target(&topic, &parameters.required("Protocol")?, &endpoint, &mut labels);
     if target.is_err() {
         // SNS reports a missing topic first.
-        context.service.needing(Right::View).topic(&topic).await?;
+        context.service.needing(Right::View).topics().topic(&topic).await?;
     }
     let target = target?;
     let is_queue = matches!(target, Target::Queue(_));
@@ -42,7 +42,7 @@ pub(super) async fn subscribe(context: &Context, mut parameters: Parameters) -> 
     attributes::Editor { topic: &topic, settings: &mut settings, labels: &mut labels }.set_all(&given)?;
 
     let Subscribed { subscription, is_new } =
-        context.service.subscribe(&topic, None, settings, labels).await?;
+        context.service.topics().subscribe(&topic, None, settings, labels).await?;
     if !is_new && !attributes::are_in_force(context, &subscription, &given) {
         return Err(Error::invalid(
             "Attributes Reason: Subscription already exists with different attributes",
@@ -98,8 +98,13 @@ pub(super) async fn confirm(context: &Context, mut parameters: Parameters) -> Re
             }
         }
     };
-    match context.service.confirm_and_label(arn::resource("TopicArn", &topic_arn)?, &token, label).await {
-        Ok(subscription) if context.service.region().is_some() => {
+    match context
+        .service
+        .topics()
+        .confirm_and_label(arn::resource("TopicArn", &topic_arn)?, &token, label)
+        .await
+    {
+        Ok(subscription) if context.service.topics().region().is_some() => {
             Ok(json!({"SubscriptionArn": context.subscription_arn(&subscription)}))
         }
         // An unsigned request names its region only in this ARN.
@@ -114,11 +119,13 @@ pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -
     let (service, arn) = (&context.service, parameters.subscription()?);
     let is_link = matches!(context.credential, Credential::Token | Credential::Link);
     if matches!(context.credential, Credential::Token) {
-        service.check_unsubscribe_token(&arn.uuid, &parameters.required("Token")?)?;
-        service.admit_management()?;
+        service.topics().check_unsubscribe_token(&arn.uuid, &parameters.required("Token")?)?;
+        service.cluster().admit_management()?;
     }
-    let outcome = match service.subscription(&arn.topic, arn.key()).await {
-        Ok(_) if context.credential.is_signature() => service.unsubscribe(&arn.topic, arn.key()).await,
+    let outcome = match service.topics().subscription(&arn.topic, arn.key()).await {
+        Ok(_) if context.credential.is_signature() => {
+            service.topics().unsubscribe(&arn.topic, arn.key()).await
+        }
         Ok(found) if ATTRIBUTES.get(&found.labels, AUTHENTICATE_ON_UNSUBSCRIBE).is_some() => {
             let text = "The subscription was confirmed with AuthenticateOnUnsubscribe; sign the request";
             return Err(Error::new(Code::AuthorizationError, text));
@@ -129,13 +136,13 @@ pub(super) async fn unsubscribe(context: &Context, mut parameters: Parameters) -
             ))
         }
         // What a link does, its endpoint can undo.
-        Ok(_) if is_link => match service.deactivate_subscription(&arn.topic, arn.key()).await {
+        Ok(_) if is_link => match service.topics().deactivate_subscription(&arn.topic, arn.key()).await {
             Ok(false) => Err(TopicError::Forbidden(
                 "the subscription is pending, was not made by an SNS client, or awaits an upgrade; ask its owner to remove it",
             )),
             outcome => outcome.map(drop),
         },
-        Ok(_) => service.unsubscribe(&arn.topic, arn.key()).await,
+        Ok(_) => service.topics().unsubscribe(&arn.topic, arn.key()).await,
         Err(error) => Err(error),
     };
     match outcome {
@@ -159,7 +166,7 @@ pub(super) async fn list_by_topic(context: &Context, mut parameters: Parameters)
 }
 
 async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters) -> Result<Value, Error> {
-    let mut all = context.service.subscriptions(topic).await?;
+    let mut all = context.service.topics().subscriptions(topic).await?;
     all.retain(|subscription| is_shown(context, subscription));
     let (page, next_token) =
         page::select(&all, |one| vec![one.topic_name.clone(), one.name.clone()], &mut parameters)?;
@@ -175,7 +182,10 @@ async fn list(context: &Context, topic: Option<&str>, mut parameters: Parameters
 
 pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (service, arn) = (&context.service, parameters.subscription()?);
-    match tokio::try_join!(service.topic(&arn.topic), service.subscription(&arn.topic, arn.key())) {
+    match tokio::try_join!(
+        service.topics().topic(&arn.topic),
+        service.topics().subscription(&arn.topic, arn.key())
+    ) {
         Ok((topic, subscription)) if is_shown(context, &subscription) => {
             Ok(json!({"Attributes": attributes::show(context, &topic, &subscription)}))
         }
@@ -187,7 +197,7 @@ pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters
 pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (arn, name) = (parameters.subscription()?, parameters.required("AttributeName")?);
     let value = parameters.take("AttributeValue").unwrap_or_default();
-    let update = context.service.update_subscription(&arn.topic, arn.key(), |settings, labels| {
+    let update = context.service.topics().update_subscription(&arn.topic, arn.key(), |settings, labels| {
         attributes::Editor { topic: &arn.topic, settings, labels }.set(&name, &value)
     });
     update.await.map(|()| Value::Null)

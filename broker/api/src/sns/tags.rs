@@ -13,7 +13,7 @@ const VALUE_CHARS_MAX: usize = 256;
 
 pub(super) async fn add(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic, tags) = (parameters.topic("ResourceArn")?, read(&mut parameters)?);
-    let update = context.service.update_topic(&topic, |_, labels| {
+    let update = context.service.topics().update_topic(&topic, |_, labels| {
         TAGS.iter(&tags).for_each(|(key, value)| TAGS.set(labels, key, Some(value)));
         check_count(labels)
     });
@@ -23,7 +23,7 @@ pub(super) async fn add(context: &Context, mut parameters: Parameters) -> Result
 
 pub(super) async fn remove(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let (topic, keys) = (parameters.topic("ResourceArn")?, parameters.strings("TagKeys"));
-    let update = context.service.update_topic(&topic, |_, labels| {
+    let update = context.service.topics().update_topic(&topic, |_, labels| {
         keys.iter().for_each(|key| TAGS.set(labels, key, None));
         Ok(())
     });
@@ -32,7 +32,7 @@ pub(super) async fn remove(context: &Context, mut parameters: Parameters) -> Res
 }
 
 pub(super) async fn list(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
-    let topic = context.service.topic(&parameters.topic("ResourceArn")?).await;
+    let topic = context.service.topics().topic(&parameters.topic("ResourceArn")?).await;
     let topic = topic.map_err(|error| of_resource(error.into()))?;
     let tags: Value =
         TAGS.iter(&topic.labels).map(|(key, value)| json!({"Key": key, "Value": value})).collect();

@@ -4,7 +4,7 @@ pub(super) mod attributes;
 
 use cmq_admin::DeduplicationScope;
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{IfSubscribed, Topic, TopicError, TopicSettings};
+use cmq_topics::{IfSubscribed, Topic, TopicError, TopicSettings};
 use serde_json::{Value, json};
 
 use super::labels::{ATTRIBUTES, TAGS};
@@ -31,17 +31,18 @@ pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Res
     let mut labels = tags.clone();
     attributes::set_all(&given, &mut settings, &mut labels)?;
     check_new_claims(context, &name, &given).await?;
-    match context.service.create_topic(&name, settings, labels).await {
+    match context.service.topics().create_topic(&name, settings, labels).await {
         Ok(_) => {}
         Err(TopicError::TopicExists(_)) => {
-            let (topic, mut rest) = (context.service.topic(&name).await?, given.clone());
+            let (topic, mut rest) = (context.service.topics().topic(&name).await?, given.clone());
             // No declaration can state this attribute. Version 1 is the default, and asks for nothing.
-            let is_fixed = !context.service.may_change_topic(&topic);
+            let is_fixed = !context.service.topics().may_change_topic(&topic);
             let version = is_fixed.then(|| rest.remove_entry("SignatureVersion")).flatten();
             check_same(context, &topic, &rest, &tags)?;
             if let Some((key, value)) = version.filter(|(_, value)| value == "2") {
                 context
                     .service
+                    .topics()
                     .update_topic(&name, |settings, labels| attributes::set(&key, &value, settings, labels))
                     .await?;
             }
@@ -56,7 +57,7 @@ pub(super) async fn create(context: &Context, mut parameters: Parameters) -> Res
 async fn check_new_claims(context: &Context, name: &str, given: &Attributes) -> Result<(), Error> {
     let service = &context.service;
     let Err(claim) = check_claims(service, given, |_| None) else { return Ok(()) };
-    match service.needing(Right::View).topic(name).await {
+    match service.needing(Right::View).topics().topic(name).await {
         Ok(topic) => Ok(check_claims(service, given, |name| ATTRIBUTES.get(&topic.labels, name))?),
         Err(TopicError::TopicMissing(_)) => Err(claim.into()),
         Err(error) => Err(error.into()),
@@ -69,7 +70,7 @@ fn check_same(context: &Context, topic: &Topic, given: &Attributes, tags: &Label
         return Err(Error::invalid("Attributes Reason: Topic already exists with different attributes"));
     }
     if TAGS.iter(tags).any(|(key, value)| TAGS.get(&topic.labels, key) != Some(value)) {
-        if context.service.may_change_topic(topic) {
+        if context.service.topics().may_change_topic(topic) {
             return Err(Error::invalid("Tags Reason: Topic already exists with different tags"));
         }
         crate::rules::warn_once("CreateTopic stores no tags on a declared Topic: use TagResource");
@@ -78,14 +79,19 @@ fn check_same(context: &Context, topic: &Topic, given: &Attributes, tags: &Label
 }
 
 pub(super) async fn delete(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
-    match context.service.delete_topic(&parameters.topic("TopicArn")?, IfSubscribed::Unsubscribe).await {
+    match context
+        .service
+        .topics()
+        .delete_topic(&parameters.topic("TopicArn")?, IfSubscribed::Unsubscribe)
+        .await
+    {
         Ok(()) | Err(TopicError::TopicMissing(_)) => Ok(Value::Null),
         Err(error) => Err(error.into()),
     }
 }
 
 pub(super) async fn list(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
-    let topics = context.service.topics().await?;
+    let topics = context.service.topics().all().await?;
     let (page, next_token) = page::select(&topics, |topic| vec![topic.name.clone()], &mut parameters)?;
     let page: Value = page.iter().map(|topic| json!({"TopicArn": context.topic_arn(&topic.name)})).collect();
     Ok(json!({"Topics": page, "NextToken": next_token}))
@@ -93,8 +99,10 @@ pub(super) async fn list(context: &Context, mut parameters: Parameters) -> Resul
 
 pub(super) async fn get_attributes(context: &Context, mut parameters: Parameters) -> Result<Value, Error> {
     let name = parameters.topic("TopicArn")?;
-    let (topic, subscriptions) =
-        tokio::try_join!(context.service.topic(&name), context.service.subscriptions(Some(&name)))?;
+    let (topic, subscriptions) = tokio::try_join!(
+        context.service.topics().topic(&name),
+        context.service.topics().subscriptions(Some(&name))
+    )?;
     Ok(json!({"Attributes": attributes::show(context, &topic, &subscriptions)}))
 }
 
@@ -106,7 +114,7 @@ pub(super) async fn set_attribute(context: &Context, mut parameters: Parameters)
         check_claims(&context.service, &given, |name| ATTRIBUTES.get(labels, name))?;
         attributes::set(&name, &value, settings, labels)
     };
-    match context.service.update_topic(&topic, set).await {
+    match context.service.topics().update_topic(&topic, set).await {
         // Frameworks set these at every start, and must not need `manage` for that.
         Err(error) if error.code == Code::AuthorizationError && attributes::has_no_effect(&name) => {}
         outcome => outcome?,
@@ -120,6 +128,6 @@ pub(super) async fn get_data_protection_policy(
     context: &Context,
     mut parameters: Parameters,
 ) -> Result<Value, Error> {
-    context.service.topic(&parameters.topic("ResourceArn")?).await?;
+    context.service.topics().topic(&parameters.topic("ResourceArn")?).await?;
     Ok(json!({}))
 }

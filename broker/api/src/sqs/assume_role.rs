@@ -10,13 +10,13 @@ use cmq_access::Access;
 use cmq_access::audit::{Event, Level};
 use cmq_access::exchange::{KEY_SECONDS, TokenError};
 use cmq_base::wall_clock;
-use cmq_service::Service;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::{Answer, Asked, Error, Form, Kind, identity, number_as_uuid, query, refuse};
+use crate::gate::Gate;
 
 pub(crate) const ACTION: &str = "AssumeRoleWithWebIdentity";
 /// Exchanges per second from one address. Anybody may ask, and each costs a signature check.
@@ -25,13 +25,13 @@ const EXCHANGES_PER_SECOND_MAX: u32 = 200;
 /// Serves the exchanges of one port.
 pub(crate) struct TokenService {
     access: Access,
-    service: Service,
+    gate: Gate,
     throttle: Mutex<Throttle>,
 }
 
 impl TokenService {
-    pub(crate) fn new(access: Access, service: Service) -> Self {
-        Self { access, service, throttle: Mutex::default() }
+    pub(crate) fn new(access: Access, gate: Gate) -> Self {
+        Self { access, gate, throttle: Mutex::default() }
     }
 
     /// Serves and audits a request. A token in the URL is not read, since proxies log URLs.
@@ -67,7 +67,7 @@ impl TokenService {
         let holder = exchange.verify(&token, now_s)?;
         let caller = holder.identity.clone();
         (event.identity, event.pod) = (Some(caller.to_string()), holder.pod.clone());
-        self.service.check_not_denied(&caller)?;
+        self.gate.check_not_denied(&caller)?;
 
         let (mut random, expires_s) = ([0; 12], now_s + seconds);
         getrandom::fill(&mut random).map_err(|error| Error::retry(&error))?;
@@ -84,7 +84,7 @@ impl TokenService {
                 "SessionToken": key.session_token,
                 "Expiration": expiration.ok_or_else(Error::internal)?,
             },
-            "AssumedRoleUser": { "Arn": identity::assumed_role(&self.service, &caller), "AssumedRoleId": caller.as_str() },
+            "AssumedRoleUser": { "Arn": identity::assumed_role(self.gate.account(), &caller), "AssumedRoleId": caller.as_str() },
             "SubjectFromWebIdentityToken": format!("system:serviceaccount:{namespace}:{name}"),
             "Provider": exchange.issuer(),
             "Audience": exchange.audience(),

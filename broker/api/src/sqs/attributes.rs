@@ -4,9 +4,9 @@ mod read;
 
 use std::collections::BTreeMap;
 
+use cmq_cluster::types::{QueueDescription, ServiceError};
 use cmq_engine::attributes::{AttributesPatch, DeadLetterRule, DeduplicationScope, QueueKind};
 use cmq_service::Service;
-use cmq_service::types::{QueueDescription, ServiceError};
 use serde::{Deserialize, Serialize};
 
 use super::bounded_list::{BoundedList, BoundedMap};
@@ -110,9 +110,9 @@ impl GetQueueAttributes {
         if wanted.is_empty() {
             return Ok(Attributes { attributes: BTreeMap::new() });
         }
-        let mut queue = context.service.describe_queue(&queue.name).await?;
+        let mut queue = context.service.queues().describe_queue(&queue.name).await?;
         for name in [&mut queue.name].into_iter().chain(&mut queue.dead_letter_queue) {
-            *name = context.service.local_queue_name(name).into();
+            *name = context.service.queues().local_queue_name(name).into();
         }
         let mut attributes = shown(&queue, &context.client.names, context.service);
         attributes.retain(|name, _| wanted.iter().any(|wanted| wanted == "All" || wanted == name));
@@ -135,7 +135,12 @@ impl SetQueueAttributes {
         if given.contains_key(POLICY) {
             changes.labels.extend(permissions::removals(&queue.labels));
         }
-        match context.service.change_queue(&queue.name, changes.patch.clone(), changes.labels.clone()).await {
+        match context
+            .service
+            .queues()
+            .change_queue(&queue.name, changes.patch.clone(), changes.labels.clone())
+            .await
+        {
             Ok(_) => Ok(()),
             // Frameworks write their settings at every start.
             Err(
@@ -143,13 +148,19 @@ impl SetQueueAttributes {
                 | ServiceError::AccessDenied(_)
                 | ServiceError::DeadLetterQueueMissing(_)),
             ) => {
-                let present = context.service.needing(Right::View).describe_queue(&queue.name).await?;
+                let present =
+                    context.service.needing(Right::View).queues().describe_queue(&queue.name).await?;
                 let labels = changes.remaining_labels(context.service, &present).ok_or(refusal)?;
                 if labels.is_empty() {
                     return Ok(());
                 }
                 let has_effect = labels.iter().any(|(name, _)| **name == *ALLOW_POLICY);
-                match context.service.change_queue(&queue.name, AttributesPatch::default(), labels).await {
+                match context
+                    .service
+                    .queues()
+                    .change_queue(&queue.name, AttributesPatch::default(), labels)
+                    .await
+                {
                     // They must not need `manage` for what has no effect: that right allows a purge.
                     Err(ServiceError::AccessDenied(_)) if !has_effect => Ok(()),
                     outcome => Ok(outcome.map(drop)?),
@@ -210,8 +221,11 @@ fn shown(queue: &QueueDescription, names: &Names, service: &Service) -> BTreeMap
     // The protocol has no word for dead letters by age.
     if let Some((target, DeadLetterRule::MaxReceiveCount(count))) = dead_letter(queue) {
         // The name of a deleted queue is still the stored one.
-        let local =
-            if queue.dead_letter_queue.is_none() { service.local_queue_name(target) } else { target.into() };
+        let local = if queue.dead_letter_queue.is_none() {
+            service.queues().local_queue_name(target)
+        } else {
+            target.into()
+        };
         let target = &*local;
         // CMQ or a declaration may have named another queue since.
         let arn = queue.labels.get(TARGET_ARN).filter(|arn| names::of_arn(arn) == Some(target));

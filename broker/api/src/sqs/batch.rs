@@ -1,7 +1,7 @@
 //! What all calls with several entries have in common: they say of each entry what became of it.
 
+use cmq_cluster::types::ServiceError;
 use cmq_service::Service;
-use cmq_service::types::ServiceError;
 use serde::Serialize;
 
 use super::bounded_list::BoundedList;

@@ -1,8 +1,8 @@
 //! The message attribute `cmq.completes`: the handle of a message that is finished by the send of the next one.
 
+use cmq_cluster::types::ServiceError;
 use cmq_engine::head::{Attribute, AttributeValue};
-use cmq_service::completion::CompletionError;
-use cmq_service::types::ServiceError;
+use cmq_queues::completion::CompletionError;
 
 use super::error::{Error, Kind};
 use super::extra;

@@ -160,7 +160,7 @@ async fn a_limited_group_stays_on_its_shard_from_queue_to_queue() {
     for (queue, attributes) in
         [("open", QueueAttributes::default()), ("scan", limited.clone()), ("bill", limited)]
     {
-        broker.service.create_queue(queue, attributes, Labels::default(), None).await.unwrap();
+        broker.service.declarations().create_queue(queue, attributes, Labels::default(), None).await.unwrap();
     }
     let of_group = |mut message: Value, group: &str| {
         message["MessageGroupId"] = group.into();

@@ -19,11 +19,17 @@ fn delayed(mut message: Value, seconds: u32) -> Value {
 async fn a_delay_that_is_too_long_fails_alone() {
     let broker = Broker::open().await;
     let dead = QueueAttributes::default();
-    let queue = broker.service.create_queue("dead", dead, Labels::default(), None).await.unwrap();
+    let queue =
+        broker.service.declarations().create_queue("dead", dead, Labels::default(), None).await.unwrap();
     let rule = DeadLetterRule::MaxTimeToLiveSeconds(43_200);
     let aging =
         QueueAttributes { dead_letter: Some(DeadLetterPolicy { queue, rule }), ..QueueAttributes::default() };
-    broker.service.create_queue("aging", aging, Labels::default(), Some("dead")).await.unwrap();
+    broker
+        .service
+        .declarations()
+        .create_queue("aging", aging, Labels::default(), Some("dead"))
+        .await
+        .unwrap();
     broker.sqs("CreateQueue", json!({"QueueName": "plain"})).await.unwrap();
 
     let entry = |id: &str| json!({"Id": id, "MessageBody": id});
@@ -77,6 +83,7 @@ async fn the_delay_of_the_queue_must_end_before_the_time_to_live_too() {
     let broker = Broker::open().await;
     let queue = broker
         .service
+        .declarations()
         .create_queue("dead", QueueAttributes::default(), Labels::default(), None)
         .await
         .unwrap();
@@ -86,7 +93,12 @@ async fn the_delay_of_the_queue_must_end_before_the_time_to_live_too() {
         settings: QueueSettings { delay_seconds: 300, ..QueueSettings::default() },
         ..QueueAttributes::default()
     };
-    broker.service.create_queue("aging", aging, Labels::default(), Some("dead")).await.unwrap();
+    broker
+        .service
+        .declarations()
+        .create_queue("aging", aging, Labels::default(), Some("dead"))
+        .await
+        .unwrap();
 
     let mut send = json!({"QueueUrl": "aging", "MessageBody": "x"});
     assert!(broker.sqs("SendMessage", send.clone()).await.is_err());

@@ -1,9 +1,9 @@
 //! `DeleteMessage` and `DeleteMessageBatch`.
 
+use cmq_cluster::types::ServiceError;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
-use cmq_service::types::ServiceError;
 use serde::Deserialize;
 
 use super::Context;
@@ -57,7 +57,7 @@ async fn delete_all(
     refused: fn(ServiceError, &str) -> Error,
 ) -> Result<Vec<Result<(), Error>>, Error> {
     let borrowed: Vec<&str> = handles.iter().map(String::as_str).collect();
-    let outcomes = context.service.delete(&queue.name, &borrowed, StaleHandle::Accept).await?;
+    let outcomes = context.service.queues().delete(&queue.name, &borrowed, StaleHandle::Accept).await?;
     let outcome = |(outcome, handle): (Result<(), ServiceError>, &String)| match outcome {
         Ok(()) | Err(ServiceError::MessageGone) => Ok(()),
         Err(ServiceError::HandleStale) if queue.attributes.kind == QueueKind::Standard => Ok(()),

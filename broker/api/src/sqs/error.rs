@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use std::fmt::{Debug, Display};
 
 use cmq_access::Repeated;
+use cmq_cluster::types::{Class, ServiceError};
 use cmq_net::http::body;
-use cmq_service::claims::FalseClaim;
-use cmq_service::types::{Class, ServiceError};
+use cmq_queues::claims::FalseClaim;
 use hyper::{Method, StatusCode};
 
 use super::signature::Refused;

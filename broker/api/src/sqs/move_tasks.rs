@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::walk::TriageError;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::limits::REDRIVES_MAX;
-use cmq_service::triage::{Redriven, TriageError};
-use cmq_service::types::ServiceError;
+use cmq_triage::Redriven;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -86,7 +87,7 @@ struct Task {
 impl StartMessageMoveTask {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Started, Error> {
         let (source, source_arn) = source(context, self.source_arn).await?;
-        if context.service.list_source_names(source.id, None, 1).await?.0.is_empty() {
+        if context.service.queues().list_source_names(source.id, None, 1).await?.0.is_empty() {
             let text = "Source queue must be configured as a Dead Letter Queue.";
             let has_identity = context.client.key.as_ref().is_some_and(|key| key.identity().is_some());
             let hint = if has_identity {
@@ -100,7 +101,7 @@ impl StartMessageMoveTask {
             None => None,
             Some(arn) => {
                 let name = names::of_arn(arn).ok_or_else(|| malformed("DestinationArn"))?;
-                let found = context.service.needing(Right::Send).find_latest(name).await;
+                let found = context.service.needing(Right::Send).queues().find_latest(name).await;
                 Some(found.map_err(|error| missing(error, "DestinationArn"))?)
             }
         };
@@ -112,7 +113,8 @@ impl StartMessageMoveTask {
                 return Err(Error::invalid(rate, "MaxNumberOfMessagesPerSecond", reason));
             }
         };
-        let begun = context.service.redrive(&source.name, to.as_ref().map(|to| &*to.name), rate).await;
+        let begun =
+            context.service.triage().redrive(&source.name, to.as_ref().map(|to| &*to.name), rate).await;
         let begun = begun.map_err(of_triage)?;
         Ok(Started { task_handle: handle(&begun, &source_arn) })
     }
@@ -127,7 +129,7 @@ impl CancelMessageMoveTask {
         let queue =
             queue.ok_or_else(|| Error::invalid_parameter("Value for parameter TaskHandle is invalid."))?;
         let unknown = || Error::new(Kind::ResourceNotFound, "Task does not exist.");
-        let known = context.service.redrives(queue).await.map_err(|error| match error {
+        let known = context.service.triage().redrives(queue).await.map_err(|error| match error {
             TriageError::Service(ServiceError::QueueMissing(_)) => unknown(),
             error => of_triage(error),
         })?;
@@ -137,7 +139,8 @@ impl CancelMessageMoveTask {
         if !meant.is_running {
             return Err(is_over());
         }
-        let stopped = context.service.stop_redrive(queue, Some(meant.number)).await.map_err(of_triage)?;
+        let stopped =
+            context.service.triage().stop_redrive(queue, Some(meant.number)).await.map_err(of_triage)?;
         if stopped.progress.number != meant.number {
             return Err(is_over());
         }
@@ -152,15 +155,15 @@ impl ListMessageMoveTasks {
             return Err(Error::invalid(max, "MaxResults", "MaxResults must be between 1 and 10."));
         }
         let (source, source_arn) = source(context, self.source_arn).await?;
-        let tasks = context.service.redrives(&source.name).await.map_err(of_triage)?;
+        let tasks = context.service.triage().redrives(&source.name).await.map_err(of_triage)?;
         let tasks = tasks.into_iter().take(max as usize).map(|task| {
             let destination =
-                task.to.as_deref().or(context.service.former_target(&source, task.progress.number));
+                task.to.as_deref().or(context.service.triage().former_target(&source, task.progress.number));
             Task::new(
                 &task,
                 &source_arn,
-                destination.map(|name| context.service.local_queue_name(name)).as_deref(),
-                context.service.redrive_stop_reason(&source.name, task.progress.number),
+                destination.map(|name| context.service.queues().local_queue_name(name)).as_deref(),
+                context.service.triage().redrive_stop_reason(&source.name, task.progress.number),
             )
         });
         Ok(Tasks { results: tasks.collect() })
@@ -201,7 +204,8 @@ impl Task {
 async fn source(context: &Context<'_>, arn: Option<String>) -> Result<(Arc<QueueEntry>, String), Error> {
     let arn = arn.ok_or_else(|| Error::lacking("SourceArn"))?;
     let name = names::of_arn(&arn).ok_or_else(|| malformed("SourceArn"))?;
-    let queue = context.service.find_latest(name).await.map_err(|error| missing(error, "SourceArn"))?;
+    let queue =
+        context.service.queues().find_latest(name).await.map_err(|error| missing(error, "SourceArn"))?;
     Ok((queue, arn))
 }
 

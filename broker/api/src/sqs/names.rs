@@ -1,13 +1,13 @@
 //! What queues are called: by name, by URL, by ARN.
 
-use cmq_service::Service;
-use cmq_service::account::{AccountId, partition};
-use cmq_service::topics::Origin;
-use cmq_service::types::NAME_BYTES_MAX;
+use cmq_cluster::account::{AccountId, partition};
+use cmq_cluster::types::NAME_BYTES_MAX;
+use cmq_topics::Origin;
 use hyper::header::HeaderMap;
 use memchr::{memchr2, memrchr};
 
 use super::value::is_word;
+use crate::gate::Gate;
 
 /// Characters of a host with its port.
 const HOST_CHARS_MAX: usize = 260;
@@ -53,9 +53,9 @@ impl Names {
     }
 
     /// The same names in the account of a broker, and in its region if it has one.
-    pub(crate) fn at(self, service: &Service) -> Self {
-        let region = service.region().map_or(self.region, str::to_owned);
-        Self { base: self.base, region, account: service.account() }
+    pub(crate) fn at(self, gate: &Gate) -> Self {
+        let region = gate.region().map_or(self.region, str::to_owned);
+        Self { base: self.base, region, account: gate.account() }
     }
 
     /// The same address, as subscriptions store it.

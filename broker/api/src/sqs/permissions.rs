@@ -64,7 +64,7 @@ impl AddPermission {
             let reason = "Only the queue owner is allowed to invoke this action.";
             return Err(Error::invalid(format!("SQS:{other}"), "ActionName", reason));
         }
-        let arn = context.client.names.arn(&context.service.local_queue_name(&queue.name));
+        let arn = context.client.names.arn(&context.service.queues().local_queue_name(&queue.name));
         let present = policy(&queue.labels, &arn).unwrap_or_default();
         if statements(&present).iter().any(|statement| statement["Sid"] == label) {
             return Err(Error::invalid(label, "Label", "Already exists."));
@@ -106,7 +106,7 @@ impl RemovePermission {
         let has_more = !left.is_empty();
         policy["Statement"] = left.into();
         let label = (POLICY.into(), has_more.then(|| policy.to_string().into()));
-        Ok(context.service.rewrite_label(&queue, label).await?)
+        Ok(context.service.queues().rewrite_label(&queue, label).await?)
     }
 }
 
@@ -140,7 +140,7 @@ fn statements(policy: &str) -> Vec<Value> {
 }
 
 async fn change(context: &Context<'_>, queue: &QueueEntry, label: LabelChange) -> Result<(), Error> {
-    context.service.change_queue(&queue.name, AttributesPatch::default(), vec![label]).await?;
+    context.service.queues().change_queue(&queue.name, AttributesPatch::default(), vec![label]).await?;
     Ok(())
 }
 

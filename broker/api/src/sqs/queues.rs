@@ -1,10 +1,10 @@
 //! Making, finding and removing queues.
 
 use cmq_admin::names::{Naming, split};
+use cmq_cluster::types::{IfInUse, ServiceError};
 use cmq_engine::attributes::DeadLetterChange;
 use cmq_engine::catalogue::Labels;
 use cmq_service::Service;
-use cmq_service::types::{IfInUse, ServiceError};
 use serde::{Deserialize, Serialize};
 
 use super::Context;
@@ -97,7 +97,7 @@ impl CreateQueue {
         }
         let is_fifo = given.get("FifoQueue").is_some_and(|value| value.eq_ignore_ascii_case("true"));
         // The qualified name of a declared queue may be longer than a client could choose.
-        let short = split(&name).filter(|_| context.service.naming() == Naming::PerNamespace);
+        let short = split(&name).filter(|_| context.service.queues().naming() == Naming::PerNamespace);
         check_name(short.map_or(&*name, |(_, short)| short), is_fifo)?;
         let (changes, attributes) = Changes::of_new_queue(&given, is_fifo)?;
         check_new_claims(context.service, &name, &given).await?;
@@ -108,11 +108,12 @@ impl CreateQueue {
         };
         let tags = self.tags.map_or(Ok(Vec::new()), tags::labels)?;
         let labels = Labels::default().with(&changes.labels).with(&tags);
-        match context.service.create_queue(&name, attributes, labels, dead_letter_queue).await {
+        match context.service.declarations().create_queue(&name, attributes, labels, dead_letter_queue).await
+        {
             Ok(_) => {}
             Err(ServiceError::QueueExists(_)) => {
-                let queue = match context.service.describe_queue(&name).await {
-                    Err(ServiceError::QueueMissing(_)) if !context.service.has_other_case(&name) => {
+                let queue = match context.service.queues().describe_queue(&name).await {
+                    Err(ServiceError::QueueMissing(_)) if !context.service.queues().has_other_case(&name) => {
                         return Err(ServiceError::QueueChanged(name).into());
                     }
                     Err(ServiceError::QueueMissing(_)) => {
@@ -122,7 +123,13 @@ impl CreateQueue {
                     queue => queue?,
                 };
                 // Programs create their queues whenever they start.
-                if context.service.find(&name).await.is_ok_and(|entry| !context.service.may_change(&entry)) {
+                if context
+                    .service
+                    .queues()
+                    .find(&name)
+                    .await
+                    .is_ok_and(|entry| !context.service.queues().may_change(&entry))
+                {
                     given.retain(|name, _| !ANNOTATIONS.contains(&name.as_str()));
                     if queue.labels.with(&tags) != queue.labels {
                         crate::rules::warn_once(
@@ -146,7 +153,7 @@ impl CreateQueue {
 /// Programs repeat `CreateQueue` at each start, so what their queue has already is no new claim.
 async fn check_new_claims(service: &Service, name: &str, given: &Texts) -> Result<(), Error> {
     let Err(claim) = check_claims(service, given, |_| None) else { return Ok(()) };
-    match service.needing(Right::View).find_latest(name).await {
+    match service.needing(Right::View).queues().find_latest(name).await {
         Ok(queue) => Ok(check_claims(service, given, |name| queue.labels.get(name))?),
         Err(ServiceError::QueueMissing(_)) => Err(claim.into()),
         Err(error) => Err(error.into()),
@@ -156,7 +163,7 @@ async fn check_new_claims(service: &Service, name: &str, given: &Texts) -> Resul
 impl GetQueueUrl {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Url, Error> {
         let name = self.queue_name.ok_or_else(|| Error::lacking("QueueName"))?;
-        context.service.find(&name).await?;
+        context.service.queues().find(&name).await?;
         Ok(Url { queue_url: context.client.names.url(&name) })
     }
 }
@@ -164,14 +171,14 @@ impl GetQueueUrl {
 impl DeleteQueue {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
-        Ok(context.service.delete_queue(&queue.name, IfInUse::Unbind).await?)
+        Ok(context.service.queues().delete_queue(&queue.name, IfInUse::Unbind).await?)
     }
 }
 
 impl PurgeQueue {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<(), Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
-        Ok(context.service.purge_queue(&queue.name).await?)
+        Ok(context.service.queues().purge_queue(&queue.name).await?)
     }
 }
 
@@ -180,7 +187,7 @@ impl ListQueues {
         let page = Page::read(self.max_results, self.next_token)?;
         let prefix = self.queue_name_prefix.unwrap_or_default();
         let (names, has_more) =
-            context.service.list_names(&prefix, page.after.as_deref(), page.limit).await?;
+            context.service.queues().list_names(&prefix, page.after.as_deref(), page.limit).await?;
         let (queue_urls, next_token) = page.answer(names, has_more, &prefix, context);
         Ok(Urls { queue_urls, next_token })
     }
@@ -190,7 +197,8 @@ impl ListDeadLetterSourceQueues {
     pub(super) async fn serve(self, context: &mut Context<'_>) -> Result<Sources, Error> {
         let queue = context.queue(self.queue_url.as_deref()).await?;
         let page = Page::read(self.max_results, self.next_token)?;
-        let names = context.service.list_source_names(queue.id, page.after.as_deref(), page.limit).await?;
+        let names =
+            context.service.queues().list_source_names(queue.id, page.after.as_deref(), page.limit).await?;
         let (queue_urls, next_token) = page.answer(names.0, names.1, "", context);
         Ok(Sources { queue_urls, next_token })
     }
@@ -226,10 +234,11 @@ impl Page {
     ) -> (Vec<String>, Option<String>) {
         let next = names.last().cloned().filter(|_| has_more && self.is_limited);
         let url = |stored: &String| {
-            let local = context.service.local_queue_name(stored);
+            let local = context.service.queues().local_queue_name(stored);
             // The stored name of another namespace's queue may mean the caller's own.
-            let means_it =
-                |name: &&str| name.starts_with(prefix) && context.service.stored_queue_name(name) == **stored;
+            let means_it = |name: &&str| {
+                name.starts_with(prefix) && context.service.queues().stored_queue_name(name) == **stored
+            };
             [&*local, stored].into_iter().find(means_it).map(|name| context.client.names.url(name))
         };
         (names.iter().filter_map(url).collect(), next)

@@ -5,17 +5,16 @@ mod response;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use cmq_cluster::types::ReceivedMessage;
 use cmq_engine::attributes::{QueueKind, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_service::Service;
-use cmq_service::types::ReceivedMessage;
 use serde::Deserialize;
 
 use super::bounded_list::BoundedList;
 use super::error::Error;
-use super::names;
 use super::send::{checked_id, sequence_number};
 use super::value::Integer;
-use super::{Context, Form, digest, query};
+use super::{Context, Form, digest, names, query};
 use response::{Message, Received, SystemAttribute};
 
 const MESSAGES: RangeInclusive<i64> = 1..=10;
@@ -82,7 +81,7 @@ impl ReceiveMessage {
             "Must be >= 0 and <= 43200, if provided.",
         )?;
         let is_fifo = queue.attributes.kind != QueueKind::Standard;
-        let received = context.service.receive_attempt(
+        let received = context.service.queues().receive_attempt(
             &queue.name,
             max.unwrap_or(1) as usize,
             wait.map(Duration::from_secs),
@@ -91,7 +90,7 @@ impl ReceiveMessage {
             context.share,
         );
         let mut received = received.await?;
-        let uuids = context.service.uuids()?;
+        let uuids = context.service.cluster().uuids()?;
         if context.form == Form::Query {
             // The digest must be that of the text which the receiver reads.
             for message in &mut received {
@@ -155,15 +154,18 @@ impl Shown {
         }
         let head = &received.head;
         let text = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
-        let source = received.dead_letter_source.and_then(|source| service.name_of(source));
+        let source = received.dead_letter_source.and_then(|source| service.triage().name_of(source));
         [
             ("AWSTraceHeader", text(&head.trace)),
             ("ApproximateFirstReceiveTimestamp", Some(received.first_received_ms.to_string())),
             ("ApproximateReceiveCount", Some(received.receive_count.to_string())),
-            ("DeadLetterQueueSourceArn", source.map(|source| names.arn(&service.local_queue_name(&source)))),
+            (
+                "DeadLetterQueueSourceArn",
+                source.map(|source| names.arn(&service.queues().local_queue_name(&source))),
+            ),
             ("MessageDeduplicationId", text(&head.deduplication_id)),
             ("MessageGroupId", text(&head.group)),
-            ("SenderId", Some(text(&head.sender).unwrap_or_else(|| service.account().to_string()))),
+            ("SenderId", Some(text(&head.sender).unwrap_or_else(|| service.cluster().account().to_string()))),
             ("SentTimestamp", Some(received.sent_ms.to_string())),
             ("SequenceNumber", is_fifo.then(|| sequence_number(received.id))),
         ]

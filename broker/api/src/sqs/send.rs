@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use cmq_cluster::types::{MessageId, Outgoing, ServiceError};
+use cmq_cluster::uuid::Uuids;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
-use cmq_service::send::content_id;
-use cmq_service::types::{MessageId, Outgoing, ServiceError};
-use cmq_service::uuid::Uuids;
+use cmq_queues::send::content_id;
 use serde::{Deserialize, Serialize};
 
 use super::batch::{self, BatchAnswer, Entries};
@@ -75,12 +75,12 @@ impl SendMessage {
         let (message, finished, digests) = self.read(&queue, &context.client)?;
         let body_digest = digest::of_body(&message.body);
         // Nothing may fail after the message is stored.
-        let uuids = context.service.uuids()?;
+        let uuids = context.service.cluster().uuids()?;
         if let Some(handle) = finished {
-            let id = context.service.complete_and_send(&queue.name, &handle, message).await?;
+            let id = context.service.queues().complete_and_send(&queue.name, &handle, message).await?;
             return Ok(Sent::new(body_digest, digests, id, &uuids, &queue));
         }
-        let sent = context.service.send(&queue.name, vec![message]).await?;
+        let sent = context.service.queues().send(&queue.name, vec![message]).await?;
         let id = sent.into_iter().next().ok_or(ServiceError::Unknown)?;
         Ok(Sent::new(body_digest, digests, id, &uuids, &queue))
     }
@@ -182,9 +182,9 @@ impl SendMessageBatch {
         if messages.is_empty() {
             return read.answer([]);
         }
-        let uuids = context.service.uuids()?;
+        let uuids = context.service.cluster().uuids()?;
         let body_digests = digest::of_bodies(messages.iter().map(|message| &message.body[..]));
-        let stored = context.service.send_each(&queue.name, messages).await?;
+        let stored = context.service.queues().send_each(&queue.name, messages).await?;
         let sent =
             stored.into_iter().zip(body_digests).zip(digests).map(|((stored, body_digest), digests)| {
                 let message = stored.map_err(of_entry)?;

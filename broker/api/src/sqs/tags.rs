@@ -53,7 +53,7 @@ impl TagQueue {
         if of(&after).count() > TAGS_MAX.max(of(&queue.labels).count()) {
             return Err(too_many());
         }
-        context.service.change_queue(&queue.name, AttributesPatch::default(), changes).await?;
+        context.service.queues().change_queue(&queue.name, AttributesPatch::default(), changes).await?;
         Ok(())
     }
 }
@@ -63,7 +63,7 @@ impl UntagQueue {
         let queue = context.latest_queue(self.queue_url.as_deref()).await?;
         let keys = self.tag_keys.ok_or_else(|| Error::lacking("TagKeys"))?.all().map_err(|_| too_many())?;
         let changes = keys.iter().map(|key| (format!("{PREFIX}{key}").into(), None)).collect();
-        context.service.change_queue(&queue.name, AttributesPatch::default(), changes).await?;
+        context.service.queues().change_queue(&queue.name, AttributesPatch::default(), changes).await?;
         Ok(())
     }
 }

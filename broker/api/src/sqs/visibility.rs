@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use cmq_cluster::types::ServiceError;
 use cmq_engine::attributes::{QueueKind, VISIBILITY_TIMEOUT_SECONDS};
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::command::StaleHandle;
-use cmq_service::types::ServiceError;
 use serde::Deserialize;
 
 use super::Context;
@@ -78,7 +78,8 @@ async fn change_all(
     refused: impl Fn(ServiceError, &str) -> Error,
 ) -> Result<Vec<Result<(), Error>>, Error> {
     let borrowed: Vec<_> = changes.iter().map(|(handle, hidden)| (handle.as_str(), *hidden)).collect();
-    let outcomes = context.service.change_visibility(&queue.name, &borrowed, StaleHandle::Accept).await?;
+    let outcomes =
+        context.service.queues().change_visibility(&queue.name, &borrowed, StaleHandle::Accept).await?;
     let outcomes = outcomes.into_iter().zip(changes);
     Ok(outcomes.map(|(outcome, (handle, _))| outcome.map_err(|error| refused(error, handle))).collect())
 }

@@ -3,9 +3,10 @@
 use std::io::ErrorKind;
 use std::sync::atomic::{AtomicU8, Ordering};
 
+use cmq_cluster::types::PublishId;
 use cmq_net::tls::testing::{Authority, write};
 use cmq_net::tls::{Peers, Tls};
-use cmq_service::topics::{Dialect, HttpTarget, MessageKind, PublishId, Retry};
+use cmq_topics::{Dialect, HttpTarget, MessageKind, Retry};
 use rcgen::ExtendedKeyUsagePurpose::ServerAuth;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

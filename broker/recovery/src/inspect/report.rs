@@ -4,14 +4,14 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use cmq_base::text::escape;
+use cmq_cluster::uuid::Uuids;
+use cmq_cluster::view;
+use cmq_cluster::walk::{BodyPart, SeenMessage};
 use cmq_engine::attributes::QueueId;
 use cmq_engine::browse::Seen;
 use cmq_engine::catalogue::{QueueEntry, Role};
 use cmq_replication::offline::GroupImage;
 use cmq_replication::runtime::browse::LookedUp;
-use cmq_service::triage::{BodyPart, SeenMessage};
-use cmq_service::uuid::Uuids;
-use cmq_service::view;
 use cmq_storage::offline::SideFileState;
 use cmq_storage::{StoreError, Tree};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! One table of changes, for `--manifests` and for `cmq apply --prune`.
 
 use cmq_admin::AppliedObject;
-use cmq_service::topics::testing::{endpoint, message, publish, subscribe};
+use cmq_service::testing::topics::{endpoint, message, publish, subscribe};
 
 use super::stage::{Stage, objects};
 use super::*;
@@ -220,13 +220,13 @@ impl Case {
     async fn stage(&self) -> Stage {
         let stage = Stage::new(&objects(self.before)).await;
         let service = &stage.service;
-        for queue in service.queues().iter().filter(|queue| &*queue.name != "empty") {
-            service.send(&queue.name, vec![Outgoing::text("body")]).await.unwrap();
+        for queue in service.queues().all().iter().filter(|queue| &*queue.name != "empty") {
+            service.queues().send(&queue.name, vec![Outgoing::text("body")]).await.unwrap();
         }
         if self.has_client {
             subscribe(service, "t", "client", |settings| settings.target = endpoint("")).await;
         }
-        if service.topic("t").await.is_ok() {
+        if service.topics().topic("t").await.is_ok() {
             publish(service, "t", message(&"x".repeat(2_000))).await.unwrap();
         }
         stage

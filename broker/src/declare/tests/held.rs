@@ -18,7 +18,7 @@ async fn with_a_message(manifest: &str) -> (Place, Running) {
 }
 
 fn attributes(broker: &Running) -> QueueAttributes {
-    broker.service.queues()[0].attributes.clone()
+    broker.service.queues().all()[0].attributes.clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -79,7 +79,7 @@ async fn a_takeover_keeps_the_retention_until_somebody_writes_one() {
     let broker = place.start().await;
     let long =
         QueueAttributes::from(QueueSettings { retention_seconds: 1_209_600, ..QueueSettings::default() });
-    broker.service.create_queue("a", long.clone(), Default::default(), None).await.unwrap();
+    broker.service.declarations().create_queue("a", long.clone(), Default::default(), None).await.unwrap();
     broker.send("a").await.unwrap();
     place.write("a.yaml", &queue("a", "  delaySeconds: 1\n  retentionSeconds:\n"));
     broker.until("the rest of the spec", |it| attributes(it).settings.delay_seconds == 1).await;
@@ -113,6 +113,6 @@ async fn messages_for_a_rewind_are_protected_too() {
     broker.until("closing", |it| it.metrics.closing.get() == 1).await;
     broker.end().await;
     let broker = place.start().await;
-    assert_eq!(broker.service.describe_queue("a").await.unwrap().counts.rewindable, 1);
+    assert_eq!(broker.service.queues().describe_queue("a").await.unwrap().counts.rewindable, 1);
     broker.end().await;
 }

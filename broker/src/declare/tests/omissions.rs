@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cmq_admin::ApplyResponse;
-use cmq_service::omission::Guarded;
+use cmq_topics::omission::Guarded;
 use serde_json::{Value, json};
 
 use super::stage::{Stage, objects};
@@ -123,9 +123,9 @@ async fn no_omitted_field_removes_anything_without_consent() {
     );
     let stage = Stage::new(&full).await;
     let service = &stage.service;
-    service.send("orders", vec![Outgoing::text("deleted"), Outgoing::text("waits")]).await.unwrap();
-    let first = service.receive("orders", 1, None, None, &mut share()).await.unwrap().remove(0);
-    service.delete("orders", &[&first.receipt_handle], StaleHandle::Refuse).await.unwrap();
+    service.queues().send("orders", vec![Outgoing::text("deleted"), Outgoing::text("waits")]).await.unwrap();
+    let first = service.queues().receive("orders", 1, None, None, &mut share()).await.unwrap().remove(0);
+    service.queues().delete("orders", &[&first.receipt_handle], StaleHandle::Refuse).await.unwrap();
 
     let mut expected = BTreeMap::from_iter(VERDICTS.iter().flat_map(|(kind, verdict, fields)| {
         fields.split(' ').map(move |field| (format!("{kind}/spec/{field}"), *verdict))

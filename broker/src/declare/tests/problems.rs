@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use cmq_admin::problems::{ListedProblem, ProblemKind};
-use cmq_service::Scope;
-use cmq_service::problems::ProblemQuery;
+use cmq_cluster::Scope;
+use cmq_monitor::problems::ProblemQuery;
 
 use super::*;
 
@@ -13,7 +13,7 @@ pub(super) async fn listed(service: &Service, kinds: &[ProblemKind]) -> Vec<List
     let query = ProblemQuery { limit: 20, ..ProblemQuery::default() };
     let deadline = Instant::now() + SOON;
     loop {
-        let problems = service.problems("broker".into(), &query).await.unwrap().problems;
+        let problems = service.monitor().problems("broker".into(), &query).await.unwrap().problems;
         if problems.iter().map(|problem| &problem.kind).eq(kinds) {
             return problems;
         }

@@ -1,8 +1,9 @@
 //! A broker that is changed by files or by `apply`, one step at a time. No dispatcher runs, so backlogs stay.
 
 use cmq_admin::{ApplyResponse, Loss};
-use cmq_service::apply::ApplyMode;
-use cmq_service::omission::Guarded;
+use cmq_cluster::Rules;
+use cmq_declarations::apply::ApplyMode;
+use cmq_topics::omission::Guarded;
 use serde_json::{Value, json};
 
 use super::*;
@@ -53,15 +54,20 @@ impl Stage {
         consent: Option<&[Loss]>,
     ) -> Result<ApplyResponse, ManifestError> {
         let manifests = load(objects, Duration::ZERO)?.manifests;
-        manifests.check_against(&self.service.queues())?;
+        manifests.check_against(&self.service.queues().all())?;
         let mode = consent.map_or(ApplyMode::DryRun, |_| ApplyMode::Lossless);
-        Ok(self.service.apply_wanted(&manifests.into_wanted(Prune::All), mode, consent).await.unwrap())
+        Ok(self
+            .service
+            .declarations()
+            .apply(&manifests.into_wanted(Prune::All), mode, consent)
+            .await
+            .unwrap())
     }
 
     /// As `cmq apply` without a terminal or `--yes`.
     pub(super) async fn apply_as_script(&self, objects: &[Value]) -> ApplyResponse {
         let wanted = load(objects, Duration::ZERO).unwrap().manifests.into_wanted(Prune::All);
-        self.service.apply_wanted(&wanted, ApplyMode::Lossless, None).await.unwrap()
+        self.service.declarations().apply(&wanted, ApplyMode::Lossless, None).await.unwrap()
     }
 
     /// Each queue, topic and subscription as `NAME=MESSAGES@OBJECT`, with `!` after the name if it takes no messages.
@@ -73,17 +79,22 @@ impl Stage {
             });
             all.push(format!("{name}{}={messages}{owner}", if is_closed { "!" } else { "" }));
         };
-        for it in service.queues() {
-            let messages = service.describe_queue(&it.name).await.unwrap().counts.active;
+        for it in service.queues().all() {
+            let messages = service.queues().describe_queue(&it.name).await.unwrap().counts.active;
             add(&it.name, it.attributes.closed, messages, it.owner.as_ref().map(|owner| &owner.object));
         }
-        for it in service.topics().await.unwrap() {
-            let is_closed = service.publisher(&it.name).await.is_err();
-            add(&it.name, is_closed, service.topic_backlog(&it).await.unwrap(), it.owner.as_ref());
+        for it in service.topics().all().await.unwrap() {
+            let is_closed = service.topics().publisher(&it.name).await.is_err();
+            add(&it.name, is_closed, service.topics().topic_backlog(&it).await.unwrap(), it.owner.as_ref());
         }
-        for it in service.subscriptions(None).await.unwrap() {
+        for it in service.topics().subscriptions(None).await.unwrap() {
             let name = format!("{}/{}", it.topic_name, it.name.trim_start_matches("default."));
-            add(&name, it.is_draining(), service.subscription_backlog(&it).await.unwrap(), it.owner.as_ref());
+            add(
+                &name,
+                it.is_draining(),
+                service.topics().subscription_backlog(&it).await.unwrap(),
+                it.owner.as_ref(),
+            );
         }
         all.join(" ")
     }

@@ -1,7 +1,7 @@
 //! Topics and subscriptions follow the files. No dispatcher runs, so nothing is pushed and backlogs stay.
 
 use cmq_admin::problems::ProblemKind;
-use cmq_service::topics::{GiveUpReason, MessageFilter, Outbox, Publication};
+use cmq_topics::{GiveUpReason, MessageFilter, Outbox, Publication};
 
 use super::problems::listed;
 use super::*;
@@ -31,15 +31,16 @@ async fn published(place: &Place) -> Running {
     place.write("topic.yaml", &manifest());
     let broker = place.start().await;
     let message = Publication { body: "body".into(), ..Publication::default() };
-    let outcomes = broker.service.publisher("events").await.unwrap().publish(vec![message]).await.unwrap();
+    let outcomes =
+        broker.service.topics().publisher("events").await.unwrap().publish(vec![message]).await.unwrap();
     assert_eq!(outcomes[0].as_ref().unwrap().matched, 2);
     broker
 }
 
 async fn backlogs(broker: &Running) -> Vec<u64> {
     let mut backlogs = Vec::new();
-    for subscription in broker.service.subscriptions(None).await.unwrap() {
-        backlogs.push(broker.service.subscription_backlog(&subscription).await.unwrap());
+    for subscription in broker.service.topics().subscriptions(None).await.unwrap() {
+        backlogs.push(broker.service.topics().subscription_backlog(&subscription).await.unwrap());
     }
     backlogs
 }
@@ -67,7 +68,7 @@ async fn an_unquoted_filter_value_stops_a_reload_and_at_a_start_only_its_subscri
     };
     let is_filter = async |broker: &Running, countries: &str| {
         let filter = MessageFilter::AttributePolicy(format!(r#"{{"country":[{countries}]}}"#));
-        broker.service.subscriptions(None).await.unwrap()[0].settings.filter == filter
+        broker.service.topics().subscriptions(None).await.unwrap()[0].settings.filter == filter
     };
     write("DE, NO", "");
     let refusal = place.try_start().await.err().expect("a new broker has nothing to keep serving");
@@ -104,7 +105,7 @@ async fn a_subscription_stays_while_the_one_that_replaces_it_is_refused() {
     place.start().await.end().await;
     write("new", "b", "DE, NO");
     let broker = place.start().await;
-    let subscriptions = broker.service.subscriptions(None).await.unwrap();
+    let subscriptions = broker.service.topics().subscriptions(None).await.unwrap();
     assert_eq!(subscriptions.len(), 1);
     assert!(subscriptions[0].settings.target.endpoint() == "a" && !subscriptions[0].is_draining());
     broker.end().await;
@@ -123,7 +124,7 @@ async fn the_rest_of_a_subscription_applies_while_its_omitted_fields_stay() {
     place.start().await.end().await;
     write("filterPolicy: {country: [DE, FR]}");
     let broker = place.start().await;
-    let settings = broker.service.subscriptions(None).await.unwrap()[0].settings.clone();
+    let settings = broker.service.topics().subscriptions(None).await.unwrap()[0].settings.clone();
     assert_eq!(settings.filter, MessageFilter::BodyPolicy(r#"{"country":["DE","FR"]}"#.into()));
     assert_eq!(settings.dead_letter_queue.as_deref(), Some("dead"));
     listed(&broker.service, &[ProblemKind::NotAsDeclared]).await;
@@ -141,7 +142,7 @@ async fn an_empty_file_removes_nothing_and_a_comment_everything() {
     assert_eq!((backlogs(&broker).await, broker.metrics.pending.get()), (vec![0, 1], 3));
     place.write("topic.yaml", "# none");
     broker.until("the removal", |it| it.metrics.pending.get() == 0).await;
-    assert!(broker.service.topics().await.unwrap().is_empty());
+    assert!(broker.service.topics().all().await.unwrap().is_empty());
     broker.end().await;
 }
 
@@ -151,7 +152,8 @@ async fn a_removed_subscription_drains_and_does_not_hold_up_a_start() {
     published(&place).await.end().await;
     place.write("topic.yaml", "# none");
     let broker = place.start().await;
-    let is_draining = async || broker.service.subscriptions(None).await.unwrap().pop().unwrap().is_draining();
+    let is_draining =
+        async || broker.service.topics().subscriptions(None).await.unwrap().pop().unwrap().is_draining();
     assert_eq!((backlogs(&broker).await, broker.metrics.pending.get()), (vec![1], 2));
     assert!(is_draining().await);
     place.write("topic.yaml", &manifest());
@@ -173,11 +175,11 @@ async fn a_subscription_that_cannot_drain_stays_on_its_topic_instead_of_moving()
             stop.send_replace(true);
         }
     };
-    cmq_service::dispatch::run(broker.service.clone(), park, stopped).await;
+    broker.service.clone().run(park, stopped).await;
     broker.end().await;
     place.write("topic.yaml", &manifest().replace("events", "other"));
     let broker = place.start().await;
-    assert!(broker.service.publisher("events").await.unwrap().has_subscriptions());
+    assert!(broker.service.topics().publisher("events").await.unwrap().has_subscriptions());
     broker.end().await;
 }
 
@@ -194,6 +196,7 @@ async fn every_publish_reaches_a_subscription_or_its_replacement() {
     let publish_until_replaced = async {
         while broker
             .service
+            .topics()
             .subscriptions(None)
             .await
             .unwrap()
@@ -201,8 +204,15 @@ async fn every_publish_reaches_a_subscription_or_its_replacement() {
             .all(|it| it.settings.target.endpoint() == "a")
         {
             let message = Publication { body: "body".into(), ..Publication::default() };
-            let outcomes =
-                broker.service.publisher("events").await.unwrap().publish(vec![message]).await.unwrap();
+            let outcomes = broker
+                .service
+                .topics()
+                .publisher("events")
+                .await
+                .unwrap()
+                .publish(vec![message])
+                .await
+                .unwrap();
             assert_ne!(outcomes[0].as_ref().map(|it| it.matched), Ok(0));
         }
     };

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use cmq_admin::names::Naming;
 use cmq_admin::{DeclareAnswer, QueueList, WaitReason};
 use cmq_base::testing::SOON;
+use cmq_cluster::types::IfInUse;
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::CatalogueCommand;
 use cmq_model::queue::DEAD_LETTER_SOURCES_MAX;
 use cmq_operator::admin::{DeclareRequest, DeclaredQueue, Withdrawal};
-use cmq_service::types::IfInUse;
 use fastrand::Rng;
 use serde_json::{Value, json};
 
@@ -229,7 +229,7 @@ impl Both {
             }
         }
         // What the list does not show, and scenarios look at.
-        let (entries, queues) = (broker.service.queues(), self.memory.all());
+        let (entries, queues) = (broker.service.queues().all(), self.memory.all());
         for entry in &entries {
             let target =
                 entry.attributes.dead_letter.and_then(|to| entries.iter().find(|it| it.id == to.queue));
@@ -249,15 +249,15 @@ impl Both {
         let Some((name, queue)) = rng.choice(self.memory.all()) else { return };
         let broker = &self.real.broker;
         if queue.owner.is_none() && rng.bool() {
-            if broker.service.delete_queue(&name, IfInUse::Refuse).await.is_ok() {
+            if broker.service.queues().delete_queue(&name, IfInUse::Refuse).await.is_ok() {
                 self.memory.0.apply(&CatalogueCommand::Delete { name: name.into(), unbinds: false }).unwrap();
             }
         } else if queue.messages > 0 && rng.bool() {
-            broker.service.purge_queue(&name).await.unwrap();
+            broker.service.queues().purge_queue(&name).await.unwrap();
             self.memory.0.apply(&CatalogueCommand::Purge { name: name.as_str().into(), wait_ms: 0 }).unwrap();
             self.memory.set_messages(&name, 0);
             let started = Instant::now();
-            while broker.service.describe_queue(&name).await.unwrap().counts.active > 0 {
+            while broker.service.queues().describe_queue(&name).await.unwrap().counts.active > 0 {
                 assert!(started.elapsed() < SOON, "{name} is not purged");
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }

@@ -9,12 +9,13 @@ use cmq_admin::{
     QueueSummary, Realm, Withdrawal,
 };
 use cmq_api::admin::testing::declare_in_memory;
+use cmq_cluster::view;
+use cmq_declarations::declare::in_memory::InMemory;
+use cmq_declarations::grants;
+use cmq_declarations::handover::queue_command;
 use cmq_engine::attributes::{self, DEAD_LETTER_SOURCES_MAX, DeadLetterRule, QueueAttributes};
 use cmq_engine::catalogue::{CatalogueCommand, Declarer, DeletionPolicy, Labels, Owner, PutMode, QueueEntry};
 use cmq_operator::admin::{QueueDetails, QueueList};
-use cmq_service::declare::in_memory::InMemory;
-use cmq_service::handover::queue_command;
-use cmq_service::{grants, view};
 
 #[derive(Clone, Default)]
 pub(super) struct Queues(pub(super) InMemory);

@@ -4,7 +4,7 @@ use cmq_engine::catalogue::{Catalogue, Role};
 use cmq_engine::codec::Writer;
 use cmq_engine::row::RowKey;
 use cmq_replication::backup::Row;
-use cmq_service::topics::{HttpTarget, Target};
+use cmq_topics::{HttpTarget, Target};
 use hyper::StatusCode;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ pub(super) async fn are_omitted(call: &Call) -> Result<bool, ApiError> {
     }
     let has_any =
         |target: &Target| matches!(target, Target::Http(http) if http.without_credentials().is_some());
-    let subscriptions = call.service()?.subscriptions(None).await?;
+    let subscriptions = call.service()?.topics().subscriptions(None).await?;
     match subscriptions.iter().find(|one| has_any(&one.settings.target)) {
         Some(found) if call.query.flag(COMPLETE.name) => {
             let message = format!(

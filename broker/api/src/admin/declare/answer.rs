@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use cmq_admin::{Change, ChangedQueue, Problem, ProblemCode, WaitReason, Withdrawn, WithdrawnState};
+use cmq_cluster::types::{Class, ServiceError};
+use cmq_declarations::declare::{self, Declared, QueueDeclaration, State};
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::catalogue::ObjectRef;
 use cmq_manifests::field::FieldError;
-use cmq_service::declare::{self, Declared, QueueDeclaration, State};
-use cmq_service::types::{Class, ServiceError};
 
 use super::Declaration;
 use crate::admin::frame::shortened_to;

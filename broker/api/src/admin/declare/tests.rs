@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use cmq_base::testing::SOON;
+use cmq_cluster::types::ServiceError;
 use cmq_engine::attributes::DEAD_LETTER_SOURCES_MAX;
 use cmq_engine::command::StaleHandle;
 use cmq_service::testing::shown;
-use cmq_service::types::ServiceError;
 use serde_json::{Value, json};
 
 use super::super::testing::{BY, Broker};
@@ -251,7 +251,7 @@ async fn queues_of_calls_are_adopted_only_when_asked() {
     wanted["adopt"] = json!(true);
     let answer = broker.declare(&queues(&[wanted.clone()])).await;
     assert_eq!(changed(&answer), ["orders: orders adopted"]);
-    let described = broker.service.describe_queue("orders").await.unwrap();
+    let described = broker.service.queues().describe_queue("orders").await.unwrap();
     assert_eq!((described.attributes.settings.visibility_timeout_seconds, described.counts.active), (30, 1));
     // From then on it is its own, whatever it says of adopting; another one gets it in no case.
     wanted["adopt"] = json!(false);
@@ -315,13 +315,23 @@ async fn queues_leave_by_their_policy() {
     let held = broker.receive("full", 2).await;
     assert_eq!(withdrawn(&broker.declare(&withdraw(&["full"])).await), ["full: waiting 2 not_empty"]);
     for message in &held {
-        broker.service.delete("full", &[&message.receipt_handle], StaleHandle::Refuse).await.unwrap()[0]
+        broker
+            .service
+            .queues()
+            .delete("full", &[&message.receipt_handle], StaleHandle::Refuse)
+            .await
+            .unwrap()[0]
             .as_ref()
             .unwrap();
     }
     let rest = broker.receive("full", 2).await;
     for message in &rest {
-        broker.service.delete("full", &[&message.receipt_handle], StaleHandle::Refuse).await.unwrap()[0]
+        broker
+            .service
+            .queues()
+            .delete("full", &[&message.receipt_handle], StaleHandle::Refuse)
+            .await
+            .unwrap()[0]
             .as_ref()
             .unwrap();
     }
@@ -393,10 +403,10 @@ async fn a_late_withdrawal_leaves_the_queue_of_a_later_object() {
         assert_eq!(withdrawn(&broker.declare(&by(instead)).await), [state]);
         assert_eq!(problems(&broker.declare(&wanted).await), NOTHING);
         broker.send(name, &[b"1"], None).await;
-        let before = broker.service.queues();
+        let before = broker.service.queues().all();
         for policy in ["Delete", "DeleteIfEmpty", "Retain"] {
             let answer = broker.declare(&by(policy)).await;
-            assert_eq!(broker.service.queues(), before, "{policy}");
+            assert_eq!(broker.service.queues().all(), before, "{policy}");
             assert_eq!(problems(&answer), [format!("{name}: busy")]);
         }
     }
@@ -462,7 +472,7 @@ async fn calls_do_not_mix() {
         let broker = broker.clone();
         async move { broker.ask_with("POST", "/api/v1/declare", BY, &body).await }
     });
-    while broker.service.queue_count() == 0 {
+    while broker.service.queues().queue_count() == 0 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     caller.abort();
@@ -479,7 +489,7 @@ async fn calls_do_not_mix() {
     println!("10,000 queues declared by a call: {:?}, {refused} calls refused meanwhile", started.elapsed());
     assert_eq!(answer["problems"], json!([]));
     assert!(refused > 0);
-    assert_eq!(broker.service.queue_count(), OBJECTS_MAX);
+    assert_eq!(broker.service.queues().queue_count(), OBJECTS_MAX);
     std::sync::Arc::into_inner(broker).unwrap().end().await;
 }
 

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use cmq_access::audit::{Audit, Event, Level, Record};
+use cmq_cluster::recording::CallerName;
+use cmq_cluster::trail::{Object, Trail};
 use cmq_service::Service;
-use cmq_service::trace::Caller;
-use cmq_service::trail::{Object, Trail};
 use hyper::http::request::Parts;
 
 use super::error::shortened;
@@ -69,7 +69,7 @@ impl Audited {
     /// The same service, whose lookups and refusals go into this record, and which knows its caller.
     pub(super) fn observe(&mut self, service: &Service) -> Service {
         let Event { identity, pod, address, .. } = self.record.event();
-        let service = Caller::new(identity.as_deref(), pod.as_deref(), *address).calling(service);
+        let service = service.named(CallerName::new(identity.as_deref(), pod.as_deref(), *address));
         self.trail.clone().map_or_else(|| service.clone(), |trail| service.with_trail(trail))
     }
 

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use cmq_admin::people::Role;
 use cmq_net::http::callers::{Caller, Taken};
 use cmq_service::Service;
-use cmq_service::stats::Monitor;
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use tokio::time::Instant;
@@ -47,12 +46,6 @@ pub(crate) struct Call {
 impl Call {
     pub(crate) fn service(&self) -> Result<&Service, ApiError> {
         self.service.as_ref().map_err(ApiError::clone)
-    }
-
-    /// The figures of the queues that the caller sees.
-    pub(crate) fn monitor(&self) -> Result<Monitor, ApiError> {
-        let monitor = &self.console.opened()?.monitor;
-        Ok(if self.namespace().is_some() { monitor.within(self.service()?.clone()) } else { monitor.clone() })
     }
 
     /// The namespace to which the caller is confined.

@@ -9,7 +9,6 @@ use cmq_admin::LastBackup;
 use cmq_net::tls::Tls;
 use cmq_peers::Members;
 use cmq_service::Service;
-use cmq_service::stats::Monitor;
 use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce, watch};
 
 use super::error::ApiError;
@@ -84,7 +83,6 @@ pub enum ConsolePort {
 
 pub(crate) struct Opened {
     pub(crate) service: Service,
-    pub(crate) monitor: Monitor,
     pub(crate) volume: Box<dyn Fn() -> VolumeState + Send + Sync>,
 }
 
@@ -161,11 +159,7 @@ impl Console {
     /// Says that the broker is open. The first one stays.
     pub fn open(&self, service: Service, volume: impl Fn() -> VolumeState + Send + Sync + 'static) {
         // A process has one broker.
-        let _ = self.opened.set(Opened {
-            monitor: Monitor::new(service.clone()),
-            service,
-            volume: Box::new(volume),
-        });
+        let _ = self.opened.set(Opened { service, volume: Box::new(volume) });
     }
 
     /// Says what the volume knows of its cluster, which may have to be ordered first, and which cluster it must be of. The first
@@ -224,6 +218,6 @@ impl Console {
     }
 
     pub(crate) async fn record_history(&self) -> Infallible {
-        self.opened.wait().await.monitor.record().await
+        self.opened.wait().await.service.monitor().record().await
     }
 }

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use cmq_admin::{ErrorAnswer, ErrorDetail};
+use cmq_cluster::types::{Class, ServiceError};
+use cmq_cluster::walk::TriageError;
 use cmq_net::http::{Response, body};
-use cmq_service::triage::TriageError;
-use cmq_service::types::{Class, ServiceError};
 use http_body_util::Full;
 use hyper::StatusCode;
 use hyper::header::{ALLOW, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};

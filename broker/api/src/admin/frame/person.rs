@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use cmq_access::people::{SignIn, SignInError, SignedIn};
 use cmq_admin::people::{NAMESPACE_HEADER, Person, Role, RoleScope};
+use cmq_cluster::Scope;
 use cmq_net::http::Response;
-use cmq_service::{Scope, Service};
+use cmq_service::Service;
 use hyper::StatusCode;
 use hyper::http::request::Parts;
 use serde_json::json;

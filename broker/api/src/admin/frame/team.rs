@@ -9,7 +9,8 @@ use cmq_access::Access;
 use cmq_access::exchange::Holder;
 use cmq_admin::access::{CONSOLE_ACCOUNT, Identity, TokenPolicy};
 use cmq_base::wall_clock;
-use cmq_service::{Scope, Service};
+use cmq_cluster::Scope;
+use cmq_service::Service;
 use hyper::StatusCode;
 
 use super::error::ApiError;
@@ -68,6 +69,6 @@ pub(crate) fn not_for_teams() -> ApiError {
 
 /// The same service, with only what the namespace of `identity` may see.
 pub(super) fn confine(service: &Service, identity: &Identity) -> Result<Service, ApiError> {
-    service.check_not_denied(identity)?;
+    service.queues().check_not_denied(identity)?;
     Ok(service.within(Arc::new(Scope::of_console(identity.parts().0))))
 }

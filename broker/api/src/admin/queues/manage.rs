@@ -2,12 +2,12 @@
 
 use cmq_admin::triage::Deleted;
 use cmq_admin::{MessageCounts, QueueDetails, QueueSettings};
+use cmq_cluster::types::IfInUse;
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueId,
 };
 use cmq_engine::catalogue::Labels;
 use cmq_manifests::Queue;
-use cmq_service::types::IfInUse;
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
 
@@ -58,6 +58,7 @@ async fn create(call: Call) -> Result<QueueDetails, ApiError> {
     // The first validation compiles the rules of the definition.
     let (attributes, target) = tokio::task::spawn_blocking(move || read_spec(name, spec)).await??;
     call.service()?
+        .declarations()
         .create_queue(call.path("queue"), attributes, Labels::default(), target.as_deref())
         .await?;
     describe(&call).await
@@ -84,7 +85,7 @@ async fn change(call: Call) -> Result<QueueDetails, ApiError> {
         let has = if may_hide_older { "may have" } else { "has" };
         return Err(needs_force(&format!("the queue {has} messages that are older than this retention")));
     }
-    call.service()?.change_queue(call.path("queue"), patch, Vec::new()).await?;
+    call.service()?.queues().change_queue(call.path("queue"), patch, Vec::new()).await?;
     describe(&call).await
 }
 
@@ -96,7 +97,7 @@ async fn delete(call: Call) -> Result<Deleted, ApiError> {
     if messages > 0 && declared_by.is_none() && !call.query.flag("force") {
         return Err(needs_force(&format!("the queue has messages ({messages})")));
     }
-    call.service()?.delete_queue(call.path("queue"), IfInUse::Refuse).await?;
+    call.service()?.queues().delete_queue(call.path("queue"), IfInUse::Refuse).await?;
     Ok(Deleted { deleted: name })
 }
 

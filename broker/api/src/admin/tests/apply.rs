@@ -1,10 +1,11 @@
 //! `POST /apply`.
 
+use cmq_cluster::Rules;
+use cmq_declarations::apply::execute::Executed;
+use cmq_declarations::apply::{Prune, plan};
 use cmq_manifests::Texts;
-use cmq_service::Rules;
-use cmq_service::apply::{Executed, Prune, plan};
 use cmq_service::testing::TestNode;
-use cmq_service::topics::testing::{message, publish, queue, subscribe, topic};
+use cmq_service::testing::topics::{message, publish, queue, subscribe, topic};
 use serde_json::{Value, json};
 
 use super::{Broker, each};
@@ -67,11 +68,11 @@ async fn a_dry_run_says_what_the_real_one_does() {
     assert_eq!(queues(&broker).await, ["dead"]);
     assert_eq!(apply(&broker, &text, &[], true).await, plan);
 
-    let before = broker.service.queues();
+    let before = broker.service.queues().all();
     assert_eq!(each(&apply(&broker, &text, &["prune"], true).await, "/action"), ["unchanged"; 4]);
-    assert_eq!(broker.service.queues(), before);
+    assert_eq!(broker.service.queues().all(), before);
     assert_eq!(each(&apply(&broker, "# none", &["prune"], true).await, "/action"), ["delete"; 4]);
-    assert!(queues(&broker).await.is_empty() && broker.service.topics().await.unwrap().is_empty());
+    assert!(queues(&broker).await.is_empty() && broker.service.topics().all().await.unwrap().is_empty());
     broker.end().await;
 }
 
@@ -92,7 +93,7 @@ async fn messages_are_dropped_only_if_the_loss_is_accepted() {
     assert_eq!(each(&plan, "/drops"), [2, 0, 0]);
     assert_eq!(apply(&broker, "# none", &["prune", "acceptLoss"], true).await, plan);
     assert_eq!(queues(&broker).await, ["b", "c"]);
-    broker.service.purge_queue("b").await.unwrap();
+    broker.service.queues().purge_queue("b").await.unwrap();
     apply(&broker, "# none", &["prune"], true).await;
     assert_eq!(queues(&broker).await, ["c"]);
     broker.end().await;
@@ -121,7 +122,7 @@ async fn a_pruned_subscription_follows_its_deletion_policy() {
 
     assert_eq!(each(&apply(&broker, "# none", &["prune"], false).await, "/drops"), [1, 0]);
     apply(&broker, "# none", &["prune", "acceptLoss"], true).await;
-    assert!(broker.service.topics().await.unwrap().is_empty());
+    assert!(broker.service.topics().all().await.unwrap().is_empty());
     broker.end().await;
 }
 
@@ -134,11 +135,12 @@ async fn a_subscription_stays_while_its_replacement_fails() {
     };
     apply(&broker, &text("old", 1), &[], true).await;
     let texts = Texts::from_reader("a.yaml".as_ref(), text("new", 2).as_bytes()).unwrap();
-    let wanted = cmq_manifests::parse(&texts, broker.service.naming()).unwrap().into_wanted(Prune::All);
-    let mut stale = plan(&wanted, &broker.service.survey(&wanted).await.unwrap(), &|_| true);
+    let wanted =
+        cmq_manifests::parse(&texts, broker.service.queues().naming()).unwrap().into_wanted(Prune::All);
+    let mut stale = plan(&wanted, &broker.service.declarations().survey(&wanted).await.unwrap(), &|_| true);
     apply(&broker, &text("new", 3), &[], true).await;
 
-    assert_ne!(broker.service.execute(&mut stale).await.unwrap(), Executed::Done);
+    assert_ne!(broker.service.declarations().execute(&mut stale).await.unwrap(), Executed::Done);
     assert_eq!(each(&apply(&broker, &text("old", 1), &[], true).await, "/action"), ["unchanged"; 2]);
     broker.end().await;
 }
@@ -220,7 +222,7 @@ async fn consent_covers_only_the_losses_that_were_shown() {
     assert_eq!(broker.call("POST apply", without_b).await["applied"], false);
     assert_eq!(queues(&broker).await, ["a", "b"]);
     let with_message = consent().await;
-    broker.service.purge_queue("a").await.unwrap();
+    broker.service.queues().purge_queue("a").await.unwrap();
     assert_eq!(broker.call("POST apply", with_message).await["applied"], true);
     assert!(queues(&broker).await.is_empty());
     broker.assert_fails("POST apply", request("", &["dryrun"]), 400, "unknown field").await;

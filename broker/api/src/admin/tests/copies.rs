@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use cmq_base::testing::SOON;
-use cmq_service::dispatch;
-use cmq_service::topics::testing::{message, publish, queue, subscribe, topic};
+use cmq_service::testing::topics::{message, publish, queue, subscribe, topic};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -15,7 +14,7 @@ const PARKED: &str = "topics/t/subscriptions/small/parked";
 /// A broker whose subscription `small` has parked two copies that are too large for its queue.
 async fn with_parked(shows_bodies: bool) -> Broker {
     let broker = Broker::start(1, shows_bodies).await;
-    tokio::spawn(dispatch::run(broker.service.clone(), |_, _| async {}, broker.stop.subscribe()));
+    tokio::spawn(broker.service.clone().run(|_, _| async {}, broker.stop.subscribe()));
     topic(&broker.service, "t").await;
     queue(&broker.service, "small", 10).await;
     subscribe(&broker.service, "t", "small", |_| ()).await;

@@ -14,9 +14,9 @@ use cmq_access::testing::TestIssuer;
 use cmq_access::{Access, Keys, LENIENT};
 use cmq_base::testing::SOON;
 use cmq_base::wall_clock;
+use cmq_cluster::credentials::Credentials;
 use cmq_metrics::Metrics;
-use cmq_service::dispatch;
-use cmq_service::topics::testing::{message, publish};
+use cmq_service::testing::topics::{message, publish};
 use prometheus::IntCounter;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -25,9 +25,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{BY, Broker, each};
-use crate::admin::ROUTES;
 use crate::admin::testing::exchange;
-use crate::admin::{Console, ConsoleKey, ConsoleOptions, ConsolePort, Settings, VolumeState, serve};
+use crate::admin::{Console, ConsoleKey, ConsoleOptions, ConsolePort, ROUTES, Settings, VolumeState, serve};
 
 const KEY: &str = "0123456789abcdef";
 /// The calls that a team may make. All others must be refused.
@@ -80,7 +79,7 @@ impl Teams {
         tokio::spawn(async move {
             serve(listener, &Metrics::new(), served, watch::channel(Ok(())).1, stop).await
         });
-        tokio::spawn(dispatch::run(broker.service.clone(), |_, _| async {}, broker.stop.subscribe()));
+        tokio::spawn(broker.service.clone().run(|_, _| async {}, broker.stop.subscribe()));
 
         let teams = Self { broker, address, console, issuer, access, audit, dir };
         teams.set_policy("selfService: true");
@@ -155,9 +154,9 @@ async fn every_route_is_closed_or_confined_to_the_namespace() {
     let teams = Teams::start(false).await;
     teams.broker.service.deny(&["bank/thief".parse().unwrap()]);
     let reference = teams.dead_letter("bank").await;
-    teams.broker.service.set_undo_time(Duration::from_hours(1));
+    teams.broker.service.triage().set_undo_time(Duration::from_hours(1));
     teams.broker.send("bank", &[b"bank"], None).await;
-    teams.broker.service.purge_queue("bank").await.unwrap();
+    teams.broker.service.queues().purge_queue("bank").await.unwrap();
     let entry = teams.broker.get("trash").await["entries"][0]["id"].to_string();
     for route in ROUTES.iter() {
         let (query, body) = match route.id {
@@ -292,7 +291,7 @@ async fn a_dead_letter_does_not_follow_its_source_out_of_the_namespace() {
             teams.as_shop(&format!("POST queues/shop-dead/dead-letters/redrive?source={source}"), "").await;
         assert_eq!([&step["done"], &step["kept"]], [0, kept]);
     }
-    teams.broker.service.purge_queue("bank").await.unwrap();
+    teams.broker.service.queues().purge_queue("bank").await.unwrap();
     assert_eq!(teams.as_shop("GET history", "").await.1["marks"], json!([]));
     assert_eq!(teams.as_shop("GET history?topic=shop", "").await.0, "200");
     assert_eq!(teams.as_shop("GET history?topic=bank", "").await.0, "topic_not_found");
@@ -393,13 +392,13 @@ async fn a_team_lists_messages_while_its_redrive_waits_for_the_rate() {
 #[tokio::test]
 async fn the_redrive_of_a_team_ends_with_its_self_service() {
     let teams = Teams::start(false).await;
-    teams.broker.service.set_credentials(Arc::new(teams.access.clone()));
+    teams.broker.service.triage().set_credentials(Arc::new(teams.access.clone()));
     for _ in 0..30 {
         teams.broker.send("shop-dead", &[&b"m"[..]; 16], None).await;
     }
     let (_, started) = teams.as_shop("POST queues/shop-dead/redrive?rate=1", r#"{"to": "shop"}"#).await;
     assert_eq!(started["state"], "running", "{started}");
-    assert!(cmq_service::grants::Credentials::has_self_service(&teams.access, "shop"));
+    assert!(Credentials::has_self_service(&teams.access, "shop"));
     teams.set_policy("{selfService: true, selfServiceNamespaces: [bank]}");
     let status = async || teams.broker.get("queues/shop-dead/redrive").await;
     let stopped = async {

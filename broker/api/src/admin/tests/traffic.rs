@@ -1,6 +1,6 @@
 //! Create, send, receive, acknowledge and publish.
 
-use cmq_service::topics::testing::{subscribe, topic};
+use cmq_service::testing::topics::{subscribe, topic};
 use serde_json::{Value, json};
 
 use super::{Broker, each};

@@ -9,9 +9,9 @@ mod topics;
 use std::time::Duration;
 
 use cmq_base::testing::SOON;
+use cmq_cluster::Rules;
+use cmq_monitor::trace::Tracer;
 use cmq_service::testing::TestNode;
-use cmq_service::trace::Tracer;
-use cmq_service::{Rules, dispatch};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -24,8 +24,8 @@ async fn cluster() -> [Broker; 3] {
     let brokers = join_all(nodes.map(|node| Broker::on(node, Console::new(Settings::default())))).await;
     for broker in &brokers {
         let stop = broker.stop.subscribe();
-        tokio::spawn(Tracer::start(broker.service.clone(), 1 << 20, None, stop.clone(), stop).unwrap());
-        tokio::spawn(dispatch::run(broker.service.clone(), |_, _| async {}, broker.stop.subscribe()));
+        tokio::spawn(Tracer::start(broker.service.monitor(), 1 << 20, None, stop.clone(), stop).unwrap());
+        tokio::spawn(broker.service.clone().run(|_, _| async {}, broker.stop.subscribe()));
     }
     brokers.try_into().ok().unwrap()
 }
@@ -129,7 +129,7 @@ async fn every_broker_marks_dead_letters_purges_and_new_leaders() {
     }
     dead_letters::give_up(&brokers[0], "q", "dead", &[with_region("m", "eu")]).await;
     act(&brokers[1], "POST queues/q/purge").await;
-    let leads = join_all(brokers.iter().map(|broker| broker.service.leads())).await;
+    let leads = join_all(brokers.iter().map(|broker| broker.service.monitor().leads())).await;
     brokers.remove(leads.into_iter().position(|shards| shards.unwrap() > 0).unwrap()).end().await;
     for (broker, path) in brokers.iter().zip(["history?range=day", "history?queue=q"]) {
         let has_all = |history: &Value| {

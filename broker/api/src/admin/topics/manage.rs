@@ -4,7 +4,7 @@ use cmq_admin::people::Role;
 use cmq_admin::topics::{ListedTopic, MessageFilter, SubscriptionDeletion, SubscriptionStatus};
 use cmq_admin::triage::{Deleted, NewSubscription, NewTopic};
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{
+use cmq_topics::{
     DeduplicationScope, Dialect, Format, IfSubscribed, Retry, SubscriptionKey, SubscriptionSettings, Target,
     TopicError, TopicSettings, admin_api_labels,
 };
@@ -61,15 +61,15 @@ async fn create(call: Call) -> Result<ListedTopic, ApiError> {
     let fifo = call.path("topic").ends_with(".fifo").then_some(DeduplicationScope::Queue);
     let settings =
         TopicSettings { fifo, content_based_deduplication, filter_type, ..TopicSettings::default() };
-    call.service()?.create_topic(call.path("topic"), settings, Labels::default()).await?;
-    let topic = call.service()?.topic(call.path("topic")).await?;
+    call.service()?.topics().create_topic(call.path("topic"), settings, Labels::default()).await?;
+    let topic = call.service()?.topics().topic(call.path("topic")).await?;
     Ok(super::rows(&call, &[topic]).await?.remove(0))
 }
 
 async fn delete(call: Call) -> Result<Deleted, ApiError> {
     let if_subscribed =
         if call.query.flag("force") { IfSubscribed::Unsubscribe } else { IfSubscribed::Refuse };
-    call.service()?.delete_topic(call.path("topic"), if_subscribed).await?;
+    call.service()?.topics().delete_topic(call.path("topic"), if_subscribed).await?;
     Ok(Deleted { deleted: call.path("topic").into() })
 }
 
@@ -80,7 +80,7 @@ async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
     if !call.shows_bodies() && (is_http || filter != MessageFilter::All) {
         return Err(ApiError::bodies_off().allowing("a subscription of a queue, without a filter"));
     }
-    if let Some(owner) = &service.topic(call.path("topic")).await?.owner {
+    if let Some(owner) = &service.topics().topic(call.path("topic")).await?.owner {
         let message = format!(
             "Topic {}/{} declares this topic; declare a Subscription for it",
             owner.namespace, owner.name
@@ -88,13 +88,13 @@ async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
         return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
     }
     if let Target::Queue(queue) = &target {
-        service.find(queue).await?;
+        service.queues().find(queue).await?;
     }
     if let Some(queue) = &dead_letter_queue {
-        service.find(queue).await?;
+        service.queues().find(queue).await?;
     }
     let dialect = if format == Format::Cmq { Dialect::Cmq } else { Dialect::Sns };
-    let mut settings = SubscriptionSettings::new(dialect, service.default_origin(), target);
+    let mut settings = SubscriptionSettings::new(dialect, service.topics().default_origin(), target);
     (settings.format, settings.filter, settings.dead_letter_queue) = (format, filter, dead_letter_queue);
     settings.delivery.retry = Some(Retry::ExponentialDecay);
     let url = &call.console.options().client_url;
@@ -102,6 +102,7 @@ async fn subscribe(call: Call) -> Result<SubscriptionStatus, ApiError> {
         settings.origin.base_url = url.trim_end_matches('/').into();
     }
     if !service
+        .topics()
         .subscribe(call.path("topic"), Some(call.path("name")), settings, admin_api_labels())
         .await?
         .is_new
@@ -117,7 +118,7 @@ async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
     // A subscription that was never confirmed holds only requests to confirm it.
     let may_drop = call.query.flag("force") || !subscription.was_confirmed();
     if subscription.owner.is_none() && !may_drop {
-        let status = service.subscription_statuses(&[subscription]).await?.remove(0);
+        let status = service.topics().subscription_statuses(&[subscription]).await?.remove(0);
         let copies = status.backlog + status.parked;
         if copies > 0 {
             let message =
@@ -126,7 +127,10 @@ async fn unsubscribe(call: Call) -> Result<Deleted, ApiError> {
         }
     }
     let policy = if may_drop { SubscriptionDeletion::Delete } else { SubscriptionDeletion::DeleteIfEmpty };
-    if !service.unsubscribe_with(call.path("topic"), SubscriptionKey::Name(call.path("name")), policy).await?
+    if !service
+        .topics()
+        .unsubscribe_with(call.path("topic"), SubscriptionKey::Name(call.path("name")), policy)
+        .await?
     {
         let message = "copies arrived during the call; the subscription takes no more, and is deleted when it has delivered them";
         return Err(ApiError::new(StatusCode::CONFLICT, "refused", message));
@@ -140,6 +144,7 @@ async fn set_paused<const IS_PAUSED: bool>(call: Call) -> Result<SubscriptionSta
         Ok::<_, TopicError>(())
     };
     call.service()?
+        .topics()
         .update_subscription(call.path("topic"), SubscriptionKey::Name(call.path("name")), edit)
         .await?;
     super::subscription(call).await

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use cmq_admin::topics::{FilterType, Format, Target};
 use cmq_admin::triage::Sample;
 use cmq_admin::{Attribute, Body, Message, MessageList, PublishRequest};
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::walk::{BodyPart, MessageQuery, TriageError};
 use cmq_service::Service;
-use cmq_service::topics::{Subscription, Topic};
-use cmq_service::triage::{BodyPart, MessageOrder, MessageQuery, Selection, TriageError};
-use cmq_service::types::ServiceError;
+use cmq_topics::{Subscription, Topic};
+use cmq_triage::{MessageOrder, Selection};
 use serde::Deserialize;
 
 use crate::admin::frame::Need::Read;
@@ -35,7 +36,7 @@ pub(in crate::admin) fn routes() -> Vec<Route> {
 
 async fn get(call: Call) -> Result<Sample, ApiError> {
     let service = call.service()?;
-    let topic = service.topic(call.path("topic")).await?;
+    let topic = service.topics().topic(call.path("topic")).await?;
     let (message, explanation) = if !call.shows_bodies() {
         (None, "This broker hides messages (--admin-bodies off).".into())
     } else if topic.settings.filter_type == FilterType::RoutingKey {
@@ -55,7 +56,7 @@ async fn find(
     topic: &Topic,
     name: &str,
 ) -> Result<Option<(PublishRequest, String)>, ApiError> {
-    let mut subscriptions = service.subscriptions(Some(name)).await?;
+    let mut subscriptions = service.topics().subscriptions(Some(name)).await?;
     // A CMQ notification has lost the attributes, and a pending subscription has only requests to confirm it.
     subscriptions.retain(|it| it.settings.format != Format::Cmq && !it.settings.is_pending);
     // An envelope names its topic, so it cannot be mistaken.
@@ -67,7 +68,8 @@ async fn find(
             let id = message.sqs_id.clone();
             Some((published(service, topic, subscription, message)?, id))
         };
-        let backlog = service.list_outbox(subscription, newest(), MessageOrder::Newest(None)).await?;
+        let backlog =
+            service.triage().list_outbox(subscription, newest(), MessageOrder::Newest(None)).await?;
         if let Some((message, _)) = first(backlog) {
             return Ok(Some((
                 message,
@@ -75,7 +77,7 @@ async fn find(
             )));
         }
         let Target::Queue(queue) = &subscription.settings.target else { continue };
-        match service.list_messages(queue, newest(), MessageOrder::Newest(None)).await.map(first) {
+        match service.triage().list_messages(queue, newest(), MessageOrder::Newest(None)).await.map(first) {
             Ok(Some((message, id))) => {
                 return Ok(Some((
                     message,
@@ -105,7 +107,8 @@ fn published(
     let message =
         PublishRequest { body: Body::Text(body), attributes, tags: copy.metadata.tags, ..Default::default() };
     let filter = Some(&subscription.settings.filter);
-    let results = service.test_filters(topic, &content::sample(message.clone()).ok()?, filter).ok()?;
+    let results =
+        service.topics().test_filters(topic, &content::sample(message.clone()).ok()?, filter).ok()?;
     results.first()?.matches.then_some(message)
 }
 

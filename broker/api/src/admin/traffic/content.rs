@@ -6,13 +6,13 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use cmq_admin::{Body, NewMessage, PublishRequest};
+use cmq_cluster::types::{Outgoing, PublishId};
 use cmq_engine::attributes::QueueKind;
 use cmq_engine::catalogue::QueueEntry;
 use cmq_engine::head::{Attribute, AttributeValue, MessageHead};
 use cmq_engine::limits::PRIORITY_MAX;
-use cmq_service::topics::{FilterType, Publication, PublishId, TopicSettings};
-use cmq_service::types::Outgoing;
-use cmq_service::{filter, send};
+use cmq_queues::send;
+use cmq_topics::{FilterType, Publication, TopicSettings, filter};
 
 use crate::sqs::{self, TRACE_BYTES_MAX};
 

@@ -2,9 +2,9 @@
 
 use std::fmt::Display;
 
+use cmq_cluster::types::{Class, ServiceError};
 use cmq_net::http::{Response, body, text};
-use cmq_service::topics::TopicError;
-use cmq_service::types::{Class, ServiceError};
+use cmq_topics::TopicError;
 use hyper::StatusCode;
 use hyper::header::{ALLOW, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 

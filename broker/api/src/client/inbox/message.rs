@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use bytes::Bytes;
+use cmq_cluster::types::Outgoing;
 use cmq_engine::head::{ATTRIBUTES_MAX, Attribute, AttributeValue, MessageHead};
-use cmq_service::send::content_id;
-use cmq_service::topics::Publication;
-use cmq_service::types::Outgoing;
+use cmq_queues::send::content_id;
+use cmq_topics::Publication;
 use hyper::header::{AUTHORIZATION, CONTENT_ENCODING};
 use hyper::http::request::Parts;
 

@@ -1,8 +1,8 @@
 //! The fields of answers, with the JSON types that typed clients insist on: ids and handles are text, counts and times
 //! are numbers.
 
+use cmq_cluster::types::{QueueDescription, QueuePage, QueueSummary};
 use cmq_engine::attributes::{AttributesPatch, DeadLetterChange, QueueId};
-use cmq_service::types::{QueueDescription, QueuePage, QueueSummary};
 use serde::{Serialize, Serializer};
 
 use super::super::dead_letter;

@@ -1,6 +1,6 @@
 //! Messages in answers. They are most of what a busy broker writes, so they do not go through serde.
 
-use cmq_service::types::ReceivedMessage;
+use cmq_cluster::types::ReceivedMessage;
 
 use super::{digits, write_id};
 use crate::escape;

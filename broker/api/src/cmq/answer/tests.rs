@@ -1,10 +1,10 @@
 //! Answers as clients read them, to the byte.
 
 use bytes::Bytes;
+use cmq_cluster::types::{QueueSummary, ServiceError};
 use cmq_engine::attributes::{DeadLetterPolicy, DeadLetterRule, QueueAttributes, QueueSettings};
 use cmq_engine::head::MessageHead;
 use cmq_engine::shard::Counts;
-use cmq_service::types::{QueueSummary, ServiceError};
 use serde_json::Value;
 
 use super::*;

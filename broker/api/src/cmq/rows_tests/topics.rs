@@ -2,7 +2,7 @@
 
 use cmq_engine::catalogue::Labels;
 use cmq_engine::limits::{FAN_OUT_BYTES_MAX, TOPICS_MAX};
-use cmq_service::topics::TopicSettings;
+use cmq_topics::TopicSettings;
 use futures_util::{StreamExt, stream};
 
 use super::{Broker, Caused, done};
@@ -62,6 +62,7 @@ pub(super) async fn limits(caused: &mut Caused) {
     let create = |number| async move {
         broker
             .service
+            .topics()
             .create_topic(&format!("t{number}"), TopicSettings::default(), Labels::default())
             .await
             .unwrap();

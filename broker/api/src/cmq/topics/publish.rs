@@ -1,9 +1,9 @@
 //! `PublishMessage` and `BatchPublishMessage`.
 
 use bytes::Bytes;
-use cmq_service::filter::{self, FilterError, KEY_BYTES_MAX, TAG_CHARS_MAX};
-use cmq_service::topics::{FilterType, Publication, Publisher};
-use cmq_service::types::{MessageId, ServiceError};
+use cmq_cluster::types::{MessageId, ServiceError};
+use cmq_topics::filter::{self, FilterError, KEY_BYTES_MAX, TAG_CHARS_MAX};
+use cmq_topics::{FilterType, Publication, Publisher};
 
 use crate::cmq::answer::Outcome;
 use crate::cmq::error::Error;

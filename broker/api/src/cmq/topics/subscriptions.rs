@@ -2,7 +2,7 @@
 
 use cmq_engine::catalogue::Labels;
 use cmq_service::Service;
-use cmq_service::topics::{
+use cmq_topics::{
     Dialect, FilterType, Format, HttpTarget, MessageFilter, Retry, Subscription, SubscriptionKey,
     SubscriptionSettings, Target,
 };
@@ -46,19 +46,21 @@ impl SubscriptionCall {
         match self {
             Self::Subscribe(target, changes) => return create(service, topic, name, target, &changes).await,
             Self::GetAttributes => {
-                let subscription = service.subscription(topic, key).await?;
-                let backlog = service.subscription_backlog(&subscription).await?;
+                let subscription = service.topics().subscription(topic, key).await?;
+                let backlog = service.topics().subscription_backlog(&subscription).await?;
                 return Ok(Outcome::Fields(describe(service, &subscription, backlog)));
             }
-            Self::Unsubscribe => service.unsubscribe(topic, key).await?,
+            Self::Unsubscribe => service.topics().unsubscribe(topic, key).await?,
             Self::SetAttributes(changes) => {
-                let filter_type = service.needing(Right::View).topic(topic).await?.settings.filter_type;
+                let filter_type =
+                    service.needing(Right::View).topics().topic(topic).await?.settings.filter_type;
                 service
+                    .topics()
                     .update_subscription(topic, key, |settings, _| changes.apply(filter_type, settings))
                     .await?;
             }
             Self::ClearFilterTags => {
-                let update = service.update_subscription(topic, key, |settings, _| {
+                let update = service.topics().update_subscription(topic, key, |settings, _| {
                     if matches!(settings.filter, MessageFilter::Tags(_)) {
                         settings.filter = MessageFilter::All;
                     }
@@ -78,17 +80,17 @@ async fn create(
     target: Target,
     changes: &Changes,
 ) -> Result<Outcome, Error> {
-    let filter_type = service.needing(Right::View).topic(topic).await?.settings.filter_type;
+    let filter_type = service.needing(Right::View).topics().topic(topic).await?.settings.filter_type;
     if filter_type == FilterType::RoutingKey && changes.binding_keys.is_empty() {
         return Err(Error::BINDING_KEY_LACKING);
     }
     let format = if matches!(target, Target::Http(_)) { Format::Cmq } else { Format::Raw };
     let mut settings = SubscriptionSettings {
         format,
-        ..SubscriptionSettings::new(Dialect::Cmq, service.default_origin(), target)
+        ..SubscriptionSettings::new(Dialect::Cmq, service.topics().default_origin(), target)
     };
     changes.apply(filter_type, &mut settings)?;
-    let subscribed = service.subscribe(topic, Some(name), settings, Labels::default()).await?;
+    let subscribed = service.topics().subscribe(topic, Some(name), settings, Labels::default()).await?;
     if !subscribed.is_new {
         return Err(Error::SUBSCRIPTION_EXISTS);
     }
@@ -177,7 +179,7 @@ pub(in crate::cmq) fn summary(service: &Service, subscription: &Subscription) ->
         "subscriptionId": id(subscription),
         "subscriptionName": subscription.name,
         "protocol": protocol(&subscription.settings.target),
-        "endpoint": service.local_queue_name(subscription.settings.target.endpoint()),
+        "endpoint": service.queues().local_queue_name(subscription.settings.target.endpoint()),
     })
 }
 
@@ -196,7 +198,7 @@ pub(in crate::cmq) fn describe(service: &Service, subscription: &Subscription, b
         "topicOwner": settings.origin.account,
         "msgCount": backlog,
         "protocol": protocol(&settings.target),
-        "endpoint": service.local_queue_name(settings.target.endpoint()),
+        "endpoint": service.queues().local_queue_name(settings.target.endpoint()),
         "notifyStrategy": strategy,
         "notifyContentFormat": if settings.format == Format::Raw { "SIMPLIFIED" } else { "JSON" },
         "createTime": subscription.created_ms / 1_000,

@@ -1,11 +1,11 @@
 //! The reads. Their objects have exactly the fields of the vendor's models: the Python SDK warns of others, and typed clients trip over
 //! a missing one.
 
+use cmq_cluster::types::{LIST_PAGE_MAX, QueueDescription};
 use cmq_engine::attributes::{DELAY_SECONDS, DeadLetterRule};
 use cmq_engine::catalogue::Labels;
 use cmq_service::Service;
-use cmq_service::topics::{Subscription, Target, Topic};
-use cmq_service::types::{LIST_PAGE_MAX, QueueDescription};
+use cmq_topics::{Subscription, Target, Topic};
 use serde_json::{Value, json};
 
 use super::fields::capitalized;
@@ -28,7 +28,7 @@ pub(super) async fn serve(
             Ok(json!({"QueueDescribe": read.queue(fields.required_text("queueName")?).await?}))
         }
         Base::GetTopicAttributes => {
-            let topic = service.topic(fields.required_text("topicName")?).await?;
+            let topic = service.topics().topic(fields.required_text("topicName")?).await?;
             Ok(json!({"TopicDescribe": read.topic(&topic).await?}))
         }
         Base::ListQueue => read.queues().await,
@@ -48,10 +48,10 @@ impl Read<'_> {
     async fn queues(&self) -> Result<Value, Error> {
         let (selection, service) = (Selection::read(self.action, self.fields)?, self.service);
         let (mut names, mut rows) = (Vec::new(), Vec::new());
-        for queue in service.list_queues("", 0, usize::MAX).await?.queues {
-            if selection.has_name(&queue.name, &service.stored_queue_name(&queue.name))
+        for queue in service.queues().list_queues("", 0, usize::MAX).await?.queues {
+            if selection.has_name(&queue.name, &service.queues().stored_queue_name(&queue.name))
                 && (!selection.needs_tags()
-                    || unless_deleted(service.find(&queue.name).await)?
+                    || unless_deleted(service.queues().find(&queue.name).await)?
                         .is_some_and(|it| selection.has_tags(&it.labels)))
             {
                 names.push(queue.name);
@@ -66,9 +66,9 @@ impl Read<'_> {
 
     async fn topics(&self) -> Result<Value, Error> {
         let selection = Selection::read(self.action, self.fields)?;
-        let (mut topics, mut rows) = (self.service.topics().await?, Vec::new());
+        let (mut topics, mut rows) = (self.service.topics().all().await?, Vec::new());
         topics.retain(|topic| {
-            selection.has_name(&self.service.local_topic_name(&topic.name), &topic.name)
+            selection.has_name(&self.service.topics().local_topic_name(&topic.name), &topic.name)
                 && selection.has_tags(&topic.labels)
         });
         for topic in self.page(&topics)? {
@@ -81,15 +81,17 @@ impl Read<'_> {
     async fn subscriptions(&self) -> Result<Value, Error> {
         let Self { fields, service, .. } = *self;
         let mut found = match fields.text("QueryType")? {
-            None | Some("topic") => service.subscriptions(Some(fields.required_text("topicName")?)).await?,
+            None | Some("topic") => {
+                service.topics().subscriptions(Some(fields.required_text("topicName")?)).await?
+            }
             Some("queue") => {
-                service.find_latest(fields.required_text("queueName")?).await?;
-                service.subscriptions(None).await?
+                service.queues().find_latest(fields.required_text("queueName")?).await?;
+                service.topics().subscriptions(None).await?
             }
             Some(_) => return Err(Code::InvalidParameterValue.error("QueryType must be topic or queue")),
         };
         if let Some(queue) = fields.text("queueName")? {
-            let target = Target::Queue(service.stored_queue_name(queue).into());
+            let target = Target::Queue(service.queues().stored_queue_name(queue).into());
             found.retain(|subscription| subscription.settings.target == target);
         }
         let (part, mut rows) = (fields.text("subscriptionName")?.unwrap_or_default(), Vec::new());
@@ -107,8 +109,8 @@ impl Read<'_> {
     }
 
     async fn queue(&self, name: &str) -> Result<Value, Error> {
-        let queue = self.service.describe_queue(name).await?;
-        let sources = self.service.list_sources(name, "", 0, usize::MAX).await?.queues;
+        let queue = self.service.queues().describe_queue(name).await?;
+        let sources = self.service.queues().list_sources(name, "", 0, usize::MAX).await?.queues;
         let sources: Value =
             sources.iter().map(|source| capitalized(json!(QueueRow::from(source)))).collect();
         let mut own = json!({
@@ -129,7 +131,7 @@ impl Read<'_> {
     }
 
     fn dead_letter_policy(&self, queue: &QueueDescription) -> Option<Value> {
-        let name = self.service.local_queue_name(queue.dead_letter_queue.as_ref()?);
+        let name = self.service.queues().local_queue_name(queue.dead_letter_queue.as_ref()?);
         let (policy, count, age) = match queue.attributes.dead_letter?.rule {
             DeadLetterRule::MaxReceiveCount(count) => (BY_RECEIVES, Some(count), None),
             DeadLetterRule::MaxTimeToLiveSeconds(age) => (BY_AGE, None, Some(age)),
@@ -145,11 +147,12 @@ impl Read<'_> {
         let (service, mut own) =
             (self.service, self.shared(&topic.labels, topic.created_ms, topic.modified_ms));
         if !self.action.is_legacy() {
-            let subscriptions = service.subscriptions(Some(&service.local_topic_name(&topic.name))).await?;
+            let subscriptions =
+                service.topics().subscriptions(Some(&service.topics().local_topic_name(&topic.name))).await?;
             own["SubscriptionCount"] = subscriptions.len().into();
             own["BrokerType"] = 0.into();
         }
-        Ok(joined([topics::describe(service, topic, service.topic_backlog(topic).await?), own]))
+        Ok(joined([topics::describe(service, topic, service.topics().topic_backlog(topic).await?), own]))
     }
 
     /// What queues and topics have beyond version 2.
@@ -166,9 +169,10 @@ impl Read<'_> {
     }
 
     async fn subscription(&self, subscription: &Subscription) -> Result<Value, Error> {
-        let (service, backlog) = (self.service, self.service.subscription_backlog(subscription).await?);
+        let (service, backlog) =
+            (self.service, self.service.topics().subscription_backlog(subscription).await?);
         let own = json!({
-            "TopicName": service.local_topic_name(&subscription.topic_name),
+            "TopicName": service.topics().local_topic_name(&subscription.topic_name),
             "TopicOwner": subscription.settings.origin.account.parse::<u64>().unwrap_or_default(),
             "CreateTime": subscription.created_ms,
             "LastModifyTime": subscription.modified_ms,

@@ -1,6 +1,6 @@
 use cmq_access::{LENIENT, Policy, keys_of};
-use cmq_service::topics::TopicError;
-use cmq_service::types::ServiceError;
+use cmq_cluster::types::ServiceError;
+use cmq_topics::TopicError;
 
 use super::*;
 use crate::testing::Broker;

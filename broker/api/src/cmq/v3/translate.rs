@@ -4,7 +4,7 @@ use cmq_base::answers::AnswerShare;
 use cmq_engine::attributes::{DeadLetterRule, QueueAttributes, RETENTION_SECONDS, REWIND_SECONDS};
 use cmq_engine::catalogue::{LabelChange, Labels};
 use cmq_service::Service;
-use cmq_service::topics::FilterType;
+use cmq_topics::FilterType;
 use serde_json::{Value, json};
 
 use super::{Code, Error, Parameters, fields};
@@ -36,13 +36,13 @@ impl Present {
         let (service, mut present) = (service.needing(Right::View), Self::default());
         match action {
             Action::SetQueueAttributes => {
-                let queue = service.describe_queue(fields.required_text("queueName")?).await?;
+                let queue = service.queues().describe_queue(fields.required_text("queueName")?).await?;
                 present.attributes = queue.attributes;
                 present.dead_letter_queue =
-                    queue.dead_letter_queue.map(|name| service.local_queue_name(&name).into());
+                    queue.dead_letter_queue.map(|name| service.queues().local_queue_name(&name).into());
             }
             Action::PublishMessage => {
-                let topic = service.topic(fields.required_text("topicName")?).await?;
+                let topic = service.topics().topic(fields.required_text("topicName")?).await?;
                 present.routes_by_key = topic.settings.filter_type == FilterType::RoutingKey;
             }
             _ => {}

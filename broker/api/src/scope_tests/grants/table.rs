@@ -98,7 +98,8 @@ async fn cmq_queue_actions() {
         let handle = teams.fill("shop", 2).await;
         let call = async |rights: &[Right], queue: &str| {
             teams.grant("shop", rights).await;
-            let parameters = cmq_row(action, queue, &handle, teams.broker.service.clock().0 / 1_000).0;
+            let parameters =
+                cmq_row(action, queue, &handle, teams.broker.service.cluster().clock().0 / 1_000).0;
             teams.cmq("web", name, &parameters).await.map(without_request_id)
         };
         check("cmq", name, "shop", call).await;
@@ -111,8 +112,8 @@ async fn subscribe(teams: &Teams, name: &str) -> String {
     teams.grant("shop", &[Send]).await;
     let form = format!("topicName=news&subscriptionName={name}&protocol=queue&endpoint=shop");
     teams.cmq("all", "Subscribe", &form).await.unwrap();
-    let key = cmq_service::topics::SubscriptionKey::Name(name);
-    teams.broker.service.subscription("news", key).await.unwrap().uuid.clone()
+    let key = cmq_topics::SubscriptionKey::Name(name);
+    teams.broker.service.topics().subscription("news", key).await.unwrap().uuid.clone()
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Rights follow the owner, and end when they are revoked.
 
-use cmq_service::topics::{Endpoints, HttpTarget, PushMessage, PushSettings};
+use cmq_topics::{Endpoints, HttpTarget, PushMessage, PushSettings};
 
 use super::*;
 
@@ -53,7 +53,7 @@ async fn dead_letters_do_not_follow_a_freed_name() {
         site.teams.sqs("all", action, call).await.unwrap();
     }
     assert_eq!(site.queue("staging", "dead", json!({})).await["problems"], json!([]));
-    assert_eq!(site.service.find("jobs").await.unwrap().attributes.dead_letter, None);
+    assert_eq!(site.service.queues().find("jobs").await.unwrap().attributes.dead_letter, None);
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn grants_change_while_a_queue_drains() {
     let site = Site::of_one_base(ALL).await;
     site.send("prod", "jobs", "m").await.unwrap();
     assert_eq!(site.withdraw("prod", "jobs", "DeleteIfEmpty").await, "waiting");
-    let before = site.service.find("prod__jobs").await.unwrap();
+    let before = site.service.queues().find("prod__jobs").await.unwrap();
     let request = json!({"kind": "Queue", "namespace": "prod", "name": "jobs", "grants": [grant("staging", "receive")]});
     for changed in [true, false] {
         assert_eq!(site.post("declare/grants", request.clone()).await["changed"], changed);
@@ -111,7 +111,7 @@ async fn grants_change_while_a_queue_drains() {
         site.teams.sqs("staging", "ReceiveMessage", receive).await.unwrap()["Messages"][0]["Body"],
         "m"
     );
-    assert_eq!(site.service.find("prod__jobs").await.unwrap().attributes, before.attributes);
+    assert_eq!(site.service.queues().find("prod__jobs").await.unwrap().attributes, before.attributes);
 }
 
 /// Refuses every endpoint that is checked with the reach of a namespace.
@@ -129,7 +129,7 @@ impl Endpoints for NoReach {
 #[tokio::test]
 async fn a_claimed_namespace_gets_neither_copies_nor_reach() {
     let site = Site::with_topic().await;
-    site.service.set_endpoints(Arc::new(NoReach));
+    site.service.topics().set_endpoints(Arc::new(NoReach));
     for queue in ["declared", "called"] {
         site.queue("prod", queue, json!({})).await;
     }
@@ -147,7 +147,7 @@ async fn a_claimed_namespace_gets_neither_copies_nor_reach() {
         ("Subscription", "prod", "hook", json!({"topicRef": {"name": "own"}, "http": http})),
     ])
     .await;
-    assert_eq!(site.service.subscriptions(Some("own")).await.unwrap().len(), 1);
+    assert_eq!(site.service.topics().subscriptions(Some("own")).await.unwrap().len(), 1);
     let real = json!({"object": object("prod", "hook"), "topic": object("prod", "events"), "target": {"http": http}});
     assert!(
         site.post("declare/topics", json!({"subscriptions": [real]}))

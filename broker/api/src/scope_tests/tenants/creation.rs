@@ -13,7 +13,7 @@ const DENIED: &str = "AccessDenied";
 impl Site {
     async fn per_namespace() -> Self {
         let site = Self::start().await;
-        site.service.set_naming(Naming::PerNamespace);
+        site.service.queues().set_naming(Naming::PerNamespace);
         site
     }
 
@@ -40,7 +40,7 @@ impl Site {
     }
 
     async fn next_body(&self, queue: &str) -> String {
-        let received = self.service.receive(queue, 1, Some(SOON), None, &mut share()).await.unwrap();
+        let received = self.service.queues().receive(queue, 1, Some(SOON), None, &mut share()).await.unwrap();
         String::from_utf8(received[0].body.to_vec()).unwrap()
     }
 }
@@ -87,7 +87,7 @@ async fn each_caller_has_its_row_of_rights_on_a_created_queue_and_topic() {
         ]);
         // SNS reports the deletion of a topic that the caller cannot see as a success.
         _ = site.sns(key, "DeleteTopic", name, "").await;
-        let deleted = if site.service.topic(name).await.is_err() { 'd' } else { '-' };
+        let deleted = if site.service.topics().topic(name).await.is_err() { 'd' } else { '-' };
         assert_eq!(format!("{queue} {topic}{deleted}"), expected, "{key}");
     }
     assert_eq!(site.teams.sqs("stagingmaker", "ListQueues", json!({})).await, Ok(json!({})));
@@ -154,9 +154,9 @@ async fn no_name_leads_a_creator_into_another_namespace() {
         site.create("stagingmaker", name, "").await.unwrap();
         site.send("stagingmaker", name, "m").await.unwrap();
     }
-    let names = Vec::from_iter(site.service.queues().iter().map(|queue| queue.name.to_string()));
+    let names = Vec::from_iter(site.service.queues().all().iter().map(|queue| queue.name.to_string()));
     assert_eq!(names, ["prod__jobs", "staging__jobs", "staging__orders__dead"]);
-    assert_eq!(site.service.describe_queue("prod__jobs").await.unwrap().counts.active, 0);
+    assert_eq!(site.service.queues().describe_queue("prod__jobs").await.unwrap().counts.active, 0);
 }
 
 #[tokio::test]
@@ -217,7 +217,7 @@ async fn quotas_count_created_queues_exactly() {
     let name = &names[created.iter().position(Result::is_ok).unwrap()];
     site.create("tofu", name, "").await.unwrap();
     site.send("tofu", name, "more than ten bytes").await.unwrap();
-    site.service.refresh_quota_usage().await;
+    site.service.topics().refresh_quota_usage().await;
     assert_refused(site.send("prodkey", "declared", "m").await, "backlog quota");
 }
 
@@ -242,12 +242,12 @@ async fn a_team_subscribes_its_queues_and_no_endpoint() {
     for queue in ["prod__a", "prod__b"] {
         assert!(site.next_body(queue).await.contains(":events\""));
     }
-    for subscription in site.service.subscriptions(Some("prod__events")).await.unwrap() {
+    for subscription in site.service.topics().subscriptions(Some("prod__events")).await.unwrap() {
         let arn = format!("SubscriptionArn={}", subscription.arn());
         assert_refused(site.sns("prodkey", "Unsubscribe", "events", &arn).await, "mayCreate");
         site.sns("prodmaker", "Unsubscribe", "events", &arn).await.unwrap();
     }
-    assert!(site.service.subscriptions(None).await.unwrap().is_empty());
+    assert!(site.service.topics().subscriptions(None).await.unwrap().is_empty());
 }
 
 #[tokio::test]
@@ -261,15 +261,15 @@ async fn copies_do_not_follow_a_shared_name_to_the_team_that_creates_it_next() {
         site.create("stagingmaker", queue, "").await.unwrap();
     }
     site.sns("all", "Publish", "events", "Message=m").await.unwrap();
-    let subscriptions = site.service.subscriptions(None).await.unwrap();
-    let statuses = site.service.subscription_statuses(&subscriptions).await.unwrap();
+    let subscriptions = site.service.topics().subscriptions(None).await.unwrap();
+    let statuses = site.service.topics().subscription_statuses(&subscriptions).await.unwrap();
     assert_eq!(Vec::from_iter(statuses.iter().map(|status| status.backlog)), [1, 1]);
 }
 
 #[tokio::test]
 async fn an_identity_gets_no_messages_of_others_by_taking_a_freed_name() {
     let site = Site::per_namespace().await;
-    site.service.set_undo_time(Duration::from_secs(60));
+    site.service.triage().set_undo_time(Duration::from_secs(60));
     site.with_tag("tofu", "CreateTopic", "events", "").await.unwrap();
     for queue in ["jobs", "dead", "copies", "undone"] {
         site.create("tofu", queue, "").await.unwrap();
@@ -287,12 +287,12 @@ async fn an_identity_gets_no_messages_of_others_by_taking_a_freed_name() {
 
     site.send("tofu", "undone", "secret").await.unwrap();
     site.on_queue("tofu", "DeleteQueue", "undone").await.unwrap();
-    let id = site.service.trash().await.unwrap().entries[0].id;
+    let id = site.service.triage().trash().await.unwrap().entries[0].id;
     site.create("bus", "undone", "").await.unwrap();
-    assert!(site.service.undo(id, None).await.unwrap_err().to_string().contains("is taken"));
+    assert!(site.service.triage().undo(id, None).await.unwrap_err().to_string().contains("is taken"));
     site.on_queue("bus", "DeleteQueue", "undone").await.unwrap();
     site.create("tofu", "undone", "").await.unwrap();
-    site.service.undo(id, None).await.unwrap();
+    site.service.triage().undo(id, None).await.unwrap();
     assert_eq!(site.next_body("prod__undone").await, "secret");
 }
 
@@ -326,7 +326,7 @@ async fn the_grants_of_a_denied_creator_end_until_an_object_adopts() {
     assert_refused(tokio::join!(poll, deny).0, "comes from prod/tofu");
     assert_refused(site.create("tofu", "other", "").await, DENIED);
     site.sns("prodkey", "Publish", "events", "Message=m").await.unwrap();
-    assert_eq!(site.service.describe_queue("staging__copies").await.unwrap().counts.active, 0);
+    assert_eq!(site.service.queues().describe_queue("staging__copies").await.unwrap().counts.active, 0);
     site.send("prodkey", "jobs", "m").await.unwrap();
     site.queue("prod", "jobs", json!({"grants": [grant("staging", "receive")]})).await;
     site.on_queue("staging", "ReceiveMessage", "prod__jobs").await.unwrap();
@@ -367,16 +367,16 @@ async fn only_its_namespace_adopts_it_and_without_a_loss() {
 #[tokio::test]
 async fn an_undo_gives_a_queue_back_to_its_team_alone() {
     let site = Site::start().await;
-    site.service.set_undo_time(Duration::from_secs(60));
+    site.service.triage().set_undo_time(Duration::from_secs(60));
     site.create("tofu", "jobs", "app:send").await.unwrap();
     site.send("prod", "jobs", "secret").await.unwrap();
     site.on_queue("tofu", "DeleteQueue", "jobs").await.unwrap();
-    let id = site.service.trash().await.unwrap().entries[0].id;
+    let id = site.service.triage().trash().await.unwrap().entries[0].id;
     site.create("stagingmaker", "jobs", "").await.unwrap();
-    assert!(site.service.undo(id, None).await.is_err());
+    assert!(site.service.triage().undo(id, None).await.is_err());
     site.on_queue("stagingmaker", "DeleteQueue", "jobs").await.unwrap();
-    site.service.undo(id, None).await.unwrap();
-    until("the queue is back", || !site.service.queues().is_empty()).await;
+    site.service.triage().undo(id, None).await.unwrap();
+    until("the queue is back", || !site.service.queues().all().is_empty()).await;
     assert_refused(site.on_queue("stagingmaker", "ReceiveMessage", "jobs").await, MISSING);
     site.send("prod", "jobs", "m").await.unwrap();
     assert_eq!(
@@ -392,7 +392,7 @@ async fn frameworks_start_without_manage_and_store_nothing() {
     site.with_tag("tofu", "CreateTopic", "made", "app:send").await.unwrap();
     for (queue, topic) in [("jobs", "events"), ("made", "made")] {
         let state = async || {
-            let topic = site.service.topic(&format!("prod__{topic}")).await.unwrap();
+            let topic = site.service.topics().topic(&format!("prod__{topic}")).await.unwrap();
             (site.teams.state(&format!("prod__{queue}")).await, topic.labels.clone())
         };
         let before = state().await;
@@ -411,7 +411,7 @@ async fn frameworks_start_without_manage_and_store_nothing() {
 #[tokio::test]
 async fn a_new_declared_subscription_names_the_topic_as_its_namespace_does() {
     let site = Site::start().await;
-    site.service.set_naming(Naming::PerNamespace);
+    site.service.queues().set_naming(Naming::PerNamespace);
     site.topic("prod", "events", json!({"subscribers": ["staging"]})).await;
     for team in ["prod", "staging", "prod"] {
         site.queue(team, "jobs", json!({})).await;

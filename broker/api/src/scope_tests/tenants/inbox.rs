@@ -1,7 +1,7 @@
 //! Plain POSTs, by keys that can do nothing else.
 
 use cmq_base::testing::SOON;
-use cmq_service::types::ReceivedMessage;
+use cmq_cluster::types::ReceivedMessage;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpSocket;
 
@@ -20,7 +20,7 @@ async fn post(broker: &Broker, path: &str, headers: &str, body: &[u8]) -> String
 }
 
 async fn receive(service: &Service, queue: &str) -> Vec<ReceivedMessage> {
-    service.receive(queue, 10, Some(SOON), None, &mut share()).await.unwrap()
+    service.queues().receive(queue, 10, Some(SOON), None, &mut share()).await.unwrap()
 }
 
 #[tokio::test]
@@ -62,7 +62,7 @@ async fn only_a_key_for_the_inbox_posts_and_it_does_nothing_else() {
         let response = post(&site.teams.broker, path, &headers, b"m").await;
         assert!(response.starts_with(status), "{path} {headers}: {response}");
     }
-    assert_eq!(site.service.describe_queue("prod__jobs").await.unwrap().counts.active, 0);
+    assert_eq!(site.service.queues().describe_queue("prod__jobs").await.unwrap().counts.active, 0);
     assert_refused(site.send("staginghook", "jobs", "m").await, "InvalidClientTokenId");
     assert_refused(site.teams.cmq("staginghook", "ReceiveMessage", "queueName=jobs").await, "4100");
     site.service.deny(&["prod/app".parse().unwrap()]);
@@ -74,7 +74,7 @@ async fn a_refusal_that_may_pass_has_the_status_that_senders_retry() {
     let site = Site::of_one_base(ALL).await;
     site.limit("[{namespace: prod, backlog: 10}]");
     site.send("prod", "jobs", "more than ten bytes").await.unwrap();
-    site.service.refresh_quota_usage().await;
+    site.service.topics().refresh_quota_usage().await;
     for path in ["queues/jobs", "topics/events"] {
         let response = post(&site.teams.broker, path, HOOK, b"m").await;
         assert!(response.starts_with("503") && response.contains("backlog quota"), "{response}");
@@ -115,7 +115,7 @@ async fn an_open_broker_deduplicates_by_a_header_and_explains_bad_posts() {
     let bodies =
         Vec::from_iter(receive(&broker.service, "q.fifo").await.into_iter().map(|message| message.body));
     assert_eq!(bodies, ["first"]);
-    assert_eq!(broker.service.describe_queue("q").await.unwrap().counts.active, 0);
+    assert_eq!(broker.service.queues().describe_queue("q").await.unwrap().counts.active, 0);
 }
 
 #[tokio::test]
@@ -143,5 +143,5 @@ async fn a_password_from_the_network_needs_tls() {
     let mut response = String::new();
     stream.read_to_string(&mut response).await.unwrap();
     assert!(response.starts_with("HTTP/1.1 403") && response.contains("needs TLS"), "{response}");
-    assert_eq!(site.service.describe_queue("prod__jobs").await.unwrap().counts.active, 0);
+    assert_eq!(site.service.queues().describe_queue("prod__jobs").await.unwrap().counts.active, 0);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cmq_admin::topics::Outcome;
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX};
 use cmq_model::QueueDefinition;
-use cmq_service::topics::testing::set_bounds;
+use cmq_service::testing::topics::set_bounds;
 use proptest::collection::vec;
 use proptest::prelude::{Strategy, any};
 use proptest::strategy::ValueTree;
@@ -136,7 +136,7 @@ async fn disturb(
                 true => format!(
                     "topicName={topic}&subscriptionName=s&protocol=queue&endpoint={queue}&msgBody=m&filterTag.1=a"
                 ),
-                false => cmq_row(action, queue, handle, site.service.clock().0 / 1_000).0,
+                false => cmq_row(action, queue, handle, site.service.cluster().clock().0 / 1_000).0,
             };
             site.teams.cmq(key, name, &form).await
         }
@@ -148,7 +148,7 @@ async fn disturb(
         }
         4 => follow_feed(site, dice.pick(&["extra", "dead", "missing"]), dice.pick(&[true, false])).await,
         _ => {
-            let known = site.service.subscriptions(Some("prod__events")).await.unwrap();
+            let known = site.service.topics().subscriptions(Some("prod__events")).await.unwrap();
             let uuid = known.last().map_or("", |it| &it.uuid);
             let rest = format!(
                 "SubscriptionArn=arn:aws:sns:r:0:{topic}:{uuid}&Message=m&Protocol=sqs&Endpoint={}\
@@ -247,7 +247,7 @@ async fn one_team_changes_nothing_that_the_other_sees() {
         let held =
             console.call("staging", "GET topics/prod__feed/subscriptions/staging.held", "").await.unwrap();
         assert!(held["backlog"] == BACKLOG_MAX && held["missed"].as_u64() > Some(0), "seed {seed}: {held}");
-        for queue in shared.service.queues() {
+        for queue in shared.service.queues().all() {
             let left = bodies(&shared.service, &queue.name, 0).await;
             if queue.tenant() == Some("prod") {
                 assert_eq!(left, bodies(&alone.service, &queue.name, 0).await, "seed {seed}");
@@ -267,7 +267,7 @@ fn filter() -> Value {
 /// Sends delayed messages until the state memory refuses them, and counts them.
 pub(super) async fn delay_all(service: &Service, queue: &str) -> usize {
     let (message, mut sent) = (Outgoing { delay: Some(Duration::from_secs(900)), ..Outgoing::text("m") }, 0);
-    while service.send(queue, vec![message.clone(); 16]).await.is_ok() {
+    while service.queues().send(queue, vec![message.clone(); 16]).await.is_ok() {
         sent += 16;
     }
     sent
@@ -290,7 +290,14 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
         takeover: Takeover::Nothing,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Delete, ..QueueDefinition::default() },
     }));
-    assert!(!service.declare_queues(Realm::Cluster, &queues, Leaving::Named(&[])).await.problems.is_empty());
+    assert!(
+        !service
+            .declarations()
+            .declare_queues(Realm::Cluster, &queues, Leaving::Named(&[]))
+            .await
+            .problems
+            .is_empty()
+    );
     let named = |number: usize| object("staging", &format!("n{number}"));
     let topic = |number| json!({"object": named(number), "topicName": format!("n{number}")});
     let small =
@@ -308,7 +315,7 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
         json!({"subscriptions": Value::from_iter((0..LABELS_ALL_BYTES_MAX / FILTER_BYTES).map(large))}),
     ] {
         let request = serde_json::from_value(request).unwrap();
-        let outcomes = service.declare_topic_objects(Realm::Cluster, &request).await.unwrap();
+        let outcomes = service.topics().declare_topics(Realm::Cluster, &request).await.unwrap();
         assert!(outcomes.problems().next().is_some());
         let is_done = |outcome: &Outcome<_>| matches!(outcome, Outcome::Done(_));
         admitted = outcomes.subscriptions.chunks(10).position(|of_topic| of_topic.iter().all(is_done));
@@ -332,6 +339,7 @@ async fn a_team_that_takes_all_it_can_leaves_room() {
     site.teams.broker.node.handle.set_shares(false);
     assert_eq!(
         service
+            .declarations()
             .declare_queues(Realm::Cluster, &queues[QUEUES_MAX - 1_100..], Leaving::Named(&[]))
             .await
             .problems,

@@ -56,7 +56,7 @@ async fn start_up_calls_that_repeat_the_declaration_need_only_view() {
     teams.cmq("prod", "SetQueueAttributes", "queueName=jobs&visibilityTimeout=30").await.unwrap();
     teams.cmq("prod", "SetTopicAttributes", "topicName=events&maxMsgSize=262144").await.unwrap();
     site.sns("prod", "CreateTopic", "events", "").await.unwrap();
-    let uuid = site.service.subscriptions(Some("prod__events")).await.unwrap()[0].uuid.clone();
+    let uuid = site.service.topics().subscriptions(Some("prod__events")).await.unwrap()[0].uuid.clone();
     assert!(site.subscribe("prod", "events", "jobs").await.unwrap().to_string().contains(&uuid));
     let set = async |name: &str, value: &str| {
         let rest = format!(
@@ -77,7 +77,7 @@ async fn what_exists_keeps_its_name() {
     site.queue("staging", "jobs", json!({})).await;
     site.topic("staging", "events", json!({})).await;
     site.teams.sqs("all", "CreateQueue", json!({"QueueName": "found"})).await.unwrap();
-    site.service.set_naming(Naming::PerNamespace);
+    site.service.queues().set_naming(Naming::PerNamespace);
     let spec = json!({"grants": [grant("prod", ALL)]});
     assert_eq!(site.queue("staging", "jobs", spec.clone()).await["changed"][0]["queueName"], "jobs");
     for _ in 0..2 {
@@ -130,16 +130,16 @@ async fn manifests_declare_one_base_in_two_namespaces() {
         ]
     };
     site.apply(&base("old")).await;
-    site.service.set_naming(Naming::PerNamespace);
+    site.service.queues().set_naming(Naming::PerNamespace);
     let all = ["old", "prod", "staging"].map(base).concat();
     site.apply(&all).await;
-    let revisions = || Vec::from_iter(site.service.queues().iter().map(|queue| queue.revision));
+    let revisions = || Vec::from_iter(site.service.queues().all().iter().map(|queue| queue.revision));
     let before = revisions();
     site.apply(&all).await;
     assert_eq!((revisions(), before.len()), (before, 6));
     for prefix in ["", "prod__", "staging__"] {
         site.sns("all", "Publish", &format!("{prefix}events"), "Message=m").await.unwrap();
-        let jobs = site.service.describe_queue(&format!("{prefix}jobs")).await.unwrap();
+        let jobs = site.service.queues().describe_queue(&format!("{prefix}jobs")).await.unwrap();
         assert_eq!((jobs.counts.active, jobs.dead_letter_queue), (1, Some(format!("{prefix}dead"))));
     }
 }
@@ -188,7 +188,7 @@ async fn another_team_needs_the_qualified_name_which_works_before_the_switch_too
         bodies(&site.service, "jobs", 0).await.len()
     };
     assert_eq!([arrivals("").await, arrivals("staging__").await], [3, 3]);
-    site.service.set_naming(Naming::PerNamespace);
+    site.service.queues().set_naming(Naming::PerNamespace);
     assert_eq!([arrivals("").await, arrivals("staging__").await], [0, 3]);
 
     let completes =
@@ -214,7 +214,7 @@ async fn a_retained_queue_with_a_short_name_stays_with_its_namespace() {
 #[tokio::test]
 async fn manifests_adopt_a_subscription_to_the_short_name() {
     let site = Site::start().await;
-    site.service.set_naming(Naming::PerNamespace);
+    site.service.queues().set_naming(Naming::PerNamespace);
     let spec = json!({"topicRef": {"name": "events"}, "queueRef": {"name": "jobs"}});
     let all = [
         ("Topic", "prod", "events", json!({"brokerRef": {"name": "shared"}})),
@@ -224,5 +224,5 @@ async fn manifests_adopt_a_subscription_to_the_short_name() {
     site.apply(&all[..1]).await;
     site.subscribe("all", "prod__events", "jobs").await.unwrap();
     site.apply(&all).await;
-    assert_eq!(site.service.subscriptions(Some("prod__events")).await.unwrap().len(), 1);
+    assert_eq!(site.service.topics().subscriptions(Some("prod__events")).await.unwrap().len(), 1);
 }

@@ -4,6 +4,7 @@ use cmq_access::settings::read_identity;
 use cmq_access::testing::TestIssuer;
 use cmq_admin::access::{AccessKey, scaler_token};
 use cmq_base::wall_clock;
+use cmq_cluster::Rules;
 
 use super::*;
 
@@ -52,7 +53,7 @@ async fn a_scaler_token_has_the_scope_of_its_key_and_ends_with_it() {
     let broker = &site.teams.broker;
     let [all, prod, staging, app] =
         ["AKIDall", "AKIDprodkey", "AKIDstagingkey", "AKIDprod"].map(|id| sending(&token_of(id, "s")));
-    site.service.send("prod__jobs", vec![Outgoing::text("m")]).await.unwrap();
+    site.service.queues().send("prod__jobs", vec![Outgoing::text("m")]).await.unwrap();
     assert_eq!(query(broker, &all, "prod__jobs").await, "1");
     assert_eq!(query(broker, &prod, "jobs").await, "1");
     assert_eq!(query(broker, &app, "jobs").await, "1");
@@ -100,7 +101,7 @@ async fn a_token_reads_only_the_queues_on_which_it_has_a_grant() {
     let (broker, issuer) = (&site.teams.broker, trust(&site));
     let [prod, staging, other] =
         ["prod:app", "staging:app", "prod:other"].map(|account| bearer(&issuer, account, "broker"));
-    site.service.send("prod__jobs", vec![Outgoing::text("m")]).await.unwrap();
+    site.service.queues().send("prod__jobs", vec![Outgoing::text("m")]).await.unwrap();
     assert_eq!(query(broker, &prod, "jobs").await, "1");
     assert_eq!(query(broker, &staging, "jobs").await, "0");
     assert_begins(&query(broker, &other, "jobs").await, "404 ");
@@ -137,7 +138,7 @@ async fn each_parameter_applies_or_is_refused() {
     let node = TestNode::start_as(dir.path(), config, Rules::default()).await;
     let broker = Broker::serve(node, Setup::default(), Bounds::default()).await;
     broker.sqs("CreateQueue", json!({"QueueName": "q"})).await.unwrap();
-    broker.service.send("q", vec![Outgoing::text("m"); 12]).await.unwrap();
+    broker.service.queues().send("q", vec![Outgoing::text("m"); 12]).await.unwrap();
     broker.service.advance_clock(std::time::Duration::from_secs(55)).await.unwrap();
     for (asked, workers) in [
         ("q", "1"),

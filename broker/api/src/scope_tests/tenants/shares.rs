@@ -2,7 +2,7 @@
 
 use cmq_engine::attributes::QueueAttributes;
 use cmq_engine::catalogue::Labels;
-use cmq_service::quotas::QuotaFile;
+use cmq_service::QuotaFile;
 
 use super::isolation::delay_all;
 use super::*;
@@ -26,12 +26,12 @@ async fn a_retained_queue_counts_until_its_namespace_deletes_it() {
     site.limit("[{namespace: '*', queues: 2, backlog: 10}]");
     site.send("prod", "jobs", "more than ten bytes").await.unwrap();
     assert_eq!(site.withdraw("prod", "jobs", "Retain").await, "kept");
-    site.service.refresh_quota_usage().await;
+    site.service.topics().refresh_quota_usage().await;
     assert_refused(site.send("prodkey", "dead", "m").await, "backlog quota");
     assert_eq!(site.queue("prod", "next", json!({})).await["problems"][0]["code"], "quota_exceeded");
     assert_eq!(site.queue("prod", "jobs", json!({})).await["changed"][0]["change"], "adopted");
     assert_eq!(site.withdraw("prod", "jobs", "Delete").await, "gone");
-    site.service.refresh_quota_usage().await;
+    site.service.topics().refresh_quota_usage().await;
     site.queue("prod", "next", json!({})).await;
     site.send("prodkey", "next", "m").await.unwrap();
 }
@@ -48,9 +48,12 @@ async fn completing_grows_a_backlog_to_twice_the_quota_and_always_drains_it() {
     }
     site.limit("[{namespace: '*', backlog: 100}]");
     for (handle, bytes, is_admitted) in cases {
-        site.service.refresh_quota_usage().await;
-        let sent =
-            site.service.complete_and_send("prod__dead", &handle, Outgoing::text("x".repeat(bytes))).await;
+        site.service.topics().refresh_quota_usage().await;
+        let sent = site
+            .service
+            .queues()
+            .complete_and_send("prod__dead", &handle, Outgoing::text("x".repeat(bytes)))
+            .await;
         assert_eq!(sent.is_ok(), is_admitted, "{bytes}: {sent:?}");
     }
 }
@@ -60,7 +63,7 @@ async fn a_full_catalogue_still_revokes() {
     let site = Site::of_one_base(ALL).await;
     let create = async |name: String, bytes: usize| {
         let labels = Labels::from_iter([("t".into(), "x".repeat(bytes - 1).into())]);
-        site.service.create_queue(&name, QueueAttributes::default(), labels, None).await
+        site.service.declarations().create_queue(&name, QueueAttributes::default(), labels, None).await
     };
     for batch in 0..16 {
         futures_util::future::join_all((0..64).map(|at| create(format!("large-{batch}-{at}"), 32 << 10)))

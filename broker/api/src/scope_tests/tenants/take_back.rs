@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cmq_admin::problems::ProblemKind;
 use cmq_base::testing::until;
-use cmq_service::problems::ProblemQuery;
+use cmq_monitor::problems::ProblemQuery;
 
 use super::*;
 
@@ -22,7 +22,7 @@ impl Site {
 
     async fn retained(&self) -> Vec<String> {
         let query = ProblemQuery { limit: 10, ..ProblemQuery::default() };
-        let list = self.service.problems(String::new(), &query).await.unwrap();
+        let list = self.service.monitor().problems(String::new(), &query).await.unwrap();
         list.problems.iter().filter(|it| it.kind == ProblemKind::Retained).map(ToString::to_string).collect()
     }
 }
@@ -46,7 +46,7 @@ async fn only_the_same_object_of_the_same_namespace_takes_a_queue_back() {
 #[tokio::test]
 async fn a_namespace_that_was_created_again_does_not_get_the_queues_of_its_own_names() {
     let site = Site::start().await;
-    site.service.set_naming(Naming::PerNamespace);
+    site.service.queues().set_naming(Naming::PerNamespace);
     assert_eq!(site.declare_jobs("prod", "u-1", "jobs").await, "created");
     site.withdraw("prod", "jobs", "Retain").await;
     assert_eq!(site.declare_jobs("prod", "u-2", "jobs").await, "exists");
@@ -56,12 +56,16 @@ async fn a_namespace_that_was_created_again_does_not_get_the_queues_of_its_own_n
 #[tokio::test]
 async fn an_object_takes_back_what_an_undo_has_restored() {
     let site = Site::start().await;
-    site.service.set_undo_time(Duration::from_secs(60));
+    site.service.triage().set_undo_time(Duration::from_secs(60));
     site.declare_jobs("prod", "u-1", "jobs").await;
     site.send("all", "jobs", "m").await.unwrap();
     site.withdraw("prod", "jobs", "Delete").await;
-    site.service.undo(site.service.trash().await.unwrap().entries[0].id, None).await.unwrap();
-    until("the queue is back", || !site.service.queues().is_empty()).await;
+    site.service
+        .triage()
+        .undo(site.service.triage().trash().await.unwrap().entries[0].id, None)
+        .await
+        .unwrap();
+    until("the queue is back", || !site.service.queues().all().is_empty()).await;
     assert_eq!(site.declare_jobs("prod", "u-1", "jobs").await, "adopted");
-    assert_eq!(site.service.describe_queue("jobs").await.unwrap().counts.active, 1);
+    assert_eq!(site.service.queues().describe_queue("jobs").await.unwrap().counts.active, 1);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use cmq_engine::head::Attribute;
-use cmq_service::topics::{Publication, TopicSettings};
+use cmq_topics::{Publication, TopicSettings};
 use serde_json::value::RawValue;
 
 use super::attributes;

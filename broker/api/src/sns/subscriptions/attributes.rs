@@ -1,8 +1,8 @@
 //! The attributes of a subscription, mapped to its settings and labels.
 
 use cmq_engine::catalogue::Labels;
-use cmq_service::filter::{Filter, PolicyScope};
-use cmq_service::topics::{Format, MessageFilter, Subscription, SubscriptionSettings, Target, Topic};
+use cmq_topics::filter::{Filter, PolicyScope};
+use cmq_topics::{Format, MessageFilter, Subscription, SubscriptionSettings, Target, Topic};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -135,7 +135,7 @@ pub(super) fn are_in_force(context: &Context, subscription: &Subscription, given
     let (mut settings, mut labels) = (subscription.settings.clone(), subscription.labels.clone());
     let mut editor = Editor { topic: &subscription.topic_name, settings: &mut settings, labels: &mut labels };
     let is_valid = editor.set_all(given).is_ok();
-    context.service.resolve_destinations(&mut settings, Some(&subscription.settings));
+    context.service.topics().resolve_destinations(&mut settings, Some(&subscription.settings));
     is_valid && settings == subscription.settings
 }
 

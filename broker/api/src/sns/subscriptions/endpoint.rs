@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{ENDPOINT_USER, HttpTarget, Secret};
+use cmq_topics::{ENDPOINT_USER, HttpTarget, Secret};
 
 use crate::percent;
 use crate::sns::Error;

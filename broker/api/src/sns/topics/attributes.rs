@@ -6,7 +6,7 @@ use cmq_admin::DeduplicationScope;
 use cmq_admin::topics::WhenBacklogFull;
 use cmq_engine::attributes::MAX_MESSAGE_BYTES;
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{Subscription, Topic, TopicSettings, with_backlog_policy};
+use cmq_topics::{Subscription, Topic, TopicSettings, with_backlog_policy};
 use serde_json::{Map, Value, json};
 
 use crate::rules::warn_once;
@@ -92,7 +92,7 @@ pub(super) fn warn_if_ignored(context: &Context, name: &str, value: &str) {
                     "a client sets SignatureVersion 1, but signatures have version 2: use a validator that knows it",
                 );
             }
-            if !context.service.signer().has_key() {
+            if !context.service.topics().signer().has_key() {
                 warn_once(
                     "a client sets SignatureVersion, but nothing is signed: set --sns-signing-key (docs/sqs.md#message-signatures)",
                 );
@@ -143,7 +143,7 @@ pub(super) fn are_in_force(context: &Context, topic: &Topic, given: &Attributes)
         let stored = ATTRIBUTES.get(&topic.labels, name);
         match name.as_str() {
             // A declaration cannot state these.
-            _ if has_no_effect(name) && !context.service.may_change_topic(topic) => true,
+            _ if has_no_effect(name) && !context.service.topics().may_change_topic(topic) => true,
             "Policy" => is_equivalent(&permissions::policy(context, &topic.name, &topic.labels), value),
             "SignatureVersion" => stored.unwrap_or("1") == value,
             WHEN_BACKLOG_FULL => backlog_policy(value) == Ok(topic.when_backlog_full()),

@@ -3,13 +3,13 @@
 use std::ops::RangeInclusive;
 
 use cmq_admin::names::split;
+use cmq_cluster::types::{QueueDescription, ServiceError};
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterPolicy, DeadLetterRule, DeduplicationScope, QueueAttributes,
     QueueId, QueueKind, check_delay,
 };
 use cmq_engine::catalogue::LabelChange;
 use cmq_service::Service;
-use cmq_service::types::{QueueDescription, ServiceError};
 use serde_json::Value;
 
 use super::super::Context;
@@ -116,7 +116,7 @@ impl Changes {
             DeadLetterChange::Keep => true,
             DeadLetterChange::Unbind => attributes.dead_letter.is_none() && dead_letter(queue).is_none(),
             DeadLetterChange::Bind { queue: name, rule } => {
-                dead_letter(queue) == Some((&*service.stored_queue_name(name), *rule))
+                dead_letter(queue) == Some((&*service.queues().stored_queue_name(name), *rule))
             }
         };
         // Policies may be written in several ways.
@@ -142,25 +142,25 @@ impl Changes {
     ) -> Result<(), Error> {
         let DeadLetterChange::Bind { queue: name, .. } = &self.patch.dead_letter else { return Ok(()) };
         let service = context.service.needing(Right::View);
-        let queue = match service.find_latest(name).await {
+        let queue = match service.queues().find_latest(name).await {
             // It is refused where the change is made.
             Err(ServiceError::QueueMissing(_)) => return Ok(()),
             queue => queue?,
         };
         let policy = queue.labels.get(ALLOW_POLICY).map(AllowPolicy::read).transpose()?;
-        let stored = service.stored_queue_name(source);
+        let stored = service.queues().stored_queue_name(source);
         let is_source = |listed: &str| {
             let meant = match split(listed) {
-                Some(_) => Some(service.stored_queue_name(listed).into_owned()),
+                Some(_) => Some(service.queues().stored_queue_name(listed).into_owned()),
                 // The owner of the dead-letter queue wrote the policy, so a short name is one of that namespace.
-                None => queue.tenant().map(|owner| service.declared_queue_name(owner, listed)),
+                None => queue.tenant().map(|owner| service.queues().declared_queue_name(owner, listed)),
             };
             listed == stored || meant.is_some_and(|meant| meant == stored)
         };
         if policy.is_none_or(|policy| policy.allows(is_source)) {
             return Ok(());
         }
-        match service.find_latest(source).await {
+        match service.queues().find_latest(source).await {
             // A policy decides about new sources only.
             Ok(source) if source.is_source_of(queue.id) => Ok(()),
             Ok(_) | Err(ServiceError::QueueMissing(_)) => {

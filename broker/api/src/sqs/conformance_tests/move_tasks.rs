@@ -91,7 +91,7 @@ async fn shards_without_messages_take_no_part_of_the_rate() {
     let broker = three_shards().await;
     queues(&broker).await;
     start(&broker, 10).await.unwrap();
-    let order = broker.service.find_latest("dead").await.unwrap().redrive.unwrap();
+    let order = broker.service.queues().find_latest("dead").await.unwrap().redrive.unwrap();
     assert_eq!((order.rate, order.shards), (Some(10), 1));
 }
 

@@ -1,8 +1,8 @@
 //! What provisioning tools and frameworks set, and expect to read back.
 
+use cmq_declarations::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_model::QueueDefinition;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
 
 use super::*;
 
@@ -80,7 +80,7 @@ async fn a_new_deduplication_scope_moves_no_message_group() {
     let broker = Broker::start(Setup { is_sharded: true, ..Setup::default() }).await;
     let queue = Queue::create(&broker, "q.fifo", json!({"FifoQueue": "true"})).await;
     let homes = async || {
-        let entry = broker.service.find_latest("q.fifo").await.unwrap();
+        let entry = broker.service.queues().find_latest("q.fifo").await.unwrap();
         [0, 1, 2].map(|group| entry.home(Some(group)))
     };
     let before = homes().await;
@@ -102,7 +102,7 @@ async fn only_a_single_shard_can_begin_to_deduplicate_across_groups() {
         let by_group = json!({"FifoQueue": "true", "DeduplicationScope": "messageGroup"});
         let queue = Queue::create(&broker, "q.fifo", by_group).await;
         let outcome = set(&queue, "DeduplicationScope", "queue").await.map(drop);
-        let expected = if broker.service.shards() == 1 { Ok(()) } else { Err(true) };
+        let expected = if broker.service.cluster().shards() == 1 { Ok(()) } else { Err(true) };
         assert_eq!(outcome.map_err(|refusal| refusal.contains("UnsupportedOperation")), expected);
     }
 }
@@ -113,10 +113,10 @@ async fn names_that_differ_in_case_are_two_queues_except_for_cmq() {
     Queue::create(&broker, "Jobs", json!({})).await.send("m").await;
     assert!(Queue::create(&broker, "jobs", json!({})).await.receive().await.is_empty());
     assert!(broker.said("Action=CreateQueue&queueName=JOBS").await.starts_with("4000 (4460)"));
-    assert!(!broker.service.has_other_case("JOB"));
+    assert!(!broker.service.queues().has_other_case("JOB"));
     for (deleted, is_taken) in [("Jobs", true), ("jobs", false)] {
         broker.said(&format!("Action=DeleteQueue&queueName={deleted}")).await;
-        assert_eq!(broker.service.has_other_case("JOBS"), is_taken, "without {deleted}");
+        assert_eq!(broker.service.queues().has_other_case("JOBS"), is_taken, "without {deleted}");
     }
 }
 
@@ -130,7 +130,7 @@ async fn a_declared_queue_takes_the_values_that_it_has() {
         takeover: Takeover::Nothing,
         definition: QueueDefinition { deletion_policy: DeletionPolicy::Retain, ..QueueDefinition::default() },
     };
-    broker.service.declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
+    broker.service.declarations().declare_queues(Realm::Cluster, &[wanted], Leaving::Others).await;
     let queue = Queue { broker: &broker, name: "q".to_owned() };
     for (name, value) in [("VisibilityTimeout", "30"), ("RedrivePolicy", ""), ("Policy", "")] {
         set(&queue, name, value).await.unwrap();

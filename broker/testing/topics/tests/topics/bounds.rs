@@ -11,21 +11,22 @@ use std::time::Duration;
 use cmq_admin::names::Naming;
 use cmq_admin::topics::{SubscriptionStatus, WhenBacklogFull};
 use cmq_base::testing::share;
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::walk::MessageQuery;
+use cmq_declarations::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_engine::attributes::{QueueSettings, RETENTION_SECONDS};
 use cmq_engine::catalogue::{DeletionPolicy, Labels, Realm};
 use cmq_engine::command::StaleHandle;
 use cmq_engine::ledger::RemovalCause;
 use cmq_model::QueueDefinition;
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
-use cmq_service::topics::faults::{self, Fault};
-use cmq_service::topics::{
-    BACKLOG_RETENTION, DeduplicationScope, Dialect, LEASE, Subscription, SubscriptionKey,
-    SubscriptionSettings, Target, TopicError, TopicSettings, testing, with_backlog_policy,
-};
-use cmq_service::triage::MessageQuery;
-use cmq_service::types::ServiceError;
+use cmq_service::testing::topics::{self, set_bounds, set_quotas};
 use cmq_sim::finding::{Finding, Verdict};
+use cmq_topics::faults::{self, Fault};
+use cmq_topics::{
+    BACKLOG_RETENTION, DeduplicationScope, Dialect, LEASE, Subscription, SubscriptionKey,
+    SubscriptionSettings, Target, TopicError, TopicSettings, with_backlog_policy,
+};
 use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{advance, sleep, timeout};
@@ -92,11 +93,11 @@ struct Run {
 
 /// Gives a process the bounds that these runs reach.
 pub(crate) async fn enforce(service: Service) {
-    service.set_naming(Naming::PerNamespace);
-    testing::set_bounds(&service, BACKLOG_MAX, u64::MAX);
-    testing::set_quotas(&service, QUOTAS);
+    service.queues().set_naming(Naming::PerNamespace);
+    set_bounds(&service, BACKLOG_MAX, u64::MAX);
+    set_quotas(&service, QUOTAS);
     loop {
-        service.refresh_quota_usage().await;
+        service.topics().refresh_quota_usage().await;
         sleep(SECOND).await;
     }
 }
@@ -170,15 +171,16 @@ impl Run {
         {
             let subscribe = self.cluster.retry(async |service| {
                 let labels = with_backlog_policy(&Labels::default(), Some(WhenBacklogFull::Suspend));
-                match service.create_topic(one.topic, TopicSettings::default(), labels).await {
+                match service.topics().create_topic(one.topic, TopicSettings::default(), labels).await {
                     Ok(_) | Err(TopicError::TopicExists(_)) => {}
                     Err(error) => return Err(error),
                 }
                 let dialect = if one.role == Role::Deleted { Dialect::Sns } else { Dialect::Cmq };
                 let target = Target::Queue(one.queue.into());
-                let mut settings = SubscriptionSettings::new(dialect, service.default_origin(), target);
+                let mut settings =
+                    SubscriptionSettings::new(dialect, service.topics().default_origin(), target);
                 settings.dead_letter_queue = (one.role == Role::Overflowing).then(|| DEAD_LETTERS.into());
-                service.subscribe(one.topic, Some(one.queue), settings, Labels::default()).await
+                service.topics().subscribe(one.topic, Some(one.queue), settings, Labels::default()).await
             });
             subscribe.await;
         }
@@ -186,9 +188,9 @@ impl Run {
 
     async fn publish(&self, to: &Subscriber) {
         for number in (0..).take_while(|_| self.is_publishing.get()) {
-            let message = testing::message(&format!("{number:0width$}", width = SMALL_BYTES as usize + 1));
+            let message = topics::message(&format!("{number:0width$}", width = SMALL_BYTES as usize + 1));
             let publish = async {
-                self.cluster.service().await.publisher(to.topic).await?.publish(vec![message]).await
+                self.cluster.service().await.topics().publisher(to.topic).await?.publish(vec![message]).await
             };
             match publish.await.as_deref() {
                 Ok([Ok(published)]) if published.matched == 0 => to.missed.set(to.missed.get() + 1),
@@ -205,7 +207,7 @@ impl Run {
         loop {
             let service = self.cluster.service().await;
             let Ok(batch) =
-                service.receive(queue, 16, Some(5 * SECOND), Some(2 * SECOND), &mut share()).await
+                service.queues().receive(queue, 16, Some(5 * SECOND), Some(2 * SECOND), &mut share()).await
             else {
                 sleep(SECOND).await;
                 continue;
@@ -213,7 +215,7 @@ impl Run {
             let numbers = batch.iter().map(|it| str::from_utf8(&it.body).unwrap().parse::<u64>().unwrap());
             consumed.borrow_mut().extend(numbers);
             let handles = Vec::from_iter(batch.iter().map(|it| it.receipt_handle.as_str()));
-            _ = service.delete(queue, &handles, StaleHandle::Refuse).await;
+            _ = service.queues().delete(queue, &handles, StaleHandle::Refuse).await;
         }
     }
 
@@ -252,7 +254,7 @@ impl Run {
         let deleted = self.subscriber(Role::Deleted);
         self.audit.allow(RemovalCause::QueueDeleted);
         let unsubscribe = self.cluster.retry(async |service| {
-            match service.unsubscribe(deleted.topic, SubscriptionKey::Name(deleted.queue)).await {
+            match service.topics().unsubscribe(deleted.topic, SubscriptionKey::Name(deleted.queue)).await {
                 Err(TopicError::SubscriptionMissing) => Ok(()),
                 other => other,
             }
@@ -293,8 +295,8 @@ impl Run {
             while self.status(Role::Parking).await.parked > 0 {
                 let service = self.cluster.service().await;
                 let subscription =
-                    service.subscription("parking", SubscriptionKey::Name("small")).await.unwrap();
-                if service.redrive_parked(&subscription, MessageQuery::all(20)).await.is_err() {
+                    service.topics().subscription("parking", SubscriptionKey::Name("small")).await.unwrap();
+                if service.triage().redrive_parked(&subscription, MessageQuery::all(20)).await.is_err() {
                     sleep(SECOND).await;
                 }
             }
@@ -313,7 +315,12 @@ impl Run {
         let redrive = async || {
             while dead_letters.messages().await > 0 {
                 let service = self.cluster.service().await;
-                if service.redrive_dead_copies(DEAD_LETTERS, None, MessageQuery::all(10)).await.is_err() {
+                if service
+                    .triage()
+                    .redrive_dead_copies(DEAD_LETTERS, None, MessageQuery::all(10))
+                    .await
+                    .is_err()
+                {
                     sleep(SECOND).await;
                 }
             }
@@ -382,13 +389,13 @@ impl Run {
 
     async fn subscription(&self, role: Role) -> Arc<Subscription> {
         let topic = Some(self.subscriber(role).topic);
-        self.cluster.retry(async |service| service.subscriptions(topic).await).await.remove(0)
+        self.cluster.retry(async |service| service.topics().subscriptions(topic).await).await.remove(0)
     }
 
     async fn status(&self, role: Role) -> SubscriptionStatus {
         let status = self.cluster.retry(async |service| {
-            let subscriptions = service.subscriptions(Some(self.subscriber(role).topic)).await?;
-            Ok::<_, TopicError>(service.subscription_statuses(&subscriptions).await?)
+            let subscriptions = service.topics().subscriptions(Some(self.subscriber(role).topic)).await?;
+            Ok::<_, TopicError>(service.topics().subscription_statuses(&subscriptions).await?)
         });
         status.await.remove(0)
     }
@@ -415,7 +422,8 @@ async fn declare_queue(
             ..QueueDefinition::default()
         },
     };
-    let problems = service.declare_queues(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems;
+    let problems =
+        service.declarations().declare_queues(Realm::Cluster, &[queue], Leaving::Named(&[])).await.problems;
     if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }
 }
 
@@ -436,7 +444,7 @@ async fn declare_teams(service: &Service) -> Result<(), String> {
         ],
     });
     let request = serde_json::from_value(request).unwrap();
-    match service.declare_topic_objects(Realm::Cluster, &request).await {
+    match service.topics().declare_topics(Realm::Cluster, &request).await {
         Ok(outcomes) if outcomes.problems().count() == 0 => Ok(()),
         other => Err(format!("{other:?}")),
     }

@@ -96,7 +96,7 @@ impl Consumer {
     async fn consume(&self, max: usize, wait: Duration) {
         let (by, depth, queue) = (self.subscriber.name, self.depth, self.subscriber.queue(self.depth));
         let service = self.cluster.service().await;
-        let Ok(batch) = service.receive(&queue, max, Some(wait), None, &mut share()).await else {
+        let Ok(batch) = service.queues().receive(&queue, max, Some(wait), None, &mut share()).await else {
             return sleep(SECOND / 2).await;
         };
         let mut handles = Vec::new();
@@ -110,7 +110,7 @@ impl Consumer {
             }
         }
         // After a failure the messages come again, under the same ids.
-        _ = service.delete(&queue, &handles, StaleHandle::Refuse).await;
+        _ = service.queues().delete(&queue, &handles, StaleHandle::Refuse).await;
     }
 
     fn note(&self, what: &'static str) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use cmq_service::topics::{PushMessage, SubscriptionKey, TopicError};
+use cmq_topics::{PushMessage, SubscriptionKey, TopicError};
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, SECOND};
@@ -81,7 +81,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, subscriber: Subscriber) {
 async fn pause(cluster: &Cluster, subscriber: Subscriber, is_paused: bool) {
     let (topic, key) = (subscriber.topic.name(), SubscriptionKey::Name(subscriber.name));
     let update = async |service: cmq_service::Service| {
-        let update = service.update_subscription(&topic, key, |settings, _| {
+        let update = service.topics().update_subscription(&topic, key, |settings, _| {
             settings.is_paused = is_paused;
             Ok::<_, TopicError>(())
         });

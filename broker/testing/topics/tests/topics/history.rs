@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use cmq_service::types::MessageId;
+use cmq_cluster::types::MessageId;
 use tokio::time::Instant;
 
 use crate::plan::Topic;

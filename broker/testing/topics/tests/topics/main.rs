@@ -28,7 +28,7 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::{env, thread};
 
-use cmq_service::topics::faults::Fault;
+use cmq_topics::faults::Fault;
 
 use history::Event;
 use run::run;

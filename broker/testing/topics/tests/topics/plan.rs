@@ -1,7 +1,7 @@
 //! What a seed decides before anything happens.
 
-use cmq_service::topics::{Dialect, Retry};
 use cmq_sim::plan::Link;
+use cmq_topics::{Dialect, Retry};
 use fastrand::Rng;
 
 /// The receives after which a queue of a chain gives a message up.

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use cmq_cluster::Rules;
 use cmq_replication::driver::Config;
 use cmq_replication::runtime::simulated::SimulatedNode;
 use cmq_replication::runtime::{NodeHandle, Outgoing, Outlets};
-use cmq_service::topics::PushSettings;
-use cmq_service::{Feed, Rules, Service, dispatch};
+use cmq_service::{Feed, Service};
 use cmq_sim::disk::SimDisk;
 use cmq_storage::options::RESERVE_BYTES;
+use cmq_topics::PushSettings;
 use fastrand::Rng;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
@@ -103,8 +104,7 @@ impl Process {
         send: impl FnMut(Outgoing) + Send + 'static,
     ) -> Self {
         let (feed, rng) = (Feed::default(), Rng::with_seed(config.seed));
-        let fed = feed.clone();
-        let outlets = Outlets { events: Box::new(move |event| fed.apply(event)), messages: Box::new(send) };
+        let outlets = Outlets { events: Box::new(feed.listener()), messages: Box::new(send) };
         let last_batch = machine.disk.open(false).unwrap();
         let node = SimulatedNode::open(config, machine.disk.clone(), last_batch, wall_ms, outlets).unwrap();
         let handle = node.handle();
@@ -115,13 +115,13 @@ impl Process {
         };
         let (mut tasks, (stop, stopped)) = (JoinSet::new(), watch::channel(false));
         if machine.has_trash {
-            service.set_undo_time(crate::trash::UNDO_TIME);
+            service.triage().set_undo_time(crate::trash::UNDO_TIME);
         }
         if machine.has_low_bounds {
             tasks.spawn(bounds::enforce(service.clone()));
         }
         tasks.spawn(turn(node, machine, rng));
-        tasks.spawn(dispatch::run(service.clone(), push, stopped));
+        tasks.spawn(service.clone().run(push, stopped));
         Self { handle, service, _tasks: tasks, _stop: stop }
     }
 }

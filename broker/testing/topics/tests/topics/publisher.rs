@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cmq_service::topics::Publication;
+use cmq_topics::Publication;
 use tokio::time::sleep;
 
 use crate::cluster::Cluster;
@@ -18,7 +18,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, topic: Topic, group: usize) {
         let batch = Vec::from_iter(messages.by_ref().take(rng.usize(1..=3)));
         batch.iter().for_each(|message| history.add(Event::Published(*message)));
         let publish = async {
-            let publisher = cluster.service().await.publisher(&topic.name()).await?;
+            let publisher = cluster.service().await.topics().publisher(&topic.name()).await?;
             publisher.publish(batch.iter().map(publication).collect()).await
         };
         let outcomes = publish.await;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use cmq_base::testing::share;
+use cmq_cluster::types::Outgoing;
 use cmq_engine::head::MessageHead;
+use cmq_queues::completion::CompletionError;
 use cmq_service::Service;
-use cmq_service::completion::CompletionError;
-use cmq_service::types::Outgoing;
 use cmq_sim::finding::Verdict;
 
 use crate::cluster::{Cluster, SECOND};
@@ -33,19 +33,29 @@ fn job(queue: &str, group: &str) -> Outgoing {
 /// Finishes one job of `from` with the same job in `to`. Each call is repeated at another broker, as after a lost response.
 async fn hand_on(cluster: &Cluster, from: &str, to: &str) {
     let once = async |service: Service| {
-        let received = service.receive(from, 1, Some(SECOND), Some(5 * SECOND), &mut share()).await?;
+        let received =
+            service.queues().receive(from, 1, Some(SECOND), Some(5 * SECOND), &mut share()).await?;
         let Some(message) = received.first() else { return Ok(false) };
         let next = job(to, str::from_utf8(&message.body).unwrap());
-        let sent =
-            cluster.service().await.complete_and_send(to, &message.receipt_handle, next.clone()).await?;
-        if let Ok(again) = cluster.service().await.complete_and_send(to, &message.receipt_handle, next).await
+        let sent = cluster
+            .service()
+            .await
+            .queues()
+            .complete_and_send(to, &message.receipt_handle, next.clone())
+            .await?;
+        if let Ok(again) =
+            cluster.service().await.queues().complete_and_send(to, &message.receipt_handle, next).await
         {
             assert_eq!(again, sent);
         }
         Ok::<_, CompletionError>(true)
     };
     let source_is_empty = async |service: &Service| {
-        service.describe_queue(from).await.is_ok_and(|it| it.counts.active + it.counts.in_flight == 0)
+        service
+            .queues()
+            .describe_queue(from)
+            .await
+            .is_ok_and(|it| it.counts.active + it.counts.in_flight == 0)
     };
     let attempt = async |service: Service| match once(service.clone()).await {
         Ok(true) => Ok(()),
@@ -63,14 +73,20 @@ async fn go_round(cluster: Arc<Cluster>) -> Verdict {
     jobs.create(AMPLE).await;
     later.create(AMPLE).await;
     for group in GROUPS {
-        cluster.retry(async |service| service.send(JOBS, vec![job(JOBS, group)]).await).await;
+        cluster.retry(async |service| service.queues().send(JOBS, vec![job(JOBS, group)]).await).await;
     }
     for round in 0..ROUNDS {
         hand_on(&cluster, JOBS, LATER).await;
         if round == ROUNDS / 2 {
             storm::upgrade(&cluster).await;
             let is_raised = async |service: Service| {
-                service.engine().await.ok().filter(|(version, _)| *version > 5).ok_or("it is not raised")
+                service
+                    .cluster()
+                    .engine()
+                    .await
+                    .ok()
+                    .filter(|(version, _)| *version > 5)
+                    .ok_or("it is not raised")
             };
             cluster.retry(is_raised).await;
         } else if rng.bool() {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use cmq_cluster::types::{IfInUse, ServiceError};
 use cmq_engine::attributes::{
     AttributesPatch, DeadLetterChange, DeadLetterRule, DeduplicationScope, QueueAttributes, QueueKind,
     QueueSettings, RETENTION_SECONDS,
 };
 use cmq_engine::catalogue::Labels;
-use cmq_service::types::{IfInUse, ServiceError};
 
 use crate::cluster::Cluster;
 use crate::plan::RECEIVES_MAX;
@@ -38,7 +38,8 @@ impl Queue {
             ..QueueAttributes::default()
         };
         let create = self.cluster.retry(async |service| {
-            match service.create_queue(&self.name, attributes(), Labels::default(), None).await {
+            match service.declarations().create_queue(&self.name, attributes(), Labels::default(), None).await
+            {
                 Err(ServiceError::QueueExists(_)) => Ok(()),
                 other => other.map(drop),
             }
@@ -48,7 +49,7 @@ impl Queue {
 
     pub(crate) async fn delete(&self) {
         let delete = self.cluster.retry(async |service| {
-            match service.delete_queue(&self.name, IfInUse::Refuse).await {
+            match service.queues().delete_queue(&self.name, IfInUse::Refuse).await {
                 Err(ServiceError::QueueMissing(_)) => Ok(()),
                 other => other,
             }
@@ -57,7 +58,7 @@ impl Queue {
     }
 
     pub(crate) async fn purge(&self) {
-        self.cluster.retry(async |service| service.purge_queue(&self.name).await).await;
+        self.cluster.retry(async |service| service.queues().purge_queue(&self.name).await).await;
     }
 
     pub(crate) async fn limit(&self, messages: u32, message_bytes: u32) {
@@ -73,13 +74,16 @@ impl Queue {
 
     async fn change(&self, patch: AttributesPatch) {
         self.cluster
-            .retry(async |service| service.change_queue(&self.name, patch.clone(), Vec::new()).await)
+            .retry(async |service| service.queues().change_queue(&self.name, patch.clone(), Vec::new()).await)
             .await;
     }
 
     pub(crate) async fn messages(&self) -> u64 {
-        let counts =
-            self.cluster.retry(async |service| service.describe_queue(&self.name).await).await.counts;
+        let counts = self
+            .cluster
+            .retry(async |service| service.queues().describe_queue(&self.name).await)
+            .await
+            .counts;
         counts.active + counts.in_flight + counts.delayed
     }
 }

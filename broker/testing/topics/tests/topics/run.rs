@@ -4,16 +4,17 @@ use std::cell::RefCell;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
+use cmq_cluster::walk::MessageQuery;
 use cmq_engine::catalogue::Labels;
 use cmq_engine::version::ENGINE_VERSIONS;
 use cmq_service::Service;
-use cmq_service::topics::faults::{self, Fault};
-use cmq_service::topics::{
-    DeduplicationScope, LEASE, Subscription, SubscriptionKey, SubscriptionSettings, Target, TopicError,
-    TopicSettings, testing,
-};
-use cmq_service::triage::MessageQuery;
+use cmq_service::testing::topics;
 use cmq_sim::finding::{Finding, Verdict};
+use cmq_topics::faults::{self, Fault};
+use cmq_topics::{
+    DeduplicationScope, LEASE, Subscription, SubscriptionKey, SubscriptionSettings, Target, TopicError,
+    TopicSettings,
+};
 use fastrand::Rng;
 use tokio::runtime::Builder;
 use tokio::task::{LocalSet, spawn_local};
@@ -135,7 +136,7 @@ async fn create_topic(cluster: &Cluster, topic: Topic) {
     let settings =
         TopicSettings { fifo, content_based_deduplication: fifo.is_some(), ..TopicSettings::default() };
     let create = cluster.retry(async |service| {
-        match service.create_topic(&topic.name(), settings.clone(), Labels::default()).await {
+        match service.topics().create_topic(&topic.name(), settings.clone(), Labels::default()).await {
             Err(TopicError::TopicExists(_)) => Ok(()),
             other => other.map(drop),
         }
@@ -155,13 +156,16 @@ async fn subscribe(cluster: &Arc<Cluster>, subscriber: Subscriber) {
     }
     let is_endpoint = subscriber.kind == Kind::Endpoint;
     let target =
-        if is_endpoint { testing::endpoint(subscriber.name) } else { Target::Queue(subscriber.queue(0)) };
+        if is_endpoint { topics::endpoint(subscriber.name) } else { Target::Queue(subscriber.queue(0)) };
     let subscribe = cluster.retry(async |service| {
         let mut settings =
-            SubscriptionSettings::new(subscriber.dialect, service.default_origin(), target.clone());
+            SubscriptionSettings::new(subscriber.dialect, service.topics().default_origin(), target.clone());
         settings.delivery.retry = subscriber.retry;
         settings.dead_letter_queue = subscriber.dead_letter_queue();
-        service.subscribe(&subscriber.topic.name(), Some(subscriber.name), settings, Labels::default()).await
+        service
+            .topics()
+            .subscribe(&subscriber.topic.name(), Some(subscriber.name), settings, Labels::default())
+            .await
     });
     subscribe.await;
     spawn_local(provide_dead_letter_queue(cluster.clone(), subscriber));
@@ -173,7 +177,7 @@ async fn subscribe(cluster: &Arc<Cluster>, subscriber: Subscriber) {
 /// A service with its own view of a subscription. The brokers must be well.
 async fn look_up(cluster: &Cluster, subscriber: &Subscriber) -> (Service, Arc<Subscription>) {
     let (service, key) = (cluster.service().await, SubscriptionKey::Name(subscriber.name));
-    let subscription = service.subscription(&subscriber.topic.name(), key).await.unwrap();
+    let subscription = service.topics().subscription(&subscriber.topic.name(), key).await.unwrap();
     (service, subscription)
 }
 
@@ -181,7 +185,7 @@ async fn look_up(cluster: &Cluster, subscriber: &Subscriber) -> (Service, Arc<Su
 async fn drain(cluster: &Arc<Cluster>, subscriber: &Subscriber) -> Verdict {
     for _ in 0..DRAIN_ROUNDS {
         let (service, subscription) = look_up(cluster, subscriber).await;
-        let status = service.subscription_statuses(&[subscription]).await.unwrap().remove(0);
+        let status = service.topics().subscription_statuses(&[subscription]).await.unwrap().remove(0);
         let mut left = status.backlog;
         for depth in 0..subscriber.queues() {
             left += Queue::new(cluster, subscriber.queue(depth)).messages().await;
@@ -200,11 +204,11 @@ async fn drain(cluster: &Arc<Cluster>, subscriber: &Subscriber) -> Verdict {
 async fn redrive(cluster: &Cluster, subscriber: &Subscriber) {
     let (service, subscription) = look_up(cluster, subscriber).await;
     let all = || MessageQuery::all(100);
-    while service.redrive_parked(&subscription, all()).await.unwrap().done > 0 {
+    while service.triage().redrive_parked(&subscription, all()).await.unwrap().done > 0 {
         cluster.history.note(subscriber.name, "redrives parked copies");
     }
     let Some(queue) = subscriber.dead_letter_queue() else { return };
-    while service.redrive_dead_copies(&queue, None, all()).await.unwrap().done > 0 {
+    while service.triage().redrive_dead_copies(&queue, None, all()).await.unwrap().done > 0 {
         cluster.history.note(subscriber.name, "redrives dead letters");
     }
 }

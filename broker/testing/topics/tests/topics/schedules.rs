@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use cmq_admin::schedules::ScheduleStatus;
 use cmq_base::testing::share;
+use cmq_cluster::types::MessageId;
+use cmq_declarations::declare::{Leaving, QueueDeclaration, Takeover};
 use cmq_engine::attributes::{DeduplicationScope, QueueSettings, RETENTION_SECONDS};
 use cmq_engine::catalogue::{DeletionPolicy, Realm};
 use cmq_engine::command::StaleHandle;
@@ -15,10 +17,8 @@ use cmq_engine::tick::{MINUTE_MS, MISSED_MAX};
 use cmq_model::QueueDefinition;
 use cmq_model::definition::Fifo;
 use cmq_model::schedule::Schedule;
+use cmq_queues::schedules::rfc3339;
 use cmq_service::Service;
-use cmq_service::declare::{Leaving, QueueDeclaration, Takeover};
-use cmq_service::schedules::rfc3339;
-use cmq_service::types::MessageId;
 use cmq_sim::finding::{Finding, Verdict};
 use cmq_sim::history::EPOCH_MS;
 use tokio::time::{advance, sleep};
@@ -61,13 +61,14 @@ impl Consumer {
     }
 
     async fn statuses(&self, queue: &str) -> Vec<ScheduleStatus> {
-        self.cluster.retry(async |service| service.schedules(queue, false).await).await.schedules
+        self.cluster.retry(async |service| service.queues().schedules(queue, false).await).await.schedules
     }
 
     async fn empty(&mut self, queue: &str) -> Verdict {
         while Queue::new(&self.cluster, queue.into()).messages().await > 0 {
             let service = self.cluster.service().await;
             let messages = service
+                .queues()
                 .receive(queue, 10, Some(SECOND), Some(2 * SECOND), &mut share())
                 .await
                 .unwrap_or_default();
@@ -78,7 +79,7 @@ impl Consumer {
                 require(possible.any(|tick_ms| body.ends_with(&rfc3339(tick_ms))), ON_TIME, body)?;
             }
             let handles = Vec::from_iter(messages.iter().map(|message| &*message.receipt_handle));
-            _ = service.delete(queue, &handles, StaleHandle::Refuse).await;
+            _ = service.queues().delete(queue, &handles, StaleHandle::Refuse).await;
         }
         Ok(())
     }
@@ -168,7 +169,8 @@ async fn declare_each(service: &Service, change: impl Fn(&mut Schedule)) -> Resu
             },
         }
     });
-    let problems = service.declare_queues(Realm::Cluster, &wanted, Leaving::Others).await.problems;
+    let problems =
+        service.declarations().declare_queues(Realm::Cluster, &wanted, Leaving::Others).await.problems;
     if problems.is_empty() { Ok(()) } else { Err(format!("{problems:?}")) }
 }
 
@@ -186,7 +188,9 @@ async fn under_faults(cluster: Arc<Cluster>) -> Verdict {
         cluster.start();
         if at == growth_at {
             let shards = Some(cluster.plan.shards + 1);
-            cluster.retry(async |service| service.order(cluster.members(), None, shards).await).await;
+            cluster
+                .retry(async |service| service.cluster().order(cluster.members(), None, shards).await)
+                .await;
         }
         if rng.bool() {
             let minute = now_ms(&cluster) / MINUTE_MS;

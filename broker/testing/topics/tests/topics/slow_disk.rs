@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use cmq_engine::catalogue::Labels;
-use cmq_service::topics::{
-    DeduplicationScope, Dialect, Publication, SubscriptionSettings, Target, TopicSettings,
-};
 use cmq_sim::finding::{Finding, Verdict};
+use cmq_topics::{DeduplicationScope, Dialect, Publication, SubscriptionSettings, Target, TopicSettings};
 use tokio::time::sleep;
 
 use crate::cluster::{Cluster, SECOND};
@@ -33,15 +31,18 @@ async fn fan_out(cluster: Arc<Cluster>, bytes_per_ms: usize) -> Verdict {
     let fifo = Some(DeduplicationScope::Queue);
     let settings = TopicSettings { fifo, content_based_deduplication: true, ..TopicSettings::default() };
     cluster
-        .retry(async |service| service.create_topic(TOPIC, settings.clone(), Labels::default()).await)
+        .retry(async |service| {
+            service.topics().create_topic(TOPIC, settings.clone(), Labels::default()).await
+        })
         .await;
     let (service, mut queues) = (cluster.service().await, Vec::new());
     for name in (0..SUBSCRIBERS).map(|number| format!("q{number}.fifo")) {
         let queue = Queue::new(&cluster, name.clone());
         queue.create(AMPLE).await;
         queues.push(queue);
-        let settings = SubscriptionSettings::new(Dialect::Sns, service.default_origin(), Target::Queue(name));
-        service.subscribe(TOPIC, None, settings, Labels::default()).await.unwrap();
+        let settings =
+            SubscriptionSettings::new(Dialect::Sns, service.topics().default_origin(), Target::Queue(name));
+        service.topics().subscribe(TOPIC, None, settings, Labels::default()).await.unwrap();
     }
     let machine = &cluster.machines[&1];
     machine.throttle(bytes_per_ms);
@@ -49,7 +50,7 @@ async fn fan_out(cluster: Arc<Cluster>, bytes_per_ms: usize) -> Verdict {
         let publication =
             Publication { body: body.into(), group: Some("g".into()), ..Publication::default() };
         let publish = cluster.retry(async |service| {
-            let publisher = service.publisher(TOPIC).await.map_err(drop)?;
+            let publisher = service.topics().publisher(TOPIC).await.map_err(drop)?;
             publisher.publish(vec![publication.clone()]).await.map_err(drop)?.remove(0).map_err(drop)
         });
         publish.await;

@@ -9,17 +9,18 @@ use std::time::Duration;
 
 use cmq_admin::trash::Trash;
 use cmq_base::testing::share;
+use cmq_cluster::types::{MessageId, Outgoing, ReceivedMessage, ServiceError};
+use cmq_cluster::walk::MessageQuery;
 use cmq_engine::catalogue::Labels;
 use cmq_engine::command::StaleHandle;
 use cmq_engine::faults::{self, Fault};
 use cmq_engine::head::MessageHead;
 use cmq_engine::ledger::RemovalCause;
-use cmq_service::topics::{
-    Dialect, Format, LEASE, Publication, SubscriptionKey, SubscriptionSettings, Target, TopicError, testing,
-};
-use cmq_service::triage::MessageQuery;
-use cmq_service::types::{MessageId, Outgoing, ReceivedMessage, ServiceError};
+use cmq_service::testing::topics;
 use cmq_sim::finding::{Finding, Verdict};
+use cmq_topics::{
+    Dialect, Format, LEASE, Publication, SubscriptionKey, SubscriptionSettings, Target, TopicError,
+};
 use tokio::time::sleep;
 
 use crate::audit::Audit;
@@ -82,9 +83,9 @@ impl Run {
         };
         self.cluster.machines.values().for_each(|it| it.is_half_full.store(true, Ordering::Relaxed));
         self.cluster.start();
-        self.cluster.retry(async |service| service.cluster_id().await).await;
+        self.cluster.retry(async |service| service.cluster().cluster_id().await).await;
         sleep(10 * SECOND).await;
-        testing::topic(&self.cluster.service().await, TOPIC).await;
+        topics::topic(&self.cluster.service().await, TOPIC).await;
         [RemovalCause::Purged, RemovalCause::QueueDeleted]
             .into_iter()
             .for_each(|cause| self.audit.allow(cause));
@@ -137,7 +138,8 @@ impl Run {
         let stored = MESSAGES.max(sent.len() as u64);
         match round {
             Round::Erasure => {
-                self.with_fault(self.cluster.retry(async |service| service.erase_trash(None).await)).await;
+                self.with_fault(self.cluster.retry(async |service| service.triage().erase_trash(None).await))
+                    .await;
             }
             Round::OneFullDisk => self.fill_disks(self.cluster.plan.nodes, evicted_before + stored).await?,
             Round::FullDisks => self.fill_disks(1, evicted_before + stored).await?,
@@ -173,16 +175,22 @@ impl Run {
             let head = MessageHead { group, deduplication_id, ..MessageHead::default() };
             let delay = (number % 7 == 6).then_some(HIDDEN);
             let message = Outgoing { head: Some(head.into()), delay, ..Outgoing::text(number.to_string()) };
-            self.cluster.retry(async |service| service.send(name, vec![message.clone()]).await).await;
+            self.cluster
+                .retry(async |service| service.queues().send(name, vec![message.clone()]).await)
+                .await;
         }
-        let page =
-            self.cluster.retry(async |service| service.messages(name, MessageQuery::all(100)).await).await;
+        let page = self
+            .cluster
+            .retry(async |service| service.triage().messages(name, MessageQuery::all(100)).await)
+            .await;
         page.messages.iter().map(|message| (message.id, message.view.slot.sent_ms)).collect()
     }
 
     async fn lease(&self, name: &str) -> Vec<ReceivedMessage> {
         self.cluster
-            .retry(async |service| service.receive(name, 6, Some(SECOND), Some(HIDDEN), &mut share()).await)
+            .retry(async |service| {
+                service.queues().receive(name, 6, Some(SECOND), Some(HIDDEN), &mut share()).await
+            })
             .await
     }
 
@@ -190,9 +198,14 @@ impl Run {
     async fn delete(&self, name: &str, leased: &[ReceivedMessage], deletes: &mut Deletes) {
         for message in leased {
             let delete = self.cluster.retry(async |service| {
-                match service.delete(name, &[&message.receipt_handle], StaleHandle::Refuse).await?.remove(0) {
+                match service
+                    .queues()
+                    .delete(name, &[&message.receipt_handle], StaleHandle::Refuse)
+                    .await?
+                    .remove(0)
+                {
                     Ok(()) | Err(ServiceError::MessageGone | ServiceError::HandleStale) => {
-                        Ok(service.clock().0)
+                        Ok(service.cluster().clock().0)
                     }
                     Err(error) => Err(error),
                 }
@@ -211,13 +224,21 @@ impl Run {
             settings.is_paused = true;
             Ok::<_, TopicError>(())
         };
-        self.cluster.retry(async |service| service.update_subscription(TOPIC, KEY, pause).await).await;
+        self.cluster
+            .retry(async |service| service.topics().update_subscription(TOPIC, KEY, pause).await)
+            .await;
         for number in 0..MESSAGES {
             let group = Some((number % GROUPS).to_string().into());
-            let message = Publication { group, ..testing::message(&number.to_string()) };
+            let message = Publication { group, ..topics::message(&number.to_string()) };
             let publish = self.cluster.retry(async |service| {
                 Ok::<_, TopicError>(
-                    service.publisher(TOPIC).await?.publish(vec![message.clone()]).await?.remove(0)?,
+                    service
+                        .topics()
+                        .publisher(TOPIC)
+                        .await?
+                        .publish(vec![message.clone()])
+                        .await?
+                        .remove(0)?,
                 )
             });
             publish.await;
@@ -229,9 +250,10 @@ impl Run {
     async fn subscribe(&self, name: &str) {
         let subscribe = self.cluster.retry(async |service| {
             let target = Target::Queue(name.into());
-            let mut settings = SubscriptionSettings::new(Dialect::Sns, service.default_origin(), target);
+            let mut settings =
+                SubscriptionSettings::new(Dialect::Sns, service.topics().default_origin(), target);
             settings.format = Format::Raw;
-            service.subscribe(TOPIC, Some("sub"), settings, Labels::default()).await
+            service.topics().subscribe(TOPIC, Some("sub"), settings, Labels::default()).await
         });
         subscribe.await;
     }
@@ -248,11 +270,12 @@ impl Run {
                 queue.create(AMPLE).await;
             }
             Round::Unsubscription => {
-                let unsubscribe =
-                    self.cluster.retry(async |service| match service.unsubscribe(TOPIC, KEY).await {
+                let unsubscribe = self.cluster.retry(async |service| {
+                    match service.topics().unsubscribe(TOPIC, KEY).await {
                         Err(TopicError::SubscriptionMissing) => Ok(()),
                         other => other,
-                    });
+                    }
+                });
                 unsubscribe.await;
                 self.subscribe(name).await;
             }
@@ -263,7 +286,7 @@ impl Run {
         for _ in 0..60 {
             let Some(entry) = self.trash().await.entries.pop() else { return Ok(()) };
             if !entry.returning {
-                _ = self.cluster.service().await.undo(entry.id, None).await;
+                _ = self.cluster.service().await.triage().undo(entry.id, None).await;
             }
             sleep(SECOND).await;
         }
@@ -304,6 +327,7 @@ impl Run {
         while queue.messages().await > 0 {
             let service = self.cluster.service().await;
             let batch = service
+                .queues()
                 .receive(name, 16, Some(SECOND), Some(5 * SECOND), &mut share())
                 .await
                 .unwrap_or_default();
@@ -316,7 +340,7 @@ impl Run {
                 }
             }
             let handles = Vec::from_iter(batch.iter().map(|message| message.receipt_handle.as_str()));
-            _ = service.delete(name, &handles, StaleHandle::Refuse).await;
+            _ = service.queues().delete(name, &handles, StaleHandle::Refuse).await;
         }
         Ok(numbers)
     }
@@ -336,7 +360,7 @@ impl Run {
     }
 
     async fn trash(&self) -> Trash {
-        self.cluster.retry(async |service| service.trash().await).await
+        self.cluster.retry(async |service| service.triage().trash().await).await
     }
 }
 

@@ -1,7 +1,7 @@
 //! The simulated broker accepts and refuses the same declarations of topics as the real one.
 
 use cmq_admin::topics::{DeclareTopicsRequest, DeclareTopicsResponse, Outcome, ProblemCode};
-use cmq_service::topics::testing::{message, publish};
+use cmq_service::testing::topics::{message, publish};
 use serde_json::{Value, json};
 
 use super::real::Real;

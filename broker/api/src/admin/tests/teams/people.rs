@@ -293,7 +293,7 @@ async fn the_redrive_of_a_person_needs_no_self_service() {
     let people = People::start(false).await;
     let broker = &people.teams.broker;
     people.teams.set_policy("{}");
-    broker.service.set_credentials(Arc::new(people.teams.access.clone()));
+    broker.service.triage().set_credentials(Arc::new(people.teams.access.clone()));
     broker.send("shop-dead", &[&b"m"[..]; 2], None).await;
     people
         .ask_with(

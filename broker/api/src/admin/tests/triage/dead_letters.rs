@@ -1,13 +1,13 @@
 //! Which dead letters can go back, and how they are repaired.
 
 use cmq_base::testing::share;
-use cmq_service::topics::testing::bodies;
+use cmq_service::testing::topics::bodies;
 
 use super::*;
 
 /// Creates `queue`, and lets it give up the messages to `dead`.
 pub(super) async fn give_up(broker: &Broker, queue: &str, dead: &str, messages: &[Value]) {
-    if broker.service.find(dead).await.is_err() {
+    if broker.service.queues().find(dead).await.is_err() {
         act(broker, &format!("PUT queues/{dead}")).await;
     }
     let spec =
@@ -17,7 +17,7 @@ pub(super) async fn give_up(broker: &Broker, queue: &str, dead: &str, messages: 
     let (at_once, deadline) = (Some(Duration::ZERO), Instant::now() + SOON);
     while !broker.messages(queue, "").await.is_empty() {
         assert!(Instant::now() < deadline);
-        broker.service.receive(queue, 10, at_once, at_once, &mut share()).await.unwrap();
+        broker.service.queues().receive(queue, 10, at_once, at_once, &mut share()).await.unwrap();
     }
 }
 

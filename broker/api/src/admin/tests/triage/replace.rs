@@ -5,9 +5,10 @@ use std::pin::pin;
 use std::task::Poll;
 
 use cmq_admin::triage::Replaced;
-use cmq_service::topics::testing::bodies;
-use cmq_service::triage::{MessageName, TriageError};
-use cmq_service::types::{IfInUse, MessageId};
+use cmq_cluster::types::{IfInUse, MessageId};
+use cmq_cluster::walk::TriageError;
+use cmq_service::testing::topics::bodies;
+use cmq_triage::MessageName;
 use futures_util::future::maybe_done;
 
 use super::*;
@@ -19,13 +20,13 @@ async fn edit(
     body: &'static str,
 ) -> Result<Replaced, TriageError> {
     let name = MessageName::Id(MessageId(message["id"].as_str().unwrap().parse().unwrap()));
-    broker.service.replace_message(queue, name, body.into(), None, None).await
+    broker.service.triage().replace_message(queue, name, body.into(), None, None).await
 }
 
 /// A broker where `t.fifo/s` delivers to `q.fifo`, and gives up to `dead.fifo`.
 async fn with_subscription() -> Broker {
     let broker = Broker::start(1, true).await;
-    tokio::spawn(dispatch::run(broker.service.clone(), |_, _| async {}, broker.stop.subscribe()));
+    tokio::spawn(broker.service.clone().run(|_, _| async {}, broker.stop.subscribe()));
     broker.call("PUT queues/q.fifo", json!({"maxMessageBytes": 1_024})).await;
     act(&broker, "PUT queues/dead.fifo").await;
     act(&broker, "PUT topics/t.fifo").await;
@@ -100,7 +101,7 @@ async fn an_edited_copy_must_fit_its_target_and_has_no_origin_in_another_queue()
         async || broker.get("queues/dead.fifo/dead-letters").await["groups"][0]["obstacle"].to_string();
     assert!(obstacle().await.contains("does not fit"));
     broker.assert_fails(&line, json!({"body": {"text": "x".repeat(1_500)}}), 409, "refused").await;
-    broker.service.delete_queue("q.fifo", IfInUse::Refuse).await.unwrap();
+    broker.service.queues().delete_queue("q.fifo", IfInUse::Refuse).await.unwrap();
     assert!(obstacle().await.contains("is missing"));
     broker.assert_fails(&line, json!({"body": {"text": "x"}}), 409, "cannot_go").await;
 

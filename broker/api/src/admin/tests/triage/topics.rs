@@ -1,7 +1,7 @@
 //! Trying a topic, and finding out why a subscription gets nothing.
 
-use cmq_service::topics::testing::bodies;
-use cmq_service::topics::{MessageFilter, SubscriptionKey, TopicError};
+use cmq_service::testing::topics::bodies;
+use cmq_topics::{MessageFilter, SubscriptionKey, TopicError};
 
 use super::*;
 
@@ -31,7 +31,7 @@ async fn every_broker_counts_all_matches_and_names_the_failed_condition() {
         until(broker, SUBSCRIPTION, |status| [&status["matched"], &status["filtered"]] == [1, 2]).await;
     }
     assert_eq!(act(&a, &format!("POST {SUBSCRIPTION}/pause")).await["filtered"], 2);
-    let change = a.service.update_subscription("t", SubscriptionKey::Name("s"), |settings, _| {
+    let change = a.service.topics().update_subscription("t", SubscriptionKey::Name("s"), |settings, _| {
         settings.filter = MessageFilter::All;
         Ok::<_, TopicError>(())
     });
@@ -77,7 +77,7 @@ async fn a_topic_is_created_subscribed_paused_and_deleted() {
         if status != 200 {
             // On a busy machine, the dispatcher that the pause ended can leave a lease on the copy.
             assert!(response.to_string().contains("first delivers its last messages"), "{response}");
-            sleep(cmq_service::topics::LEASE).await;
+            sleep(cmq_topics::LEASE).await;
             until(&b, "topics", |page| page["topics"] == json!([])).await;
         }
         assert_eq!(c.refused("GET", &topic, "").await, "404 topic_not_found");

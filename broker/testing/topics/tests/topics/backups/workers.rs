@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cmq_base::testing::share;
+use cmq_cluster::types::{Outgoing, ReceivedMessage};
 use cmq_engine::command::StaleHandle;
 use cmq_service::Service;
-use cmq_service::topics::{Publication, testing};
-use cmq_service::types::{Outgoing, ReceivedMessage};
+use cmq_service::testing::topics;
+use cmq_topics::Publication;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -45,8 +46,8 @@ impl Ring {
             Queue::new(cluster, name.into()).create(AMPLE).await;
         }
         let service = cluster.service().await;
-        testing::topic(&service, TOPIC).await;
-        testing::subscribe(&service, TOPIC, SUBSCRIBED, |_| ()).await;
+        topics::topic(&service, TOPIC).await;
+        topics::subscribe(&service, TOPIC, SUBSCRIBED, |_| ()).await;
         for job in 0..JOBS {
             cluster.retry(async |service| send(&service, job, 0).await.ok_or("it is not acknowledged")).await;
         }
@@ -77,7 +78,7 @@ impl Ring {
     async fn work(self: Rc<Self>, queue: &'static str) {
         loop {
             let service = self.cluster.service().await;
-            match service.receive(queue, 1, Some(SECOND), Some(LEASE), &mut share()).await {
+            match service.queues().receive(queue, 1, Some(SECOND), Some(LEASE), &mut share()).await {
                 Ok(inputs) => {
                     for input in &inputs {
                         self.process(queue, input).await;
@@ -99,9 +100,12 @@ impl Ring {
         }
         let (service, began) = (self.cluster.service().await, Instant::now());
         if queue == COMPLETED {
-            _ = service.complete_and_send(NOTES, &input.receipt_handle, Outgoing::text("done")).await;
+            _ = service
+                .queues()
+                .complete_and_send(NOTES, &input.receipt_handle, Outgoing::text("done"))
+                .await;
         } else {
-            _ = service.delete(queue, &[&input.receipt_handle], StaleHandle::Accept).await;
+            _ = service.queues().delete(queue, &[&input.receipt_handle], StaleHandle::Accept).await;
         }
         self.longest_delete.set(self.longest_delete().max(began.elapsed()));
     }
@@ -111,11 +115,21 @@ impl Ring {
 async fn send(service: &Service, job: usize, step: usize) -> Option<()> {
     let (queue, body) = (QUEUES[step % QUEUES.len()], format!("{job} {step}"));
     if queue != SUBSCRIBED {
-        return service.send(queue, vec![Outgoing::text(body)]).await.ok().map(drop);
+        return service.queues().send(queue, vec![Outgoing::text(body)]).await.ok().map(drop);
     }
     let publication =
         Publication { body: body.into(), group: Some(job.to_string().into()), ..Publication::default() };
-    service.publisher(TOPIC).await.ok()?.publish(vec![publication]).await.ok()?.remove(0).ok().map(drop)
+    service
+        .topics()
+        .publisher(TOPIC)
+        .await
+        .ok()?
+        .publish(vec![publication])
+        .await
+        .ok()?
+        .remove(0)
+        .ok()
+        .map(drop)
 }
 
 fn parse(message: &ReceivedMessage) -> (usize, usize) {
@@ -127,11 +141,12 @@ fn parse(message: &ReceivedMessage) -> (usize, usize) {
 pub(super) async fn take_ready(service: &Service) -> Vec<(usize, usize)> {
     let mut found = Vec::new();
     for queue in QUEUES {
-        while let Ok(messages) = service.receive(queue, 16, Some(Duration::ZERO), None, &mut share()).await
+        while let Ok(messages) =
+            service.queues().receive(queue, 16, Some(Duration::ZERO), None, &mut share()).await
             && !messages.is_empty()
         {
             let handles = Vec::from_iter(messages.iter().map(|message| message.receipt_handle.as_str()));
-            service.delete(queue, &handles, StaleHandle::Accept).await.unwrap();
+            service.queues().delete(queue, &handles, StaleHandle::Accept).await.unwrap();
             found.extend(messages.iter().map(parse));
         }
     }

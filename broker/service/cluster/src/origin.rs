@@ -1,0 +1,32 @@
+//! The origin of a copy that was given up. It is one tag of its head: no protocol shows or sets the tags of a queue's message.
+
+use cmq_admin::topics::CopyOrigin;
+use cmq_engine::head::MessageHead;
+use serde::{Deserialize, Serialize};
+
+/// Begins the tag.
+pub const MARK: char = '\0';
+
+/// The origin, and what else a redrive needs and a queue may not keep.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Stored {
+    pub origin: CopyOrigin,
+    pub kind: Box<str>,
+    pub tags: Vec<Box<str>>,
+    pub group: Option<Box<str>>,
+    pub deduplication_id: Option<Box<str>>,
+}
+
+impl Stored {
+    pub fn take(head: &mut MessageHead) -> Option<Self> {
+        let stored = serde_json::from_str(head.tags.first()?.strip_prefix(MARK)?).ok()?;
+        head.tags.clear();
+        Some(stored)
+    }
+}
+
+/// Takes the origin out of the head of a parked copy or a dead letter.
+pub fn take_origin(head: &mut MessageHead) -> Option<CopyOrigin> {
+    Stored::take(head).map(|stored| stored.origin)
+}

@@ -1,0 +1,230 @@
+//! What an operator does with copies that were given up: list them, send them to their subscriber again, or purge them.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use cmq_admin::MessageList;
+use cmq_admin::topics::{CopiesDone, CopyOrigin};
+use cmq_cluster::types::ServiceError;
+use cmq_cluster::walk::{BodyPart, SeenMessage, StoredMessage, TriageError};
+use cmq_engine::attributes::QueueKind;
+use cmq_engine::browse::MessageState;
+use cmq_engine::catalogue::QueueEntry;
+use cmq_topics::copy::{MessageCopy, Source};
+use cmq_topics::deliver::retryable;
+use cmq_topics::{Subscription, Target};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use crate::{MessageOrder, Selection, Triage, TriageCore};
+
+impl Triage<'_> {
+    /// As [`Service::list_messages`], for the parked copies of a subscription.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn parked_messages(
+        self,
+        subscription: &Subscription,
+        selection: impl Into<Selection>,
+        order: MessageOrder,
+    ) -> Result<MessageList, TriageError> {
+        self.cluster().catch_up().await?;
+        let Some(parked) = subscription.parked_queue() else { return Ok(MessageList::default()) };
+        self.browse_entry(parked, selection, order).await
+    }
+
+    /// Moves one page of parked copies back to the outbox, in the current format of the subscription. Their retries begin anew.
+    ///
+    /// # Errors
+    /// A cursor that does not fit, or the broker cannot take the call now. A copy may then be both sent and still parked.
+    pub async fn redrive_parked(
+        self,
+        subscription: &Subscription,
+        selection: impl Into<Selection>,
+    ) -> Result<CopiesDone, TriageError> {
+        self.cluster().catch_up().await?;
+        let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
+        let (page, progress) = self.ready_page(parked, selection.into(), BodyPart::Whole, |_| true).await?;
+        self.redrive_page(parked, Some(subscription), page, progress).await
+    }
+
+    /// Moves the dead letters on one page of a queue back to their subscriptions, or `only` those of one. Other messages stay.
+    ///
+    /// # Errors
+    /// Queue missing, or as [`Service::redrive_parked`].
+    pub async fn redrive_dead_copies(
+        self,
+        queue: &str,
+        only: Option<&Subscription>,
+        selection: impl Into<Selection>,
+    ) -> Result<CopiesDone, TriageError> {
+        self.cluster().catch_up().await?;
+        let queue = self.queues().find(queue).await?;
+        let is_wanted = |it: &StoredMessage| {
+            it.origin().is_some_and(|origin| only.is_none_or(|only| only.gave_up(&origin)))
+        };
+        let (page, progress) = self.ready_page(&queue, selection.into(), BodyPart::Whole, is_wanted).await?;
+        self.redrive_page(&queue, only, page, progress).await
+    }
+
+    /// Deletes one page of parked copies.
+    ///
+    /// # Errors
+    /// A cursor that does not fit, or the broker cannot take the call now.
+    pub async fn purge_parked(
+        self,
+        subscription: &Subscription,
+        selection: impl Into<Selection>,
+    ) -> Result<CopiesDone, TriageError> {
+        self.cluster().catch_up().await?;
+        let Some(parked) = subscription.parked_queue() else { return Ok(CopiesDone::default()) };
+        let (page, mut progress) =
+            self.ready_page(parked, selection.into(), BodyPart::None, |_| true).await?;
+        progress.done = self.core.cluster.discard_all(&page).await? as u64;
+        Ok(progress)
+    }
+
+    pub async fn redrive_page(
+        self,
+        queue: &QueueEntry,
+        only: Option<&Subscription>,
+        page: Vec<StoredMessage>,
+        mut progress: CopiesDone,
+    ) -> Result<CopiesDone, TriageError> {
+        let mut by_origin: BTreeMap<_, (Vec<MessageCopy>, Vec<StoredMessage>)> = BTreeMap::new();
+        for message in page {
+            let Some((copy, origin)) =
+                message.body().and_then(|body| MessageCopy::from_given_up(&message.head, body))
+            else {
+                progress.kept += u64::from(queue.parks_for().is_some());
+                continue;
+            };
+            if only.is_none_or(|only| only.gave_up(&origin)) {
+                let (copies, messages) = by_origin.entry((origin.topic, origin.subscription)).or_default();
+                copies
+                    .push(MessageCopy { source: Some(Source::unordered(queue.id, message.seen.id)), ..copy });
+                messages.push(message);
+            }
+        }
+        for ((topic, name), (copies, messages)) in by_origin {
+            let found = self.topics().visible_subscription(&topic, &name);
+            let Some(subscription) = found.filter(|one| one.takes_redrive(queue)) else {
+                progress.kept += copies.len() as u64;
+                continue;
+            };
+            let render = |(copy, message): (MessageCopy, &StoredMessage)| {
+                self.core.topics.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms)
+            };
+            let copies = Vec::from_iter(copies.into_iter().zip(&messages).map(render));
+            self.return_to_outbox(&subscription, &copies).await?;
+            progress.done += self.core.cluster.finish_moves(&messages).await? as u64;
+        }
+        Ok(progress)
+    }
+
+    /// Sends a dead letter to its subscription with another head and body. The original stays.
+    pub(crate) async fn send_edited_copy(
+        self,
+        queue: &QueueEntry,
+        original: &SeenMessage,
+        head: &[u8],
+        body: Bytes,
+    ) -> Result<CopyOrigin, TriageError> {
+        let source = Some(Source::edited(queue.id, original.id, xxh3_64_with_seed(&body, xxh3_64(head))));
+        let (copy, origin) = MessageCopy::from_given_up(head, body).ok_or(TriageError::CannotGo)?;
+        let found = self.topics().visible_subscription(&origin.topic, &origin.subscription);
+        let subscription = found.filter(|it| it.takes_redrive(queue)).ok_or(TriageError::CannotGo)?;
+        let copy = self.core.topics.in_current_format(&subscription, copy, original.view.slot.sent_ms);
+        if let Some(target) = self.core.topics.target_queue(&subscription).filter(|target| !copy.fits(target))
+        {
+            let (size, limit) = (copy.size(), target.attributes.settings.max_message_bytes);
+            return Err(ServiceError::MessageTooLarge { size, limit }.into());
+        }
+        if self.core.target_obstacle(&subscription, &copy).is_some() {
+            return Err(TriageError::CannotGo);
+        }
+        self.return_to_outbox(&subscription, &[MessageCopy { source, ..copy }]).await?;
+        Ok(origin)
+    }
+
+    pub(crate) async fn return_to_outbox(
+        self,
+        subscription: &Subscription,
+        copies: &[MessageCopy],
+    ) -> Result<(), ServiceError> {
+        self.caller
+            .add_to_trail(format_args!("subscription/{}/{}", subscription.topic_name, subscription.name));
+        let (usage, allowance) = subscription.activity.measurement();
+        if usage.backlog_excess(&allowance) > 0 {
+            return Err(ServiceError::Busy(
+                "the backlog of the subscription is nearly full, and must shrink first",
+            ));
+        }
+        let form = |copy: &MessageCopy| copy.for_outbox(subscription.is_fifo());
+        self.core
+            .topics
+            .copy_sender()
+            .send_copies(subscription, &subscription.entry, copies, form)
+            .await
+            .map_err(retryable)
+    }
+
+    /// Why its subscription would give up a dead letter again, for people.
+    pub(crate) fn copy_obstacle(self, message: &StoredMessage) -> Option<&'static str> {
+        let (copy, origin) = MessageCopy::from_given_up(&message.head, message.body()?)?;
+        let subscription = self.topics().visible_subscription(&origin.topic, &origin.subscription)?;
+        let copy = self.core.topics.in_current_format(&subscription, copy, message.seen.view.slot.sent_ms);
+        self.core.target_obstacle(&subscription, &copy)
+    }
+
+    /// The ready messages of one page, and where the next page begins. A FIFO group stays from its first wanted message that is not ready.
+    pub async fn ready_page(
+        self,
+        queue: &QueueEntry,
+        mut selection: Selection,
+        body: BodyPart,
+        is_wanted: impl Fn(&StoredMessage) -> bool,
+    ) -> Result<(Vec<StoredMessage>, CopiesDone), TriageError> {
+        let (mut progress, query) = (CopiesDone::default(), &mut selection.query);
+        progress.sent_before_ms = query
+            .sent_before_ms
+            .unwrap_or(u64::MAX)
+            .min(self.core.cluster.replica.newest_stamp_ms().await.map_err(ServiceError::from)? + 1);
+        let keeps_order = queue.attributes.kind != QueueKind::Standard && queue.parks_for().is_none();
+        (query.visited.in_flight, query.body, query.sent_before_ms) =
+            (keeps_order, body, Some(progress.sent_before_ms));
+        let mut filled = self.begin_page(selection)?;
+        let cursor = self.core.cluster.fill(queue, &mut filled).await?;
+        let mut page = filled.into_messages();
+        progress.cursor = cursor.map(|cursor| cursor.encode());
+        page.retain(is_wanted);
+        let mut held = None;
+        page.retain(|message| {
+            let is_hidden = matches!(
+                message.seen.view.state,
+                MessageState::InFlight { .. } | MessageState::Delayed { .. }
+            );
+            if is_hidden && keeps_order {
+                held = Some(message.lane());
+                message.skip_group(&mut progress);
+            }
+            let stays = is_hidden || held == Some(message.lane());
+            progress.kept += u64::from(stays);
+            !stays
+        });
+        Ok((page, progress))
+    }
+}
+
+impl TriageCore {
+    /// Past failures do not count: only the next delivery shows that a subscriber is repaired.
+    fn target_obstacle(&self, subscription: &Subscription, copy: &MessageCopy) -> Option<&'static str> {
+        match self.topics.target_queue(subscription) {
+            Some(target) => (!copy.suits(subscription, &target)).then_some(
+                "At least one still does not fit the target queue. Raise its maxMessageBytes, or edit the message.",
+            ),
+            None => matches!(subscription.settings.target, Target::Queue(_))
+                .then_some("The target queue of their subscription is missing. Create it first."),
+        }
+    }
+}
