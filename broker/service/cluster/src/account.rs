@@ -62,6 +62,7 @@ pub struct Region(Box<str>);
 pub struct InvalidRegion;
 
 impl Region {
+    /// The name, such as `eu-west-1`.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -1,4 +1,4 @@
-//! What any caller may know of this broker, and its leaving.
+//! What any caller may know of this broker, the rate of its management calls, and its leaving.
 
 use std::sync::atomic::Ordering;
 

@@ -1,4 +1,4 @@
-//! The broker without a caller: the state that all handles share, and its requests to the driver.
+//! The cluster without a caller: the state that all layers share, and its requests to the driver.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -26,24 +26,31 @@ use crate::uuid::Uuids;
 use crate::walk::WALKS_MAX;
 use crate::{Rules, room};
 
-/// The state that all handles share. Its methods check no right, and see every queue.
+/// The state that all layers share. Its methods check no right, and see every queue.
 #[derive(Debug)]
 pub struct ClusterCore {
     /// For requests. Reads go through `replica`.
     pub node: NodeHandle,
+    /// Reads this broker's replicas, which may lag.
     pub replica: Replica,
     /// All queues, without a scope.
     pub directory: Directory,
+    /// What holds for the calls of clients.
     pub rules: Rules,
+    /// Counts calls against the rates of `rules`.
     pub limiter: Limiter,
+    /// The limits that have lately refused calls, for the list of problems.
     pub refusals: RecentRefusals,
     /// Places for walks over messages.
     pub(crate) walks: Semaphore,
     pub(crate) is_leaving: AtomicBool,
     /// Written during an advance of the manual clock, which alone decides at which of its stops ticks are sent.
     pub advancing: RwLock<()>,
+    /// How much room is left for messages.
     pub room: room::Gauge,
+    /// For how long this broker wants purges and deletions to be undoable.
     pub undo_time: UndoTime,
+    /// Keeps the traces and the lists of consumers.
     pub recorder: Arc<Recorder>,
 }
 
@@ -66,6 +73,7 @@ impl ClusterCore {
         }
     }
 
+    /// The time of queues, in Unix milliseconds, and whether it only moves when it is turned.
     pub fn clock(&self) -> (u64, bool) {
         self.node.clock()
     }
@@ -83,6 +91,7 @@ impl ClusterCore {
         }
     }
 
+    /// As [`ClusterCore::refresh`], and also for what all shards answered before.
     pub async fn catch_up(&self) -> Result<(), ServiceError> {
         let shards = async {
             // A count waits for all shards, whether there is such a queue or not.
@@ -94,7 +103,7 @@ impl ClusterCore {
         tokio::try_join!(self.refresh(), shards).map(drop)
     }
 
-    /// Has a command applied to the catalogue.
+    /// Has a command applied to the catalogue. A refusal is part of the outcome.
     pub async fn apply_command(&self, command: CatalogueCommand) -> Result<CatalogueOutcome, ServiceError> {
         match self.node.request(Request::Catalogue(command)).await {
             Reply::Catalogue(outcome) => Ok(outcome),
@@ -123,10 +132,12 @@ impl ClusterCore {
         Notes::begin(&self.recorder, &self.node, caller, place)
     }
 
+    /// What makes UUIDs of message numbers. Fails until the cluster is founded.
     pub fn uuids(&self) -> Result<Uuids, ServiceError> {
         Ok(Uuids::new(&self.handles()?))
     }
 
+    /// What makes and checks receipt handles now. Fails until the cluster is founded.
     pub fn handles(&self) -> Result<Handles, ServiceError> {
         self.directory.handles().ok_or(ServiceError::Busy("the cluster is being founded"))
     }

@@ -19,7 +19,12 @@ pub enum Starter {
     /// The queue's team, by self-service.
     Console,
     /// An identity, a static key, or both.
-    Client { identity: Option<String>, key: Option<String> },
+    Client {
+        /// As `NAMESPACE/NAME`.
+        identity: Option<String>,
+        /// The id of the static key.
+        key: Option<String>,
+    },
 }
 
 /// The note for a command that starts or stops a redrive.

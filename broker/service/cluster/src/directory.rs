@@ -249,10 +249,12 @@ impl Directory {
         self.scope()?.identity()
     }
 
+    /// How many of its queues count against the quota of a namespace.
     pub fn queues_charged_to(&self, namespace: &str) -> u64 {
         self.all().iter().filter(|queue| queue.tenant() == Some(namespace)).count() as u64
     }
 
+    /// Whether any of its queues sends dead letters to `queue`.
     pub fn has_sources(&self, queue: &QueueEntry) -> bool {
         self.list_sources(queue.id, "", 0, 1).total > 0
     }

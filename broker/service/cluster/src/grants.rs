@@ -34,6 +34,7 @@ pub fn encode(grants: &[Grant], namespace: &str) -> Option<String> {
     (!merged.is_empty()).then(|| lines.collect())
 }
 
+/// Reads what [`encode`] wrote. It skips malformed lines and unknown rights.
 pub fn decode(label: Option<&str>) -> Vec<Grant> {
     let grants = lines(label).filter_map(|(subject, rights)| {
         let (namespace, name) = subject.split_once('/')?;

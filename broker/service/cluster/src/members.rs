@@ -22,7 +22,7 @@ pub struct Membership {
 impl Cluster<'_> {
     /// Wants these members and no others; each message stored by so many of them, one of
     /// [`REPLICATION_FACTORS`](cmq_engine::catalogue::REPLICATION_FACTORS); and at least so many shards, up to
-    /// [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). The groups go there by themselves after the answer; see [`Service::members`].
+    /// [`SHARDS_MAX`](cmq_engine::limits::SHARDS_MAX). The groups go there by themselves after the answer; see [`Cluster::members`].
     ///
     /// # Errors
     /// A slot is named twice, no member with data would stay, most voters would change, or the broker cannot take the call now.

@@ -26,7 +26,7 @@ pub(crate) fn write(kind: u8, shard: GroupId, delivery: &DeliveryId) -> [u8; BYT
     bytes
 }
 
-/// Reads what [`write`] wrote; None when it is of another kind.
+/// Reads what [`write()`] wrote; None when it is of another kind.
 pub(crate) fn read(kind: u8, bytes: &[u8; BYTES]) -> Option<(GroupId, DeliveryId)> {
     let mut from = &bytes[..];
     if from.get_u8() != kind {

@@ -1,4 +1,4 @@
-//! What a broker records for [traces and lists of consumers](crate::trace): the events of its engine, and the notes of its calls.
+//! What a broker records for traces and lists of consumers: the events of its engine, and the notes of its calls.
 //!
 //! Both kinds of records share one bounded store. Calls of any feature write here, so this module depends on none of them.
 

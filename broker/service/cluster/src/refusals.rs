@@ -12,10 +12,15 @@ pub const REFUSAL_SHOWN_MS: u64 = 5 * 60_000;
 /// A limit, with the queue or topic that has met it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
+    /// The queue has as many delayed messages as it allows.
     Delayed(QueueId),
+    /// A send did not fit into the state memory.
     Memory(QueueId),
+    /// A shard has reached one of its bounds.
     Shard(QueueId),
+    /// The queue or topic is called too often (`--queue-rate`).
     Rate(QueueId),
+    /// Calls about queues come too often (`--manage-rate`).
     ManageRate,
 }
 
@@ -34,6 +39,7 @@ impl Limit {
         }
     }
 
+    /// The queue or topic. None: the limit is that of the whole broker.
     pub fn place(self) -> Option<QueueId> {
         match self {
             Self::Delayed(id) | Self::Memory(id) | Self::Shard(id) | Self::Rate(id) => Some(id),

@@ -29,6 +29,7 @@ const QUEUE_PARTS_PER_QUERY: usize = 16_384;
 
 type Queried<T> = Result<T, QueryError>;
 
+/// Bounded queries of this broker's replicas. Each fails if the driver has too many of them, hangs or stops.
 #[derive(Debug)]
 pub struct Replica {
     node: NodeHandle,
@@ -43,6 +44,7 @@ pub struct Members {
     /// What each one last reported of itself, and how many milliseconds ago.
     pub(crate) pulses: BTreeMap<NodeId, (Pulse, u64)>,
     pub(crate) is_settled: bool,
+    /// Whether some group still has the vote of a volume that was replaced.
     pub has_lost_voter: bool,
     /// None: the catalogue is not here.
     pub(crate) replication_factor: Option<u8>,
@@ -97,6 +99,7 @@ impl Replica {
         self.node.query(|driver| driver.catalogue().map(Catalogue::cluster_id)).await
     }
 
+    /// The members as this broker knows them. It asks no other broker.
     pub async fn members(&self) -> Queried<Members> {
         let own = self.node.id();
         let read = move |driver: &Driver<Token>| {
@@ -127,6 +130,7 @@ impl Replica {
         self.node.query(move |driver| driver.hash(group).map(|(index, _)| index)).await
     }
 
+    /// The figures of the driver and of each group.
     pub async fn figures(&self) -> Queried<DriverFigures> {
         self.node.query(|driver| driver.figures()).await
     }

@@ -49,10 +49,12 @@ pub struct Member {
 }
 
 impl Room {
+    /// The members that store messages and have reported their volumes.
     pub fn members(&self) -> &[Member] {
         &self.members
     }
 
+    /// The part of the state memory that live messages leave.
     pub fn memory_bytes(&self) -> u64 {
         self.memory_bytes
     }
@@ -79,6 +81,7 @@ impl Room {
 }
 
 impl Member {
+    /// Its id in the Raft groups.
     pub fn node(&self) -> NodeId {
         self.latest.node
     }
@@ -88,6 +91,7 @@ impl Member {
         &self.latest.shards
     }
 
+    /// About what the trash takes on its volume.
     pub fn trash_bytes(&self) -> u64 {
         self.latest.trash_bytes
     }
@@ -155,6 +159,7 @@ impl History {
 pub struct Gauge(Mutex<(Room, BTreeMap<NodeId, History>)>);
 
 impl Gauge {
+    /// The result of the last [`Gauge::measure`]. Before the first, it has no members.
     pub fn latest(&self) -> Room {
         self.0.lock().0.clone()
     }

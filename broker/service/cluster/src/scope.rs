@@ -1,8 +1,9 @@
 //! Callers that reach only some queues: those of their namespaces, or those with a grant for their identity.
 //!
 //! A call gets at a queue in two ways. It looks the queue up in the directory, which for such a caller has no others. Or it names the
-//! queue in a command to the catalogue, and all of these pass [`Service::confine`]. So no action needs a check of its own, and the queue of
-//! another team is answered like one that does not exist. What an identity may do with the queues that it sees is in [`crate::grants`].
+//! queue in a command to the catalogue, and `cmq-queues` confines all of these to the scope. So no action needs a check of its own, and
+//! the queue of another team is answered like one that does not exist. What an identity may do with the queues that it sees is in
+//! [`crate::grants`].
 
 use cmq_admin::access::{Identity, Right};
 use cmq_engine::catalogue::{Creator, QueueEntry};
@@ -21,6 +22,7 @@ pub struct Scope {
     is_console: bool,
     is_self_service: bool,
     may_create: bool,
+    /// Turns true with [`Scope::revoke`]. Waiting receives watch it.
     pub is_revoked: watch::Sender<bool>,
 }
 
@@ -80,10 +82,12 @@ impl Scope {
         }
     }
 
+    /// Whether the caller names queues as the catalogue stores them, as the admin API does.
     pub fn uses_stored_names(&self) -> bool {
         self.is_console
     }
 
+    /// The error for a call that it may not make. `what` ends a sentence that begins with "may not".
     pub fn refusal(&self, what: &'static str) -> ServiceError {
         match &self.identity {
             Some(identity) => ServiceError::AccessDenied(format!("{identity} may not {what}")),
@@ -91,6 +95,7 @@ impl Scope {
         }
     }
 
+    /// What a redrive remembers of this caller, so that it can end when the caller loses its rights.
     pub fn starter(&self) -> Starter {
         if self.is_self_service {
             return Starter::Console;

@@ -42,6 +42,7 @@ impl fmt::Display for Object<'_> {
 #[derive(Clone, Debug, Default)]
 pub struct Trail(Arc<Mutex<Notes>>);
 
+/// What the clones of a [`Trail`] share.
 #[derive(Debug, Default)]
 pub struct Notes {
     objects: Vec<String>,
@@ -62,7 +63,7 @@ impl Trail {
         std::mem::take(&mut self.lock().objects)
     }
 
-    /// Whether [`Service::note_refusal`] was called.
+    /// Whether [`Caller::note_refusal`] was called.
     pub fn has_refusal(&self) -> bool {
         self.lock().has_refusal
     }
@@ -90,6 +91,7 @@ impl Caller {
         }
     }
 
+    /// As [`Trail::add`]. It does nothing for a call without a trail.
     pub fn add_to_trail(&self, object: impl fmt::Display) {
         if let Some(trail) = &self.trail {
             trail.add(object);

@@ -36,7 +36,7 @@ impl UndoTime {
         if self.is_in_force.load(Ordering::Relaxed) { Ok(None) } else { self.compare(replica).await }
     }
 
-    /// As [`UndoTime::pending`], but it notices a broker with another setting that has replaced this one's.
+    /// The command that puts this setting into force, if any. It always reads the catalogue, so it notices another broker's setting.
     pub async fn compare(&self, replica: &Replica) -> Result<Option<TrashCommand>, QueryError> {
         let Some(seconds) = self.seconds() else { return Ok(None) };
         let agrees = replica.trash_header().await?.map(|(in_force, _)| in_force == seconds);

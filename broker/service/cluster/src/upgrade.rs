@@ -46,7 +46,7 @@ impl Cluster<'_> {
     /// No other method asks for an engine version up to that one. So this one must succeed before anything else changes the state.
     ///
     /// # Errors
-    /// As [`Service::finish_upgrade`].
+    /// As [`Cluster::finish_upgrade`].
     pub async fn finish_earlier_upgrades(self) -> Result<(), FinishError> {
         let is_done = self.core.replica.all_groups_have_reached(SERVED_SINCE).await;
         if !is_done.map_err(ServiceError::from)? && self.raise_engine(EngineVersion::oldest_served()).await? {

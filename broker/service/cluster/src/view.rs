@@ -151,6 +151,7 @@ pub fn message(
     }
 }
 
+/// The name of a reason in the admin API.
 pub fn dead_letter_reason(reason: DeadLetterReason) -> &'static str {
     match reason {
         DeadLetterReason::ReceiveCount => "receive_count",

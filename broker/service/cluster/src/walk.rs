@@ -1,4 +1,6 @@
 //! Looks at messages without consuming them, and takes chosen ones out of a queue.
+//!
+//! Several layers above walk over messages, so the walk is here. It checks no right, and leaves searching and decoding to a [`Sieve`].
 
 pub mod moves;
 mod newest;
@@ -37,6 +39,7 @@ pub const SEARCHED_BYTES_MAX: usize = 64 << 20;
 /// Concurrent calls that scan messages. One more gets status 503.
 pub const WALKS_MAX: usize = 4;
 
+/// The error when a shard refuses to take one more message out of the middle of a backlog.
 pub const TOO_MANY_HOLES: ServiceError =
     ServiceError::Busy("too many messages were removed from the middle of backlogs (receive or purge these)");
 
@@ -96,7 +99,7 @@ impl MessageQuery {
 pub struct SeenMessage {
     /// Number of the message.
     pub id: MessageId,
-    /// Names it for [`Service::remove_message`] and [`Service::return_message`].
+    /// Names it in a later call, such as one that removes or returns it.
     pub reference: MessageRef,
     /// What the queue knows of it.
     pub view: MessageView,

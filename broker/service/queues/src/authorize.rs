@@ -1,7 +1,7 @@
 //! Decides whether an identity may do what it asks.
 //!
-//! A protocol names the right of an action once, in [`Service::for_call`]. Every lookup of a queue or topic through the resulting handle
-//! checks that right. A handle that has an identity and names no right is refused every lookup.
+//! A protocol names the right of an action once, and [`Queues::caller_for`] puts it into the [`Caller`]. Every lookup of a queue or topic
+//! for that caller checks the right. A caller that has an identity and names no right is refused every lookup.
 
 use std::sync::Arc;
 

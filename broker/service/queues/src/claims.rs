@@ -39,6 +39,7 @@ pub enum FalseClaim {
 }
 
 impl FalseClaim {
+    /// What to do about it, as a whole sentence.
     pub fn remedy(self) -> &'static str {
         match self {
             Self::Deny => "Remove the statement, and limit callers with grants or keys (docs/access.md).",
@@ -70,10 +71,12 @@ impl Protections {
         (!is_harmless && !self.has_encrypted_volumes).then_some(FalseClaim::Encryption(name))
     }
 
+    /// What the stored attributes of a queue promise in vain.
     pub fn false_claims_of_queue(self, labels: &Labels) -> impl Iterator<Item = FalseClaim> {
         self.stored_claims(labels, "")
     }
 
+    /// What the stored attributes of a topic promise in vain.
     pub fn false_claims_of_topic(self, labels: &Labels) -> impl Iterator<Item = FalseClaim> {
         self.stored_claims(labels, TOPIC_PREFIX)
     }
@@ -128,6 +131,7 @@ impl Queues<'_> {
 }
 
 impl QueueCore {
+    /// What protects this broker: nothing, until [`Queues::set_protections`] is called.
     pub fn protections(&self) -> Protections {
         self.protections.get().copied().unwrap_or_default()
     }

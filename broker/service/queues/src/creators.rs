@@ -64,7 +64,7 @@ impl Queues<'_> {
         }
     }
 
-    /// The part of [`Service::confine`] that is about a new queue.
+    /// The part of [`Queues::confine`] that is about a new queue.
     pub(crate) async fn confine_creation(
         self,
         scope: &Scope,
@@ -142,6 +142,7 @@ fn is_grants_tag(label: &str) -> bool {
     label.strip_prefix("tag:") == Some(GRANTS_TAG)
 }
 
+/// The error for a caller that would create a queue or topic under the name of one that it cannot see.
 pub fn name_taken(name: &str) -> ServiceError {
     ServiceError::AccessDenied(format!(
         "the name {name} is taken, and the caller has no right there; choose another name, or ask its owner for a grant"

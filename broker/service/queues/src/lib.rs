@@ -30,24 +30,26 @@ use grant_changes::GrantObserver;
 use quotas::{Holdings, Quotas};
 use schedules::SchedulesState;
 
-/// The state that all handles share. Its methods check no right.
+/// The state that all [`Queues`] handles share. Its methods check no right.
 #[derive(Debug)]
 pub struct QueueCore {
     cluster: Arc<ClusterCore>,
     naming: OnceLock<Naming>,
     protections: OnceLock<Protections>,
+    /// The limits of each namespace, and what it has used of them.
     pub quotas: Quotas,
     /// What each namespace holds of the catalogue.
     holdings: Arc<Holdings>,
     /// Walks that sends with `cmq.completes` cause. They must leave places for operators.
     size_checks: Semaphore,
+    /// The identities that are refused whatever their grants.
     pub denied: DenyList,
     grant_observer: OnceLock<Arc<dyn GrantObserver>>,
     schedules: SchedulesState,
 }
 
 impl QueueCore {
-    /// The layer on top of these.
+    /// The layer on top of `cluster`. `holdings` must get every change of its catalogue.
     pub fn new(cluster: Arc<ClusterCore>, holdings: Arc<Holdings>) -> Self {
         Self {
             cluster,

@@ -26,7 +26,7 @@ impl Queues<'_> {
         self.known_queue(name)
     }
 
-    /// As [`Service::find`], with every change that was answered before, by whichever broker.
+    /// As [`Queues::find`], with every change that was answered before, by whichever broker.
     ///
     /// # Errors
     /// As there.
@@ -35,11 +35,12 @@ impl Queues<'_> {
         self.known_queue(name)
     }
 
+    /// As [`Queues::find`], by what this broker knows now.
     pub fn known_queue(self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
         Ok(self.keep_alias(self.stored_queue(&self.stored_queue_name(name))?, name))
     }
 
-    /// As [`Service::find`], for a name that is resolved already.
+    /// As [`Queues::find`], for a name that is resolved already.
     pub(crate) async fn find_stored(self, name: &str) -> Result<Arc<QueueEntry>, ServiceError> {
         if let Ok(entry) = self.stored_queue(name) {
             return Ok(entry);

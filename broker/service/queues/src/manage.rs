@@ -1,4 +1,4 @@
-//! Which queues there are, and what they are.
+//! Lists, describes, changes, purges and deletes queues.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Queues<'_> {
     /// Changes a label whose new text was made from the queue as it was `read`.
     ///
     /// # Errors
-    /// As [`Service::change_queue`], or the queue has changed since.
+    /// As [`Queues::change_queue`], or the queue has changed since.
     pub async fn rewrite_label(self, read: &QueueEntry, label: LabelChange) -> Result<(), ServiceError> {
         self.patch(&read.name, AttributesPatch::default(), vec![label], Some(read.revision)).await.map(drop)
     }
@@ -130,6 +130,7 @@ impl Queues<'_> {
         run_to_end(change).await?
     }
 
+    /// Applies a command with stored names, within the caller's scope and its namespace's share. Returns the queue that it is about.
     pub async fn change_catalogue(self, command: CatalogueCommand) -> Result<Option<QueueId>, ServiceError> {
         let name = command.queue().unwrap_or_default().to_owned();
         let target = command.target().unwrap_or_default().to_owned();
@@ -213,7 +214,7 @@ impl Queues<'_> {
         Ok((names(&entries), has_more))
     }
 
-    /// As [`Service::list_names`], of the queues whose dead letters go to `queue`.
+    /// As [`Queues::list_names`], of the queues whose dead letters go to `queue`.
     ///
     /// # Errors
     /// The broker cannot take the call now.

@@ -52,7 +52,7 @@ impl<'a> Queues<'a> {
         self.receive_attempt(queue, max, wait, visibility, None, share).await
     }
 
-    /// As [`Service::receive`]. Repeated with the same attempt id within five minutes, it hands out the same messages under the
+    /// As [`Queues::receive`]. Repeated with the same attempt id within five minutes, it hands out the same messages under the
     /// same handles, unless one of them was deleted or its visibility changed. Only FIFO queues know attempt ids.
     ///
     /// # Errors
@@ -114,7 +114,7 @@ impl<'a> Queues<'a> {
     }
 
     /// Changes for how long from now messages stay hidden that were handed out; zero makes one ready. One outcome a handle, in
-    /// order. `stale` is as for [`Service::delete`].
+    /// order. `stale` is as for [`Queues::delete`].
     ///
     /// # Errors
     /// Queue missing.

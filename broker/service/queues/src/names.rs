@@ -122,7 +122,7 @@ impl<'a> Queues<'a> {
         }
     }
 
-    /// Grants play no part, or another team could redirect a name by granting a right.
+    /// The stored name that the caller means by `name`. Grants play no part, or another team could redirect a name by granting a right.
     pub fn resolve<'n>(self, name: &'n str, find: Find<'_>) -> Cow<'n, str> {
         // Teams can move to qualified names before the switch. A caller without a scope may be about to create a queue of that form.
         if self.naming() != Naming::PerNamespace && self.caller.directory.scope().is_none() {
@@ -176,11 +176,12 @@ impl<'a> Queues<'a> {
 }
 
 impl QueueCore {
+    /// Where names are unique. The default holds until [`Queues::set_naming`] is called.
     pub fn naming(&self) -> Naming {
         self.naming.get().copied().unwrap_or_default()
     }
 
-    /// The queue of a stored name.
+    /// The queue of a stored name, in whichever scope.
     pub fn any_queue(&self, name: &str) -> Option<Arc<QueueEntry>> {
         self.cluster.directory.find(name)
     }

@@ -32,10 +32,12 @@ pub use policy::Policy;
 pub struct Quotas(OnceLock<Mutex<Ledger>>);
 
 impl Quotas {
+    /// Replaces the quotas at once. [`QueueCore::update_shares`] must follow.
     pub fn set_policy(&self, policy: Policy) {
         self.0.get_or_init(Mutex::default).lock().set_policy(policy);
     }
 
+    /// Locks the ledger, for which sends then wait. None: no policy was ever set.
     pub fn ledger(&self) -> Option<MutexGuard<'_, Ledger>> {
         self.0.get().map(Mutex::lock)
     }
@@ -65,6 +67,7 @@ impl Quotas {
         self.ledger().map_or(0, |ledger| ledger.undeleted_percent(namespace))
     }
 
+    /// One item for each limit in force, for the metrics.
     pub fn stats(&self) -> Vec<QuotaStats> {
         self.ledger().map(|ledger| ledger.stats()).unwrap_or_default()
     }

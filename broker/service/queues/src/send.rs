@@ -22,7 +22,8 @@ use crate::{QueueCore, Queues};
 pub use cmq_replication::deduplication::in_scope;
 
 impl Queues<'_> {
-    /// Stores up to [`super::types::BATCH_MESSAGES_MAX`] messages of one group, or without any, durably; all or none.
+    /// Stores up to [`BATCH_MESSAGES_MAX`](cmq_cluster::types::BATCH_MESSAGES_MAX) messages of one group, or without any, durably; all or
+    /// none.
     ///
     /// # Errors
     /// Queue missing, a limit or the rate of the queue, or the broker cannot take the call now.
@@ -33,8 +34,8 @@ impl Queues<'_> {
         self.core.store(&self.caller.directory, self.caller.name.as_ref(), &entry, messages).await
     }
 
-    /// Stores up to [`super::types::BATCH_MESSAGES_MAX`] messages durably, and says of each what became of it, in order. Those of
-    /// one group of a FIFO queue are stored in order, all or none.
+    /// Stores up to [`BATCH_MESSAGES_MAX`](cmq_cluster::types::BATCH_MESSAGES_MAX) messages durably, and says of each what became of it,
+    /// in order. Those of one group of a FIFO queue are stored in order, all or none.
     ///
     /// # Errors
     /// Queue missing, the rate of the queue, or the broker cannot take the call now.
@@ -73,6 +74,7 @@ impl Queues<'_> {
         Ok(sent)
     }
 
+    /// As [`Queues::find`], and counts one send against the rate of the queue.
     pub async fn find_for_send(self, queue: &str) -> Result<std::sync::Arc<QueueEntry>, ServiceError> {
         let entry = self.find(queue).await?;
         if self.core.cluster.limiter.send(entry.id) {

@@ -59,6 +59,7 @@ impl CallerName {
         Self(bytes.into())
     }
 
+    /// The whole encoding, with the program. [`shown`] reads it.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }

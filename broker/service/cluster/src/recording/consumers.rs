@@ -29,6 +29,7 @@ const SENT_ROWS_MAX: usize = 512;
 /// No receive waits so long, so an older count is that of a broker that has gone.
 const WAIT_MS_MAX: u64 = 35_000;
 
+/// What one broker has counted of one caller of one queue.
 #[derive(Clone, Debug, Default)]
 pub struct Row {
     waiting: u64,
@@ -76,6 +77,7 @@ impl Row {
         self.leases.push_back((key, until_ms));
     }
 
+    /// The delivery keys of the leases that it remembers, and that have not run out.
     pub fn held(&self, now_ms: u64) -> impl Iterator<Item = u64> {
         self.leases.iter().filter(move |(_, until_ms)| *until_ms > now_ms).map(|(key, _)| *key)
     }
@@ -178,6 +180,7 @@ impl Consumers {
         caller
     }
 
+    /// Drops the rows that have been idle for [`IDLE_MS`], unless they hold a lease or have yet to be sent.
     pub fn expire(&self, now_ms: u64) {
         self.own_mut().expire(now_ms);
         self.peers.lock().retain(|_, table| {
@@ -214,6 +217,7 @@ impl Consumers {
         out.bytes
     }
 
+    /// Replaces the copies of a peer's rows by those that it has sent. After an error, the rows before the malformed one stay merged.
     pub fn merge(&self, peer: NodeId, rows: &[u8]) -> Result<(), DecodeError> {
         let (mut peers, mut from) = (self.peers.lock(), Reader::new(rows, "the consumers of another broker"));
         while !from.is_empty() {

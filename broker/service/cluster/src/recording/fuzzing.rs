@@ -7,7 +7,9 @@ use super::caller::{self, CallerName};
 use super::consumers::{Consumers, QUEUE_ROWS_MAX};
 use super::record::{Chunk, Kind, Record, records};
 
+/// Reads the notes of another broker, and checks that they survive being stored.
 pub const NOTES: Target = Target { name: "gossip_notes", run: notes, seeds: note_seeds };
+/// Merges the rows of another broker, and checks that their limit holds.
 pub const CONSUMERS: Target = Target { name: "gossip_consumers", run: consumers, seeds: consumer_seeds };
 
 const QUEUE: QueueId = QueueId(5);

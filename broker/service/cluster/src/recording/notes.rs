@@ -41,6 +41,7 @@ impl<'a> Notes<'a> {
         Self { trace_ids: ids.collect(), ..self }
     }
 
+    /// Notes who sent the stored messages. `bodies` are in the order that [`Notes::before_send`] saw.
     pub fn sent(&self, shard: GroupId, bodies: &[BodyRef]) {
         self.add(bodies.iter().zip(&self.trace_ids).map(|(body, text)| Record {
             message: MessageId::of(shard, *body).0,
@@ -54,10 +55,12 @@ impl<'a> Notes<'a> {
         Record::new(kind, self.place, self.at_ms)
     }
 
+    /// A note that names the caller, if there is one.
     pub fn by_caller(&self, kind: Kind) -> Record<'a> {
         Record { caller: self.caller.map_or(&[], CallerName::traced_bytes), ..self.note(kind) }
     }
 
+    /// Stores notes, and passes them on to the other brokers and the log.
     pub fn add<'r>(&self, notes: impl IntoIterator<Item = Record<'r>>) {
         self.recorder.add_notes(notes);
     }
@@ -82,6 +85,7 @@ pub struct Consuming<'a> {
 }
 
 impl<'a> Consuming<'a> {
+    /// Begins a call on `queue`. Without a caller, it counts in no row.
     pub fn new(
         recorder: &'a Recorder,
         node: &'a NodeHandle,
@@ -91,11 +95,13 @@ impl<'a> Consuming<'a> {
         Self { recorder, node, caller, queue, waits_as: None }
     }
 
+    /// Counts the call as a waiting receive until it ends.
     pub fn waiting(mut self) -> Self {
         self.waits_as = self.update(|row| row.begin_wait());
         self
     }
 
+    /// Ends the wait, and notes the leases that the caller got.
     pub fn received(mut self, messages: &[Received]) {
         let key = |message: &Received| delivery_key(message.shard, &message.delivery.id);
         self.update(|row| messages.iter().for_each(|it| row.receive(key(it), it.delivery.visible_again_ms)));

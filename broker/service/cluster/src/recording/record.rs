@@ -16,7 +16,7 @@ macro_rules! kinds {
     ($($kind:ident $name:literal,)*) => {
         /// What a record says. Brokers exchange the position, so a new kind goes last.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-        pub enum Kind { $($kind,)* }
+        pub enum Kind { $(#[doc = concat!("Its name is `", $name, "`.")] $kind,)* }
 
         const KINDS: &[(Kind, &str)] = &[$((Kind::$kind, $name),)*];
     };
@@ -60,6 +60,7 @@ kinds! {
 }
 
 impl Kind {
+    /// Its name in snake case, such as `dead_lettered`.
     pub fn name(self) -> &'static str {
         KINDS[self as usize].1
     }
@@ -75,10 +76,12 @@ impl Kind {
         }
     }
 
+    /// Whether it is a note that names the caller of an event.
     pub fn is_call(self) -> bool {
         self.call() == Some(self)
     }
 
+    /// Whether it is about all messages of a queue at once.
     pub fn is_of_whole_queue(self) -> bool {
         matches!(self, Self::Purged | Self::Rewound | Self::QueueDeleted)
     }
@@ -87,9 +90,11 @@ impl Kind {
 /// An event or a note. What does not apply is 0 or empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record<'a> {
+    /// What happened. It decides which of the other fields apply.
     pub kind: Kind,
     /// A queue, topic or subscription.
     pub place: QueueId,
+    /// The time of queues, in Unix milliseconds.
     pub at_ms: u64,
     /// Counts the records of this broker, to order those of one millisecond.
     pub serial: u64,
@@ -97,16 +102,20 @@ pub struct Record<'a> {
     pub message: u64,
     /// A [`delivery_key`]. A receipt handle has no message id.
     pub delivery: u64,
+    /// The publish that it is about.
     pub publish: Option<PublishId>,
+    /// Where the message went.
     pub to: Option<QueueId>,
     /// A count, a duration, a source or the id of an edit, by the kind.
     pub number: u64,
     /// A reason, or the trace id of a send or publish.
     pub text: &'a str,
+    /// An encoded [`CallerName`](super::CallerName), without the program.
     pub caller: &'a [u8],
 }
 
 impl Record<'_> {
+    /// A record in which all other fields are 0 or empty.
     pub fn new(kind: Kind, place: QueueId, at_ms: u64) -> Self {
         Self {
             kind,
@@ -178,6 +187,7 @@ pub struct Chunk {
 }
 
 impl Chunk {
+    /// Appends a record, and cuts a long text.
     pub fn push(&mut self, record: &Record<'_>) {
         let (out, rising) = (&mut self.out, [record.at_ms, record.serial, record.message]);
         out.u8(record.kind as u8).int(record.place.0.into());
@@ -199,6 +209,7 @@ impl Chunk {
         (self.last, self.newest_ms) = (rising, self.newest_ms.max(record.at_ms));
     }
 
+    /// The encoding, which [`records`] reads.
     pub fn bytes(&self) -> &[u8] {
         &self.out.bytes
     }

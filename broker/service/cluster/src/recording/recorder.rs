@@ -24,6 +24,7 @@ pub const PENDING_EVENTS_MAX: usize = 65_536;
 /// Messages of other brokers that wait to be read.
 const HEARD_MAX: usize = 16;
 
+/// The traces and the lists of consumers of one broker.
 #[derive(Debug)]
 pub struct Recorder {
     started_ms: u64,
@@ -64,6 +65,7 @@ impl Pending {
 /// Records on their way out.
 #[derive(Debug, Default)]
 pub struct Spool {
+    /// Those that found room.
     pub chunk: Chunk,
     /// Those that found no room.
     pub lost: u64,
@@ -91,20 +93,24 @@ impl Recorder {
         recorder
     }
 
+    /// When this broker began to record, by the time of queues in Unix milliseconds.
     pub fn started_ms(&self) -> u64 {
         self.started_ms
     }
 
+    /// Whether a queue, topic or subscription is traced now. It does not wait for the store.
     pub fn is_traced(&self, place: QueueId) -> bool {
         self.traced.read().contains(&place)
     }
 
+    /// Locks the store, and takes in the reports that the driver has left. Traced calls wait for the lock, so scan a clone.
     pub fn store(&self) -> MutexGuard<'_, Store> {
         let mut store = self.store.lock();
         self.take_pending(&mut store);
         store
     }
 
+    /// Who calls each queue, traced or not.
     pub fn consumers(&self) -> &Consumers {
         &self.consumers
     }

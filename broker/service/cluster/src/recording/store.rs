@@ -22,17 +22,24 @@ const GAPS_MAX: usize = 8;
 /// Why events may be missing; the expected causes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cause {
+    /// The trace is switched off.
     Off,
+    /// The trace, or this broker, started later.
     NotStarted,
+    /// Newer records took their memory.
     Evicted,
+    /// This broker skipped them, because it got a snapshot or the store did not keep up with the driver.
     Snapshot,
+    /// The notes of another broker may not have arrived.
     Peer,
+    /// This broker reaches no leader of some shard, so it may lack the newest.
     Behind,
 }
 
 /// A queue, topic or subscription that is traced, or was.
 #[derive(Clone, Debug)]
 pub struct Subject {
+    /// Its latest entry in the catalogue while it was traced.
     pub entry: Arc<QueueEntry>,
     /// Whose history has its records: its own, or that of its topic.
     pub root: QueueId,
@@ -66,10 +73,12 @@ impl Store {
         Self { subjects, histories, gaps, serial: 0, bytes: 0, bytes_max: MEMORY_BYTES_DEFAULT }
     }
 
+    /// A store with only the subjects, to name the places of records that are kept elsewhere.
     pub fn without_records(&self) -> Self {
         Self { subjects: self.subjects.clone(), ..Self::new() }
     }
 
+    /// Sets the memory for all records. The next [`Store::add`] evicts what is beyond it.
     pub fn set_limit(&mut self, bytes: usize) {
         self.bytes_max = bytes;
     }
@@ -120,6 +129,7 @@ impl Store {
         true
     }
 
+    /// Notes that all histories may lack events of this time. Overlapping gaps of one cause become one.
     pub fn add_gap(&mut self, cause: Cause, from_ms: u64, to_ms: u64) {
         let gaps = self.gaps.entry(cause).or_default();
         let union = |one: (u64, u64), other: (u64, u64)| (one.0.min(other.0), one.1.max(other.1));
@@ -132,10 +142,12 @@ impl Store {
         }
     }
 
+    /// What is traced, and the ended traces that are still kept.
     pub fn subjects(&self) -> &BTreeMap<QueueId, Subject> {
         &self.subjects
     }
 
+    /// The records of one history, the oldest chunk first. `root` is a [`Subject::root`].
     pub fn chunks(&self, root: QueueId) -> impl Iterator<Item = &Arc<Chunk>> {
         self.histories.get(&root).into_iter().flat_map(|history| &history.chunks)
     }

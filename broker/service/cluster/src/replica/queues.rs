@@ -20,7 +20,9 @@ use super::{Queried, Replica};
 /// One queue, summed over all shards.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct QueueReading {
+    /// What it holds now.
     pub counts: Counts,
+    /// What has left it without being consumed, by cause.
     pub removals: Removals,
     /// Of the message that expires first.
     pub expiry: Option<Expiry>,
@@ -29,7 +31,9 @@ pub struct QueueReading {
 /// The message groups of a FIFO queue that wait for one message.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BlockedGroups {
+    /// The groups whose first message the caller takes for stuck.
     pub stuck: u64,
+    /// Ready messages behind the first, in all blocked groups, stuck or not.
     pub blocked_messages: u64,
     /// Whether only the groups with the oldest messages were examined.
     pub is_partial: bool,
@@ -47,10 +51,12 @@ pub struct ScheduleReading {
 
 /// These take any number of queues, and read them in pages.
 impl Replica {
+    /// The counts of each, summed over all shards.
     pub async fn counts(&self, queues: &[QueueId]) -> Queried<Vec<Counts>> {
         self.read_each(queues, |driver, queue| driver.counts(queue)).await
     }
 
+    /// The counts of each, shard by shard. Clients can cause this query, so it waits for one of their places.
     pub async fn counts_by_shard(&self, queues: &[QueueId]) -> Queried<Vec<Vec<(GroupId, Counts)>>> {
         let _permit = self.client_queries.acquire().await;
         self.read_each(queues, |driver, queue| driver.counts_by_shard(queue)).await
@@ -69,6 +75,7 @@ impl Replica {
         self.read_each(queues, read).await
     }
 
+    /// The counts, the removals and the next expiry of each.
     pub async fn readings(&self, queues: &[QueueId]) -> Queried<Vec<QueueReading>> {
         let read = |driver: &Driver<Token>, queue| {
             let shards = || driver.shard_machines();

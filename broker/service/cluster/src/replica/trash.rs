@@ -18,11 +18,15 @@ use crate::grants::subscriber_namespace;
 /// An entry of the trash, with what the shards hold of it.
 #[derive(Clone, Debug)]
 pub struct TrashUsage {
+    /// What the catalogue knows of it.
     pub entry: Arc<TrashEntry>,
+    /// Its messages on all shards, in whatever state.
     pub messages: u64,
+    /// The bytes of their bodies.
     pub bytes: u64,
     /// What it takes on the volumes of each shard's holders, from shard 1 on.
     pub disk_bytes: Vec<u64>,
+    /// What it takes of the state memory.
     pub memory_bytes: usize,
     /// Whether every shard has heard of it. Until then it may hold more.
     pub is_complete: bool,

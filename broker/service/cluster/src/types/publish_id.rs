@@ -30,6 +30,7 @@ impl PublishId {
         Uuid::from_slice(bytes).ok().map(Self)
     }
 
+    /// Reads an id as it is displayed. None: the text is no UUID.
     pub fn parse(text: &str) -> Option<Self> {
         Uuid::try_parse(text).ok().map(Self)
     }

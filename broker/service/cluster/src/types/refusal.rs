@@ -5,6 +5,7 @@ use cmq_engine::catalogue::CatalogueRefusal;
 use crate::Waits;
 use crate::types::ServiceError;
 
+/// The error for a refused command about the queue `name`. `target` is its dead-letter queue, or the destination of its redrive.
 pub fn catalogue_error(
     refusal: CatalogueRefusal,
     name: String,

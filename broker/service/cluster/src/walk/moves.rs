@@ -20,7 +20,9 @@ const DELETE_ATTEMPTS: usize = 4;
 /// What becomes of a source that a consumer has received. No move takes a delayed message, because no delete reaches one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IfInFlight {
+    /// It is deleted all the same.
     Delete,
+    /// It stays, if the consumer has received it since the move looked at it.
     Keep,
 }
 

@@ -27,6 +27,7 @@ impl SortKey {
         Self { sent_ms: message.slot.sent_ms, id: MessageId::of(shard, message.slot.body) }
     }
 
+    /// The cursor of a page that goes on with older messages.
     pub fn encode(self) -> String {
         format!("{}-{}", self.sent_ms, self.id.0)
     }

@@ -42,6 +42,7 @@ impl ClusterCore {
         })
     }
 
+    /// Takes one of the [`WALKS_MAX`](super::WALKS_MAX) places for walks. It fails at once if all are taken.
     pub fn walk_permit(&self) -> Result<SemaphorePermit<'_>, ServiceError> {
         self.walks.try_acquire().map_err(|_| ServiceError::Busy("as many walks over messages as may be"))
     }
@@ -163,7 +164,9 @@ pub struct Page<'a> {
     picker: Arc<Picker>,
     /// Whether `group` shares a lane with other groups.
     searches_heads: bool,
+    /// What it has used of its limits on bodies.
     pub spent: Spent,
+    /// Messages that the walk has looked at, also those that the query leaves out.
     pub looked_at: usize,
     /// The last message that was put on the page, or left out for its body.
     pub(super) last_considered: Option<SortKey>,
@@ -172,6 +175,7 @@ pub struct Page<'a> {
 }
 
 impl Page<'_> {
+    /// What the page was begun with.
     pub fn query(&self) -> &MessageQuery {
         &self.picker.query
     }
@@ -180,6 +184,7 @@ impl Page<'_> {
         self.query().body != BodyPart::None || self.searches()
     }
 
+    /// Whether messages must be read to know if they belong on the page.
     pub fn searches(&self) -> bool {
         self.picker.searches() || self.searches_heads
     }

@@ -130,8 +130,11 @@ impl Picker {
 /// What searching and decoding found out about a message.
 #[derive(Debug, Default)]
 pub struct Findings {
+    /// Where in the message the search found its text.
     pub found_in: Option<String>,
+    /// The decoded body, if that was asked for and there was something to decode.
     pub body: Option<Decoded>,
+    /// The decoded values of attributes, by their names.
     pub attributes: BTreeMap<String, String>,
 }
 
@@ -139,8 +142,11 @@ pub struct Findings {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Spent {
     pub(crate) picked: usize,
+    /// Bytes of the bodies, heads and decoded texts on the page.
     pub shown_bytes: usize,
+    /// Messages that were read, whether they were picked or not.
     pub searched: usize,
+    /// Those without a match that were decoded only in part, and so may have one.
     pub partly_searched: usize,
     /// Read and decoded.
     pub searched_bytes: usize,

@@ -19,6 +19,7 @@ use crate::{ClusterCore, failure};
 /// A message as its queue stores it.
 #[derive(Debug)]
 pub struct StoredMessage {
+    /// Its state, and as much of its body as was read.
     pub seen: SeenMessage,
     /// Encoded; empty unless bodies were read.
     pub head: Bytes,
@@ -76,6 +77,7 @@ impl ClusterCore {
         outcomes.into_iter().map(|handled| Ok(usize::from(handled? == Handled::Done))).sum()
     }
 
+    /// Discards one message whatever its state, which its ledger counts as removed.
     pub async fn remove(&self, shard: GroupId, message: DeliveryId) -> Result<Handled, ServiceError> {
         match self.node.request(Request::Remove { shard, message }).await {
             Reply::Handled(handled) => Ok(handled),

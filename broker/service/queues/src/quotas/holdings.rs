@@ -9,11 +9,16 @@ use cmq_engine::catalogue::{CatalogueEvent, QueueEntry, Role};
 use cmq_engine::limits::{LABELS_ALL_BYTES_MAX, QUEUES_MAX, SUBSCRIPTIONS_MAX, TOPICS_MAX, tenant_share};
 use parking_lot::{Mutex, MutexGuard};
 
+/// What the catalogue has a limited amount of, so that each namespace has a share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resource {
+    /// Queues, without the hidden ones.
     Queues,
+    /// Topics.
     Topics,
+    /// Subscriptions, to whichever topic.
     Subscriptions,
+    /// Bytes of labels, and of the settings of topics and subscriptions.
     SettingsBytes,
 }
 
@@ -64,6 +69,7 @@ impl Charge {
     }
 }
 
+/// How much of each [`Resource`] each namespace holds or has reserved.
 #[derive(Debug, Default)]
 pub struct Holdings(Mutex<Tally>);
 
@@ -84,6 +90,7 @@ pub struct Reservation<'a> {
 }
 
 impl Holdings {
+    /// Takes a change of the catalogue.
     pub fn apply(&self, event: &CatalogueEvent) {
         let mut tally = self.lock();
         match event {

@@ -25,16 +25,20 @@ pub const LOWERED_QUOTA_GRACE: u32 = 900;
 /// What a namespace stores.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Footprint {
+    /// Those that count against its quota of queues.
     pub queues: u64,
+    /// What counts against its backlog quota, rewind history included.
     pub bytes: u64,
     /// Whether any of its queues keeps deleted messages for a rewind.
     pub can_rewind: bool,
+    /// Deleted messages that are kept for a rewind.
     pub history_messages: u64,
     /// The part of `bytes` that those take, estimated by the ratio of messages in each queue.
     pub(super) history_bytes: u64,
 }
 
 impl Footprint {
+    /// Adds the bytes and the history of a queue, hidden or not. It leaves `queues` as it is.
     pub fn add(&mut self, queue: &Counts) {
         let messages = queue.active + queue.in_flight + queue.delayed + queue.rewindable;
         self.bytes += queue.bytes;
@@ -58,6 +62,7 @@ fn part_of(amount: u64, part: u64, whole: u64) -> u64 {
     (u128::from(amount) * u128::from(part) / u128::from(whole.max(1))) as u64
 }
 
+/// The quotas, with each namespace's latest measurement, token bucket and refusals.
 #[derive(Debug, Default)]
 pub struct Ledger {
     policy: Arc<Policy>,
@@ -82,6 +87,7 @@ struct Account {
 }
 
 impl Ledger {
+    /// The quotas in force.
     pub fn policy(&self) -> Arc<Policy> {
         self.policy.clone()
     }
@@ -131,6 +137,7 @@ impl Ledger {
         )
     }
 
+    /// Refuses a namespace if `bytes` reach its backlog quota, and counts the refusal.
     pub fn check_backlog_of(&mut self, namespace: &str, bytes: u64) -> Result<(), QuotaExceeded> {
         let Some(limit) = self.policy.limits(namespace).backlog_bytes.filter(|limit| bytes >= *limit) else {
             return Ok(());

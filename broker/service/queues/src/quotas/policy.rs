@@ -36,6 +36,8 @@ struct Entry {
 }
 
 impl Policy {
+    /// Reads the YAML form.
+    ///
     /// # Errors
     /// What is wrong, and what is allowed. An empty text is wrong, so that a truncated file lifts no quota.
     pub fn parse(text: &str) -> Result<Self, String> {
@@ -61,6 +63,7 @@ impl Policy {
         Ok(Self(quotas))
     }
 
+    /// The namespace's own entry, or else that for `*`, or else no limits.
     pub fn limits(&self, namespace: &str) -> Limits {
         self.0.get(namespace).or_else(|| self.0.get(OTHERS)).copied().unwrap_or_default()
     }
@@ -70,6 +73,7 @@ impl Policy {
         self.0.keys().map(String::as_str).filter(|namespace| *namespace != OTHERS)
     }
 
+    /// Its entries, that for `*` included. 0: there are no quotas.
     pub fn entry_count(&self) -> usize {
         self.0.len()
     }

@@ -47,6 +47,10 @@ impl QueueCore {
         }
     }
 
+    /// Reserves one entry of a `kind` with `bytes` of settings, less what the tenant holds by the `old` entry that it replaces.
+    ///
+    /// # Errors
+    /// A resource would grow beyond the tenant's share, which comes with it. A quota of queues takes the place of their share.
     pub fn reserve(
         &self,
         tenant: &str,

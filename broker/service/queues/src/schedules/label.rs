@@ -24,6 +24,7 @@ pub fn encode(schedules: &[Schedule]) -> Option<String> {
     (!sorted.is_empty()).then(|| sorted.iter().map(line).collect())
 }
 
+/// Reads one line of what [`encode`] wrote. None: it is malformed.
 pub fn decode(line: &str) -> Option<Schedule> {
     let ((timing, rest), mut it) = (line.split_once('\t')?, Schedule::new("", "", ""));
     (it.name, it.cron, it.time_zone, it.suspend) = serde_json::from_str(timing).ok()?;

@@ -48,6 +48,7 @@ impl Queues<'_> {
 }
 
 impl QueueCore {
+    /// The metrics of the schedules of the queues in `directory`. At most `shown_max` get series of their own.
     pub async fn schedule_figures(
         &self,
         directory: &Directory,
