@@ -21,7 +21,7 @@ const BYTES_PER_BYTE: usize = 7;
 /// What an answer of 16 messages has besides their bodies, with room to spare.
 const FIELDS_BYTES: usize = 8 << 10;
 /// The most that one receive hands out: 1 MiB of bodies, and a head with its lengths.
-// The number follows from the engine's limits, which `cmq-service` asserts. A dependency would rebuild this crate with each edit of the engine.
+// The number follows from the engine's limits, which `cmq-queues` asserts. A dependency would rebuild this crate with each edit of the engine.
 pub const RECEIVED_BYTES_MAX: usize = (1 << 20) + (8 << 10);
 /// The least memory for answers with which every message can be received.
 pub const ANSWERS_BYTES_MIN: usize = answer_bytes(RECEIVED_BYTES_MAX);

@@ -55,7 +55,9 @@ pub fn shown(service: &Service) -> Vec<String> {
 
 /// A node, most often of one replica. Without [`TestNode::end`] it runs until the tests are over.
 pub struct TestNode {
+    /// The service for the owner, who has every right.
     pub service: Service,
+    /// The driver, for tests that bypass the service.
     pub handle: NodeHandle,
     node: Node,
     /// Where its data is a directory of its own.

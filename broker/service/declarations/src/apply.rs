@@ -1,4 +1,5 @@
-//! Makes a set of manifests come true: [`Service::survey`] reads what exists, [`plan`] decides, and [`Service::execute`] acts.
+//! Makes a set of manifests come true: [`survey`](crate::Declarations::survey) reads what exists, [`plan()`] decides, and
+//! [`execute`](crate::Declarations::execute) acts.
 //!
 //! `cmq apply` and `--manifests` differ only in how a loss is accepted: by the caller, or by the end of a grace period.
 //! No time accepts what a [left-out field](Guarded) would drop.

@@ -46,7 +46,7 @@ pub struct QueueDeclaration {
     pub declarer: Option<Declarer>,
     /// Which queue of this name may become this one.
     pub takeover: Takeover,
-    /// It must be valid, and its schedules must have passed [`schedules::check`](crate::schedules::check).
+    /// It must be valid, and its schedules must have passed [`schedules::check`](cmq_queues::schedules::check).
     pub definition: QueueDefinition,
 }
 

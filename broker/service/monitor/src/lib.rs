@@ -23,6 +23,7 @@ pub struct MonitorCore {
     queues: Arc<QueueCore>,
     topics: Arc<TopicCore>,
     triage: Arc<TriageCore>,
+    /// Takes the surveys from which problems are listed.
     pub problems: Surveyor,
     problem_sources: Sources,
     stats: Stats,

@@ -60,7 +60,7 @@ impl Monitor<'_> {
         self.list_problems(&cluster, survey.as_deref(), query).await
     }
 
-    /// Has `source` add to each list of problems from now on. It must not wait, and must not hold a [`Service`], which would never be freed.
+    /// Has `source` add to each list of problems from now on. It must not wait, and must not hold the service, which would never be freed.
     pub fn add_problem_source(self, source: impl Fn(&mut Report) + Send + Sync + 'static) {
         self.core.problem_sources.add(Box::new(source));
     }

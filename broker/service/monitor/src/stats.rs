@@ -104,6 +104,7 @@ impl<'a> Monitor<'a> {
         }
     }
 
+    /// Adds one sample to the histories of all queues and topics.
     pub async fn sample(self) -> Result<(), ServiceError> {
         let snapshot = Snapshot::take(self).await?;
         let sample = self.sample_of(snapshot.stats()).await?;

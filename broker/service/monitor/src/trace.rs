@@ -1,8 +1,8 @@
 //! The message trace, and the consumers of queues. Both are diagnostics: they live in memory, and add nothing to the log.
 //!
 //! *What happened* comes from the engine of each broker. *Who did it*, and what became of a publish, is known only to the broker that took
-//! the call: it makes *notes*, and gossips them to the others (`gossip.rs`). Both are kept by `recording.rs`. A query scans a view of
-//! its store off the driver's thread, and joins them (`timeline.rs`).
+//! the call: it makes *notes*, and gossips them to the others (`gossip.rs`). Both are kept by [`cmq_cluster::recording`]. A query scans
+//! a view of its store off the driver's thread, and joins them (`timeline.rs`).
 
 mod describe;
 pub mod gossip;
@@ -54,7 +54,7 @@ impl AnyId {
     }
 }
 
-/// The traces and consumers within the scope of a service.
+/// The traces and consumers within the scope of a caller.
 #[derive(Clone, Copy, Debug)]
 pub struct Tracer<'a> {
     monitor: Monitor<'a>,

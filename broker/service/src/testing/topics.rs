@@ -62,7 +62,7 @@ pub fn set_bounds(service: &Service, messages: u64, pool_bytes: u64) {
     service.cores.topics.bounds.set(bounds::Bounds { messages, pool_bytes }).unwrap();
 }
 
-/// Puts in force what a file of `--quotas` would hold. Usage is measured by [`Service::refresh_quota_usage`].
+/// Puts in force what a file of `--quotas` would hold. Usage is measured by [`cmq_topics::Topics::refresh_quota_usage`].
 pub fn set_quotas(service: &Service, text: &str) {
     service.cores.queues.quotas.set_policy(quotas::Policy::parse(text).unwrap());
     service.cores.queues.update_shares();

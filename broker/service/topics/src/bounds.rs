@@ -33,7 +33,7 @@ const POOL_FULL_PERCENT: u32 = 125;
 /// For how long the hosted service retries an endpoint that has no delivery policy.
 const SNS_RETRIES: Duration = Duration::from_secs(60);
 
-/// What the [room](crate::room) of the cluster is to its pool.
+/// What the [room](cmq_cluster::room) of the cluster is to its pool.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Space {
     pub(crate) volume_bytes: u64,
@@ -46,6 +46,7 @@ pub(crate) struct Space {
 pub struct Bounds {
     /// Of one backlog.
     pub messages: u64,
+    /// Of each pool, unless its part of the volume is smaller.
     pub pool_bytes: u64,
 }
 

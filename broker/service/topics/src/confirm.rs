@@ -77,7 +77,7 @@ impl Topics<'_> {
         self.confirm_and_label(topic, token, |_, _| ()).await
     }
 
-    /// [`Service::confirm_subscription`], with a change of the labels in the same step. `edit` is told whether it was pending.
+    /// [`Topics::confirm_subscription`], with a change of the labels in the same step. `edit` is told whether it was pending.
     ///
     /// # Errors
     /// The same.

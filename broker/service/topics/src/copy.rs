@@ -79,6 +79,7 @@ impl Source {
         Self { queue: delivery.id.queue.queue, id, is_sequenced: delivery.id.lane == DEFAULT_LANE, edit: 0 }
     }
 
+    /// A source whose messages may come in any order, as those of a redrive do.
     pub fn unordered(queue: QueueId, id: MessageId) -> Self {
         Self::edited(queue, id, 0)
     }
@@ -109,6 +110,7 @@ impl Source {
 /// A rendered message on its way to one subscription.
 #[derive(Clone, Debug)]
 pub struct MessageCopy {
+    /// What the subscriber gets.
     pub message: PushMessage,
     /// What a queue gets beside the body.
     pub head: MessageHead,
@@ -118,10 +120,12 @@ pub struct MessageCopy {
     pub is_in_doubt: bool,
     /// Set if no queue could store its envelope, so that it is raw and must be parked: the error that tells the subscriber so.
     pub oversize: Option<&'static str>,
+    /// The tries to deliver it, including the present one.
     pub attempts: u32,
 }
 
 impl MessageCopy {
+    /// A copy of a publish on its first try, with an empty head.
     pub fn new(message: PushMessage) -> Self {
         Self {
             message,

@@ -67,7 +67,7 @@ impl Topics<'_> {
     /// Deactivates a subscription, and sends its endpoint a token that restores it. False: no token could, so nothing was done.
     ///
     /// # Errors
-    /// As [`Service::unsubscribe`].
+    /// As [`Topics::unsubscribe`].
     pub async fn deactivate_subscription(
         self,
         name: &str,

@@ -80,6 +80,7 @@ pub struct Declaration<'a> {
 }
 
 impl<'a> Declaration<'a> {
+    /// Acts for the objects of `realm`.
     pub fn new(topics: Topics<'a>, realm: Realm) -> Self {
         Self { topics, realm }
     }
@@ -265,6 +266,7 @@ pub fn check_takeover(old: &Topic, owner: Option<&ObjectRef>, wanted: &DeclaredT
     }
 }
 
+/// The problem of a subscription whose Topic object, given here, has no topic.
 pub fn topic_missing(ObjectName { namespace, name }: &ObjectName) -> Problem {
     let message = format!("Topic {namespace}/{name} has no topic on this broker");
     Problem { code: ProblemCode::TopicMissing, message }

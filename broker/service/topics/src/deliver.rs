@@ -53,6 +53,7 @@ struct Batch {
 }
 
 impl TopicCore {
+    /// A sender that holds the core, so that a task can own it.
     pub fn copy_sender(self: &Arc<Self>) -> CopySender {
         CopySender { core: self.clone() }
     }

@@ -49,6 +49,7 @@ pub struct Topic {
     pub created_ms: u64,
     /// Unix milliseconds of the last change.
     pub modified_ms: u64,
+    /// Its entry of the catalogue, which is also its hidden queue.
     pub entry: Arc<QueueEntry>,
     pub(crate) activity: Arc<Activity>,
     /// When this broker learned of this revision.
@@ -76,7 +77,9 @@ pub struct Subscription {
     pub created_ms: u64,
     /// Unix milliseconds of the last change.
     pub modified_ms: u64,
+    /// Its entry of the catalogue, which is also its outbox.
     pub entry: Arc<QueueEntry>,
+    /// What this broker observes of its deliveries.
     pub activity: Arc<Activity>,
     pub(crate) state: SubscriptionState,
     /// Compiled at first use, so not on the driver's thread.
@@ -93,8 +96,11 @@ struct StoredSubscription {
 /// What a topic or a subscription is to be; `S` is its kind of settings.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Draft<S> {
+    /// What the catalogue stores as JSON.
     pub settings: S,
+    /// All of its labels; they replace those that it has.
     pub labels: Labels,
+    /// The object that declares it; None if a client owns it.
     pub owner: Option<ObjectRef>,
 }
 
@@ -124,6 +130,7 @@ impl Topic {
         grants::of(&self.entry)
     }
 
+    /// Its entry of the catalogue, which is also its hidden queue.
     pub fn entry(&self) -> &Arc<QueueEntry> {
         &self.entry
     }
@@ -179,6 +186,7 @@ impl Subscription {
         format!("{}:{}", self.settings.origin.topic_arn(&self.topic_name), self.uuid)
     }
 
+    /// What it is now, as the start of a change.
     pub fn draft(&self) -> Draft<SubscriptionSettings> {
         Draft { settings: self.settings.clone(), labels: self.labels.clone(), owner: self.owner.clone() }
     }
@@ -229,10 +237,12 @@ impl Subscription {
         self.filter.get_or_init(|| validate::compile(&self.settings.filter).unwrap_or_default())
     }
 
+    /// Whether a copy that was given up is its own. Names decide, so a successor inherits the copies.
     pub fn gave_up(&self, origin: &CopyOrigin) -> bool {
         self.topic_name == origin.topic && self.name == origin.subscription
     }
 
+    /// Whether copies may return to it from this queue. A pending one takes none, and a draining one only parked copies.
     pub fn takes_redrive(&self, from: &QueueEntry) -> bool {
         // Only its own parked copies keep a draining subscription from being deleted while they move.
         let stays = !self.is_draining() || from.parks_for().is_some();

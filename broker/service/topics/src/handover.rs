@@ -1,4 +1,4 @@
-//! The part of [`crate::handover`] for topics and subscriptions.
+//! Makes a renamed object the owner of the topic or subscription that its predecessor declared.
 
 use cmq_engine::catalogue::{ObjectRef, TopicPut};
 
@@ -6,12 +6,14 @@ use crate::entry::Draft;
 use crate::manage::{CONTENDED, Commit};
 use crate::{TopicCore, TopicError};
 
+/// Makes `to` the owner of the topic that `from` declares. False: `from` declares none.
 pub async fn topic(core: &TopicCore, from: &ObjectRef, to: ObjectRef) -> Result<bool, TopicError> {
     let owned = transferable(from, &to, |owner| core.index.topic_declared_by(owner))?;
     let Some(old) = owned else { return Ok(false) };
     put(core, Draft { owner: Some(to), ..old.draft() }.into_put(&old.name, Some(&old))).await
 }
 
+/// Makes `to` the owner of the subscription that `from` declares. False: `from` declares none.
 pub async fn subscription(core: &TopicCore, from: &ObjectRef, to: ObjectRef) -> Result<bool, TopicError> {
     let owned = transferable(from, &to, |owner| core.index.subscription_declared_by(owner))?;
     let Some(old) = owned else { return Ok(false) };

@@ -152,6 +152,7 @@ impl Index {
         }
     }
 
+    /// The entry with which a backup holds transfers back; None while no barrier is raised.
     pub fn barrier(&self) -> Option<Arc<QueueEntry>> {
         self.read().barrier.clone()
     }
@@ -160,10 +161,12 @@ impl Index {
         &self.barrier_timer
     }
 
+    /// The maker of confirmation tokens; None until the cluster is founded.
     pub fn tokens(&self) -> Option<Tokens> {
         self.read().tokens.clone()
     }
 
+    /// The topic with this stored name.
     pub fn topic(&self, name: &str) -> Option<Arc<Topic>> {
         let tables = self.read();
         tables.topics.get(tables.topic_ids.get(name)?).cloned()
@@ -180,19 +183,23 @@ impl Index {
         tables.topics.get(tables.topic_owners.get(owner)?).cloned()
     }
 
+    /// The subscription that an object owns.
     pub fn subscription_declared_by(&self, owner: &ObjectRef) -> Option<Arc<Subscription>> {
         let tables = self.read();
         tables.subscriptions.get(tables.subscription_owners.get(owner)?).cloned()
     }
 
+    /// None: the subscription's topic is deleted.
     pub fn topic_of(&self, subscription: &Subscription) -> Option<Arc<Topic>> {
         self.topic_by_id(subscription.entry.role.topic()?)
     }
 
+    /// The topic whose hidden queue has this number.
     pub fn topic_by_id(&self, id: QueueId) -> Option<Arc<Topic>> {
         self.read().topics.get(&id).cloned()
     }
 
+    /// The subscription whose outbox has this number.
     pub fn subscription(&self, id: QueueId) -> Option<Arc<Subscription>> {
         self.read().subscriptions.get(&id).cloned()
     }
@@ -222,6 +229,7 @@ impl Index {
         self.read().subscriptions.values().cloned().collect()
     }
 
+    /// Whether there are no topics, and so no subscriptions.
     pub fn is_empty(&self) -> bool {
         self.read().topics.is_empty()
     }

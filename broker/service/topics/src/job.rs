@@ -80,7 +80,7 @@ impl TopicCore {
         self.are_pushes_paused.load(Ordering::Relaxed)
     }
 
-    /// Whether a subscription is paused by its own settings, or by [`Service::pause_pushes`].
+    /// Whether a subscription is paused by its own settings, or by [`Topics::pause_pushes`].
     pub(crate) fn is_paused(&self, subscription: &Subscription) -> bool {
         subscription.settings.is_paused || self.is_paused_by_broker(subscription)
     }
@@ -98,6 +98,7 @@ impl TopicCore {
         fifo_topics.map(|topic| (topic.id, Job::FanOut)).chain(outboxes).collect()
     }
 
+    /// What the dispatcher of a subscription does. None: it is paused, deactivated or denied, or its topic is gone.
     pub fn job_of(&self, subscription: &Subscription) -> Option<Job> {
         if self.is_paused(subscription) || subscription.is_deactivated() || self.is_denied(subscription) {
             return None;

@@ -1,7 +1,7 @@
 //! Topics: a publish becomes an ordinary send for each subscription that matches.
 //!
-//! Topics and subscriptions are entries of the catalogue, each with a hidden queue. That of a subscription, its *outbox*, holds what has
-//! yet to be delivered. That of a FIFO topic orders and deduplicates. The dispatchers of [`crate::dispatch`] consume both.
+//! The hidden queue of a subscription, its *outbox*, holds what has yet to be delivered. That of a FIFO topic orders and deduplicates.
+//! The dispatchers of [`crate::dispatch`] consume both.
 //!
 //! Copies cost bytes, but a shared body would change everything that frees, transfers or repairs bodies.
 //!
@@ -134,6 +134,7 @@ pub use subscribe::{Subscribed, SubscriptionKey};
 /// The state that all handles share. Its methods check no right.
 #[derive(Debug)]
 pub struct TopicCore {
+    /// The lowest layer.
     pub cluster: Arc<ClusterCore>,
     queues: Arc<QueueCore>,
     /// The topics and subscriptions.
@@ -150,6 +151,7 @@ pub struct TopicCore {
     pub bounds: OnceLock<bounds::Bounds>,
     /// Whether abandoned subscriptions had filled the pool at the latest measurement.
     is_pool_full: AtomicBool,
+    /// The dispatchers of this broker, for which a manual clock waits.
     pub dispatchers: Dispatchers,
     /// Held during a clean-up of backlogs, because two at once would dead-letter the same copies.
     cleaning: Mutex<()>,

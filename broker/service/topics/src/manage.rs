@@ -42,6 +42,7 @@ pub enum IfSubscribed {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Commit {
+    /// The catalogue took the change.
     Done,
     /// The entry is not what was read.
     Conflict,
@@ -62,6 +63,7 @@ impl<'a> Topics<'a> {
         Topics::new(self.core, &self.caller.needing(Right::View)).topic(name).await
     }
 
+    /// A topic on which the caller has its right, by this broker's index, which may lag behind the catalogue.
     pub fn known_topic(self, name: &str) -> Result<Arc<Topic>, TopicError> {
         let name = &*self.stored_topic_name(name);
         self.caller.add_to_trail(Object::Topic(name));
@@ -219,6 +221,7 @@ impl TopicCore {
         self.put_entry(put).await
     }
 
+    /// Creates a topic or a subscription, or replaces the revision that `put` names.
     pub async fn put_entry(&self, put: TopicPut) -> Result<Commit, TopicError> {
         let (name, verb) = (put.name.clone(), if put.revision.is_some() { "changed" } else { "created" });
         self.commit(TopicCommand::Put(Box::new(put)), name, verb).await

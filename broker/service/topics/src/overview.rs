@@ -13,7 +13,9 @@ use crate::TopicCore;
 /// The status of a subscription, and its hidden queues.
 #[derive(Debug)]
 pub struct SubscriptionOverview {
+    /// By the replicas of this broker, so it may lag.
     pub status: SubscriptionStatus,
+    /// The hidden queue that has its backlog.
     pub outbox: Arc<QueueEntry>,
     /// When a broker last reported a miss, or the start or end of a suspension.
     pub suspension_reported_ms: u64,

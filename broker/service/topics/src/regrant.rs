@@ -10,7 +10,7 @@ use crate::manage::{CONTENDED, Commit};
 use crate::{Topic, TopicCore, TopicError, TopicSettings};
 
 impl TopicCore {
-    /// [`Service::replace_grants`](crate::Service::replace_grants) for a Topic.
+    /// Replaces the grants, publishers and subscribers of the topic that a Topic object declares. False: it declares none.
     pub async fn replace_topic_rights(&self, request: &GrantsRequest) -> Result<bool, TopicError> {
         let object = Realm::Cluster.object(&request.namespace, &request.name);
         let Some(topic) = self.index.topic_declared_by(&object) else { return Ok(false) };

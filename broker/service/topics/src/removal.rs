@@ -28,7 +28,9 @@ pub(crate) const FLUSHING: ServiceError =
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Removal {
+    /// It is gone.
     Deleted {
+        /// The copies that were deleted with it.
         dropped: u64,
     },
     /// It takes no new copies, and is deleted when it has none.
@@ -38,6 +40,7 @@ pub enum Removal {
 }
 
 impl TopicCore {
+    /// Deletes a subscription at once, or lets it drain first, as `policy` says.
     pub async fn remove_subscription(
         &self,
         subscription: &Subscription,

@@ -25,7 +25,7 @@ pub enum SubscriptionKey<'a> {
     Uuid(&'a str),
 }
 
-/// What [`Service::subscribe`] found or made.
+/// What [`Topics::subscribe`] found or made.
 #[derive(Clone, Debug)]
 pub struct Subscribed {
     /// The subscription.
@@ -192,7 +192,7 @@ impl Topics<'_> {
     /// Deletes a subscription by a policy, and says whether it is gone. If not, it takes no new copies, and goes when it has none.
     ///
     /// # Errors
-    /// Those of [`Service::unsubscribe`].
+    /// Those of [`Topics::unsubscribe`].
     pub async fn unsubscribe_with(
         self,
         topic: &str,

@@ -34,8 +34,11 @@ impl Throughput {
 pub struct Flow {
     /// The hidden queue that has its backlog.
     pub queue: QueueId,
+    /// Messages that the topic took; 0 for a subscription.
     pub published: u64,
+    /// Copies that the subscription delivered; 0 for a topic.
     pub delivered: u64,
+    /// Copies that the subscription moved to its dead-letter queue; 0 for a topic.
     pub dead_lettered: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What topics tell the [trace](crate::trace). A copy has another id than its publish, and only these notes connect the two.
+//! What topics tell the message trace. A copy has another id than its publish, and only these notes connect the two.
 
 use std::sync::Arc;
 

@@ -9,6 +9,7 @@ const NAME_CHARS_MAX: usize = 256;
 const FIFO_SUFFIX: &str = ".fifo";
 const RETRY_DELAY_SECONDS_MAX: u32 = 3_600;
 
+/// Whether a name ends in `.fifo`.
 pub fn is_fifo_name(name: &str) -> bool {
     name.ends_with(FIFO_SUFFIX)
 }

@@ -67,6 +67,7 @@ impl Triage<'_> {
     }
 }
 
+/// Whether the first message of a group has failed before, or has been in flight for too long.
 pub fn is_stuck(blockage: &Blockage, now_ms: u64) -> bool {
     blockage.failures > 0 || blockage.leased_ms.is_some_and(|since_ms| since_ms + STUCK_AFTER_MS < now_ms)
 }

@@ -25,7 +25,7 @@ impl Triage<'_> {
     /// One page of the messages of a queue. It receives none of them.
     ///
     /// # Errors
-    /// As [`Service::messages`].
+    /// As [`Triage::messages`].
     pub async fn list_messages(
         self,
         queue: &str,
@@ -162,7 +162,7 @@ impl Triage<'_> {
         Ok(MessagePage { messages, cursor, looked_at: page.looked_at })
     }
 
-    /// As [`Service::list_messages`], for an outbox.
+    /// As [`Triage::list_messages`], for an outbox.
     ///
     /// # Errors
     /// As there.

@@ -120,7 +120,7 @@ impl Triage<'_> {
     /// Moves one page of chosen messages to `to`, or each to the queue or subscription that gave it up.
     ///
     /// # Errors
-    /// A queue missing, a `to` that can take none of them, or as [`Service::redrive_parked`].
+    /// A queue missing, a `to` that can take none of them, or as [`Triage::redrive_parked`].
     pub async fn redrive_selected(
         self,
         queue: &str,

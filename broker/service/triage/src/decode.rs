@@ -46,6 +46,7 @@ pub struct Decoder {
 type Visit<'a> = &'a mut dyn FnMut(&[u8]);
 
 impl Decoder {
+    /// The bytes of decoding so far, which count against [`DECODED_BYTES_MAX`].
     pub fn spent_bytes(&self) -> usize {
         self.spent_bytes
     }

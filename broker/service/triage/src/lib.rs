@@ -37,6 +37,7 @@ pub struct TriageCore {
     cluster: Arc<ClusterCore>,
     queues: Arc<QueueCore>,
     topics: Arc<TopicCore>,
+    /// Sweeps the trash, and keeps track of undos.
     pub trash: TrashKeeper,
     credentials: OnceLock<Arc<dyn Credentials>>,
 }

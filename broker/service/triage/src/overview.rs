@@ -63,7 +63,7 @@ impl Triage<'_> {
         Ok((queues.collect(), has_more))
     }
 
-    /// What is known of a queue beside [`Service::describe_queue`].
+    /// What is known of a queue beside [`describe_queue`](cmq_queues::Queues::describe_queue).
     ///
     /// # Errors
     /// Queue missing, or the broker cannot take the call now.

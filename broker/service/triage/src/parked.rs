@@ -18,7 +18,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use crate::{MessageOrder, Selection, Triage, TriageCore};
 
 impl Triage<'_> {
-    /// As [`Service::list_messages`], for the parked copies of a subscription.
+    /// As [`Triage::list_messages`], for the parked copies of a subscription.
     ///
     /// # Errors
     /// As there.
@@ -51,7 +51,7 @@ impl Triage<'_> {
     /// Moves the dead letters on one page of a queue back to their subscriptions, or `only` those of one. Other messages stay.
     ///
     /// # Errors
-    /// Queue missing, or as [`Service::redrive_parked`].
+    /// Queue missing, or as [`Triage::redrive_parked`].
     pub async fn redrive_dead_copies(
         self,
         queue: &str,
@@ -84,6 +84,7 @@ impl Triage<'_> {
         Ok(progress)
     }
 
+    /// Returns the given-up copies in a page of `queue` to their outboxes, or just those of `only`, and adds them to `progress`.
     pub async fn redrive_page(
         self,
         queue: &QueueEntry,

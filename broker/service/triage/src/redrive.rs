@@ -35,7 +35,7 @@ pub struct Redriven {
 
 impl Triage<'_> {
     /// Sends the messages of a queue that are ready to `to`, or each to the queue that gave it up, `rate` messages a second at
-    /// most. It goes on by itself after the answer; see [`Service::redrive_progress`].
+    /// most. It goes on by itself after the answer; see [`Triage::redrive_progress`].
     ///
     /// # Errors
     /// A queue missing, closed or of another kind, a redrive that is not over, or the broker cannot take the call now.

@@ -81,7 +81,7 @@ impl Declarations<'_> {
         self.delete_closed_except(realm, &HashSet::new()).await
     }
 
-    /// As [`Service::delete_closed`], but the queues of these names wait.
+    /// As [`Self::delete_closed`], but the queues of these names wait.
     pub async fn delete_closed_except(
         self,
         realm: Realm,

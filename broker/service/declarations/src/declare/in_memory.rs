@@ -16,7 +16,9 @@ use crate::declare::closing::State;
 /// The real catalogue and planner. A count of messages stands for the shards.
 #[derive(Clone, Debug)]
 pub struct InMemory {
+    /// The state that the declarations change.
     pub catalogue: Catalogue,
+    /// The messages of each queue; one that is not listed is empty.
     pub messages: HashMap<QueueId, u64>,
     /// A lower limit than the catalogue's own.
     pub queues_max: Option<usize>,
@@ -32,14 +34,17 @@ impl Default for InMemory {
 }
 
 impl InMemory {
+    /// The queue with this name on the wire.
     pub fn find(&self, name: &str) -> Option<&Arc<QueueEntry>> {
         self.catalogue.queues().find(|queue| &*queue.name == name)
     }
 
+    /// The messages that a queue is said to have.
     pub fn count(&self, queue: &QueueEntry) -> u64 {
         self.messages.get(&queue.id).copied().unwrap_or_default()
     }
 
+    /// Applies a command at time 0, and returns a refusal as the service would.
     pub fn apply(&mut self, command: &CatalogueCommand) -> Result<(), ServiceError> {
         let [name, target] =
             [command.queue(), command.target()].map(|name| name.unwrap_or_default().to_owned());
@@ -47,7 +52,7 @@ impl InMemory {
         outcome.map(drop).map_err(|refusal| catalogue_error(refusal, name, target, Waits::default()))
     }
 
-    /// The synchronous counterpart of [`crate::Service::declare_queues`].
+    /// The synchronous counterpart of [`crate::Declarations::declare_queues`].
     pub fn declare_queues(
         &mut self,
         realm: Realm,

@@ -33,10 +33,13 @@ pub struct RemovalLog {
 /// The removals of one cause since the previous pass.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Growth {
+    /// Why the messages were removed.
     pub cause: RemovalCause,
     /// None in the first pass.
     pub messages: Option<u64>,
+    /// All messages that were removed for this cause, also before the previous pass.
     pub total: u64,
+    /// The first names of the queues and subscriptions that lost them, for the log.
     pub from: String,
 }
 
@@ -77,6 +80,7 @@ impl RemovalLog {
         Ok(!grown.is_empty())
     }
 
+    /// Compares a survey with the previous one, and returns the causes whose counts grew. The first pass returns those with recent removals.
     pub fn advance(&mut self, survey: &Survey, now_ms: u64) -> Vec<Growth> {
         let before = self.totals.replace(*survey.removals());
         let of_each_before = std::mem::take(&mut self.of_each);

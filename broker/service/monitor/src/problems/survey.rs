@@ -34,6 +34,7 @@ const GROUPS_EXAMINED_MIN: usize = 8;
 pub struct Surveyor(Mutex<(Option<Arc<Survey>>, Refusals)>);
 
 impl Surveyor {
+    /// The latest survey if it may be reused, or else a new one.
     pub async fn survey(&self, core: &MonitorCore) -> Result<Arc<Survey>, ServiceError> {
         let (latest, refusals) = &mut *self.0.lock().await;
         if let Some(survey) = latest.as_ref().filter(|survey| survey.is_reusable()) {
@@ -74,6 +75,7 @@ impl Holder {
     }
 }
 
+/// The problems and removals that one pass found.
 #[derive(Debug)]
 pub struct Survey {
     taken: Instant,

@@ -24,6 +24,7 @@ const SILENCE_MS: u64 = 15_000;
 /// Notes that are stored under one lock.
 const NOTES_AT_ONCE: usize = 256;
 
+/// This broker's end of the gossip, with what it has heard from each peer.
 pub struct Gossip {
     core: Arc<MonitorCore>,
     heard: mpsc::Receiver<(NodeId, Bytes)>,
@@ -40,6 +41,7 @@ struct Peer {
 }
 
 impl Gossip {
+    /// Starts to listen to the peers.
     pub fn new(core: Arc<MonitorCore>) -> Self {
         Self { heard: core.cluster.recorder.listen(), core, ticks: 0, batches: 0, peers: BTreeMap::new() }
     }
@@ -84,6 +86,7 @@ impl Gossip {
         (is_heartbeat && self.batches > 0 || parts.iter().any(|part| !part.is_empty())).then_some(out.bytes)
     }
 
+    /// Stores one message of a peer, and notes a gap if an earlier one was lost.
     pub fn take(&mut self, peer: NodeId, message: &[u8]) -> Result<(), DecodeError> {
         let (recorder, now_ms) = (&self.core.cluster.recorder, self.core.cluster.clock().0);
         let mut from = Reader::new(message, "the gossip of another broker");

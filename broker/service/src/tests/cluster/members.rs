@@ -1,3 +1,5 @@
+//! Changes of the members, and who may order them.
+
 use std::sync::Arc;
 
 use cmq_cluster::types::ServiceError;

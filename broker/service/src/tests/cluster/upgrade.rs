@@ -1,3 +1,5 @@
+//! When an upgrade of the engine version ends, and what holds it up.
+
 use std::path::Path;
 
 use cmq_cluster::Rules;

@@ -1,3 +1,5 @@
+//! How many workers a queue needs in each of its states.
+
 use std::num::NonZeroU64;
 use std::time::Duration;
 

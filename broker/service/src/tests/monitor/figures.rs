@@ -1,3 +1,5 @@
+//! What the metrics of several brokers show.
+
 use cmq_cluster::Rules;
 use cmq_cluster::types::Outgoing;
 

@@ -1,3 +1,5 @@
+//! Problems and removal counts on whole nodes.
+
 use std::sync::Arc;
 use std::time::Duration;
 

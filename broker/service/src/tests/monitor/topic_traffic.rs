@@ -1,3 +1,5 @@
+//! The traffic of topics, summed over all brokers.
+
 use cmq_cluster::Rules;
 use cmq_monitor::stats::Span;
 

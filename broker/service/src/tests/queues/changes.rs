@@ -1,3 +1,5 @@
+//! A change of a queue whose caller does not wait for its end.
+
 use cmq_base::testing::until;
 use cmq_cluster::Rules;
 use cmq_cluster::types::Outgoing;

@@ -1,3 +1,5 @@
+//! Which ticks of a schedule are sent, wait or count as missed.
+
 use std::time::Duration;
 
 use cmq_admin::schedules::ScheduleStatus;

@@ -1,3 +1,5 @@
+//! Sends that meet a limit, and groups that share a lane.
+
 use std::time::Duration;
 
 use cmq_cluster::Rules;

@@ -1,3 +1,5 @@
+//! Redrives that stop because their starter has lost a right.
+
 use std::sync::Arc;
 use std::time::Duration;
 

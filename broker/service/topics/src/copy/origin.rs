@@ -41,7 +41,7 @@ impl MessageCopy {
         outgoing
     }
 
-    /// Reads what [`MessageCopy::given_up`] made.
+    /// Reads a copy that was given up, with its origin.
     pub fn from_given_up(head: &[u8], body: Bytes) -> Option<(Self, CopyOrigin)> {
         let mut head = MessageHead::decode(head).ok()?;
         let Stored { origin, kind, tags, group, deduplication_id } = Stored::take(&mut head)?;

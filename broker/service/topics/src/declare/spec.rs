@@ -55,6 +55,7 @@ pub(super) fn check_object(object: &ObjectName) -> Result<(), TopicError> {
     )
 }
 
+/// The settings that a declaration means, with defaults for what it leaves out.
 pub fn topic_settings(topic: &DeclaredTopic) -> TopicSettings {
     let defaults = TopicSettings::default();
     TopicSettings {

@@ -14,7 +14,9 @@ use crate::{IfSubscribed, Topic, TopicError};
 
 /// How far a withdrawal has got.
 pub enum Withdrawn {
+    /// It is deleted, or did not exist.
     Gone {
+        /// The copies that were deleted with it.
         dropped: u64,
     },
     /// It waits for the copies of this subscription.
@@ -22,6 +24,7 @@ pub enum Withdrawn {
 }
 
 impl Declaration<'_> {
+    /// Removes the subscription of an object by the item's deletion policy, or else by its own.
     pub async fn withdraw_subscription(&self, item: &TopicWithdrawal) -> Result<Withdrawn, Problem> {
         let index = &self.topics.core.index;
         let Some(subscription) = index.subscription_declared_by(&self.owner(&item.object())) else {

@@ -27,13 +27,18 @@ const WAIT_MAX: Duration = Duration::from_millis(900);
 /// Why a redrive was stopped; stored as JSON.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Cause {
+    /// Its starter is on the deny list.
     Denied,
+    /// Its starter lacks `manage` on the source, or `send` on a destination.
     Grant,
+    /// Its starter's access key was removed, or lost the queue.
     Key,
+    /// Self-service ended for its starter's team.
     SelfService,
 }
 
 impl Cause {
+    /// The cause and its remedy, for people.
     pub fn text(self) -> &'static str {
         match self {
             Self::Denied => "The identity that started it was denied. Start it again as one that is allowed.",
@@ -62,6 +67,7 @@ pub async fn watch_redrives(triage: Triage<'_>) {
     }
 }
 
+/// Finds the redrives whose starters have lost a right, and remembers what the previous check saw.
 #[derive(Default)]
 pub struct Watcher {
     /// The catalogue does not know that a redrive has run to its end. These have, by queue and number.
@@ -73,6 +79,7 @@ pub struct Watcher {
 }
 
 impl Watcher {
+    /// Stops each running redrive that its starter may no longer run.
     pub async fn check(&mut self, triage: Triage<'_>) -> Result<(), TriageError> {
         let (queues, denied) = (triage.caller.directory.all(), BTreeSet::from_iter(triage.queues().denied()));
         let newly_denied = Vec::from_iter(denied.difference(&self.denied).map(String::as_str));

@@ -19,12 +19,17 @@ pub const TRASH_ENTRIES_KEPT: usize = 1_000;
 pub enum Limit {
     /// Of a volume that stores these shards, counted from 0.
     Disk {
+        /// The shards whose trash counts.
         shards: Vec<usize>,
+        /// The most that their trash may take together.
         bytes: u64,
     },
+    /// Of the memory of a broker.
     Memory {
+        /// The most that the trash may take.
         bytes: u64,
     },
+    /// The number of entries that may stay.
     Entries(u64),
 }
 

@@ -33,6 +33,7 @@ impl Drained {
 }
 
 impl TrashKeeper {
+    /// Sweeps once a second, and never returns.
     pub async fn run(&self, core: &TriageCore) {
         loop {
             sleep(SWEEP_EVERY).await;
@@ -41,6 +42,7 @@ impl TrashKeeper {
         }
     }
 
+    /// One pass over the trash. Only the catalogue's leader drops entries.
     pub async fn sweep(&self, core: &TriageCore) -> Result<(), ServiceError> {
         core.cluster.undo_time.compare(&core.cluster.replica).await?;
         if core.cluster.undo_time.seconds().is_none() || !core.cluster.replica.leads_catalogue().await? {
