@@ -125,16 +125,8 @@ fn check(name: &str, mut spec: Value, settings: Settings) {
     if std::env::var_os("CMQ_UPDATE").is_some() {
         fs::write(&golden, &applied).unwrap();
     }
-    let expected = without_rollback_fence(&fs::read_to_string(&golden).unwrap_or_default());
+    let expected = fs::read_to_string(&golden).unwrap_or_default();
     assert_eq!(expected, applied, "CMQ_UPDATE=1 writes anew");
-}
-
-/// Earlier releases marked some ConfigMaps, which restarts no pod.
-fn without_rollback_fence(golden: &str) -> String {
-    let kept = golden.split_inclusive('\n').filter(|line| !line.contains("cmq.dev/rollback-fence"));
-    String::from_iter(kept)
-        .replace("  controller: false", "  controller: true")
-        .replace("  annotations:\n  controller", "  annotations: null\n  controller")
 }
 
 /// The Secret, the claim, the ServiceAccount and the token issuer that the specs name.

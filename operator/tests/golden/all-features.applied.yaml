@@ -1,7 +1,6 @@
 configMap:
-  annotations:
-    cmq.dev/rollback-fence: "{\"consent\":null,\"fields\":[\"backup.encryptTo\",\"push.paused\"],\"generation\":1}"
-  controller: false
+  annotations: null
+  controller: true
 cronJob:
   concurrencyPolicy: Forbid
   jobTemplate:

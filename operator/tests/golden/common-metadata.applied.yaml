@@ -1,8 +1,7 @@
 configMap:
   annotations:
-    cmq.dev/rollback-fence: "{\"consent\":null,\"fields\":[\"backup.encryptTo\"],\"generation\":1}"
     example.com/owner: b
-  controller: false
+  controller: true
 cronJob:
   concurrencyPolicy: Forbid
   jobTemplate:
