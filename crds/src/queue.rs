@@ -83,7 +83,7 @@ pub use status::QueueStatus;
         description = "The Broker whose pods serve the queue",
         priority = 1
     ),
-    printcolumn(name = "Paused", type_ = "boolean", json_path = ".status.attributes.settings.paused", priority = 1),
+    printcolumn(name = "Paused", type_ = "boolean", json_path = ".status.attributes.paused", priority = 1),
     printcolumn(name = "Deletion policy", type_ = "string", json_path = ".spec.deletionPolicy", priority = 1),
     printcolumn(name = "Queue name", type_ = "string", json_path = ".spec.queueName", priority = 1),
     printcolumn(

@@ -145,7 +145,7 @@ fn settings() -> Cases<QueueAttributes> {
         ("attributes.bare", bare),
         ("attributes.content-based", QueueAttributes { content_based_deduplication: true, ..attributes() }),
         (
-            "attributes.settings.paused",
+            "attributes.paused",
             QueueAttributes {
                 settings: QueueSettings { paused: true, ..attributes().settings },
                 ..attributes()
