@@ -34,6 +34,8 @@ const ALWAYS_FOLLOWED: [&str; 9] = [
     "subscribers",
     "selfService",
 ];
+/// What becomes of the volumes of a Queue's own Broker.
+const OWN_VOLUMES_POLICY: &str = "/broker/storage/deletionPolicy";
 /// Blocks that say who gets in. They follow the new spec too, unless it lacks them altogether, which is probably a part of the slip.
 const FOLLOWED_IF_WRITTEN: [&str; 6] =
     ["access", "people", "tls", "allowedNamespaces", "networkPolicy", "push"];
@@ -267,6 +269,10 @@ fn in_force(previous: &Value, wanted: &Value, removals: &[Removal]) -> Value {
     for removal in removals {
         let kept = removal.undo(previous, &spec);
         set(&mut spec, removal.path(), Some(kept));
+        // The deletion of a retained queue does not wait until it is empty, so its volumes must stay too.
+        if removal.path() == "/deletionPolicy" {
+            set(&mut spec, OWN_VOLUMES_POLICY, previous.pointer(OWN_VOLUMES_POLICY).cloned());
+        }
     }
     spec
 }

@@ -153,6 +153,15 @@ fn a_queue_keeps_retain_until_somebody_writes_another_policy_or_consents() {
 }
 
 #[test]
+fn a_queue_that_keeps_retain_in_force_keeps_its_volumes() {
+    let change = |old: &Value, spec: Value| recorded(applied("Queue", &spec, old).unwrap(), &Value::Null);
+    let retaining = change(&Value::Null, json!({ "deletionPolicy": "Retain", "broker": {} }));
+    let slipped = change(&retaining, json!({ "broker": { "storage": { "deletionPolicy": "Delete" } } }));
+    assert_eq!(slipped["spec"]["deletionPolicy"], "Retain");
+    assert_ne!(slipped["spec"]["broker"]["storage"]["deletionPolicy"], "Delete");
+}
+
+#[test]
 fn a_renamed_queue_cannot_leave_out_retain() {
     let [retaining, deleting, silent] =
         [json!({ "deletionPolicy": "Retain" }), json!({ "deletionPolicy": "Delete" }), json!({})]
@@ -221,6 +230,15 @@ fn a_successor_cannot_use_a_used_consent() {
     let rewinding =
         applied("Queue", &json!({ "rewindSeconds": 60 }), &recorded(plain.clone(), &Value::Null)).unwrap();
     assert!(check_successor(&in_force_queue(rewinding), &in_force_queue(plain)).is_err());
+}
+
+#[test]
+fn a_queue_that_keeps_retain_in_force_keeps_its_volumes() {
+    let change = |old: &Value, spec: Value| recorded(applied("Queue", &spec, old).unwrap(), &Value::Null);
+    let retaining = change(&Value::Null, json!({ "deletionPolicy": "Retain", "broker": {} }));
+    let slipped = change(&retaining, json!({ "broker": { "storage": { "deletionPolicy": "Delete" } } }));
+    assert_eq!(slipped["spec"]["deletionPolicy"], "Retain");
+    assert_ne!(slipped["spec"]["broker"]["storage"]["deletionPolicy"], "Delete");
 }
 
 #[test]

@@ -154,7 +154,7 @@ impl Shown {
         }
         let head = &received.head;
         let text = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
-        let source = received.dead_letter_source.and_then(|source| service.triage().name_of(source));
+        let source = received.dead_letter_source.and_then(|source| service.queues().name_of(source));
         [
             ("AWSTraceHeader", text(&head.trace)),
             ("ApproximateFirstReceiveTimestamp", Some(received.first_received_ms.to_string())),

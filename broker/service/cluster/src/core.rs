@@ -149,7 +149,7 @@ impl ClusterCore {
     }
 
     /// As [`ClusterCore::apply_command`], with a refusal as the caller's error. Returns the queue that the command is about.
-    pub async fn change_catalogue(&self, command: CatalogueCommand) -> Result<Option<QueueId>, ServiceError> {
+    pub async fn carry_out(&self, command: CatalogueCommand) -> Result<Option<QueueId>, ServiceError> {
         let [name, target] =
             [command.queue(), command.target()].map(|name| name.unwrap_or_default().to_owned());
         check_readable(&command)?;

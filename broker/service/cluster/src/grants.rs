@@ -9,8 +9,6 @@ use cmq_admin::access::{Grant, Identity, Right};
 use cmq_engine::catalogue::{Creator, Labels, QueueEntry};
 use memchr::{memchr, memchr_iter};
 
-use crate::ClusterCore;
-
 /// The grants of a queue or topic, each with its namespace.
 pub fn of(entry: &QueueEntry) -> Vec<Grant> {
     decode(entry.labels.grants())
@@ -125,8 +123,6 @@ pub fn admit_subscriptions(topic: &QueueEntry, namespace: &str) -> bool {
         subject.strip_suffix("/*") == Some(namespace) && includes(rights, Right::Receive)
     })
 }
-
-impl ClusterCore {}
 
 /// The label of a subscription that names who made it: `NAMESPACE/NAME` of an identity, or `NAMESPACE` of a key.
 pub const SUBSCRIBER_KEY: &str = "engine:subscriber";

@@ -44,7 +44,7 @@ impl Cluster<'_> {
         let core = self.core.clone();
         let changes = async move {
             for command in commands.into_iter().flatten() {
-                core.change_catalogue(command).await?;
+                core.carry_out(command).await?;
             }
             Ok(())
         };

@@ -22,8 +22,7 @@ pub struct Scope {
     is_console: bool,
     is_self_service: bool,
     may_create: bool,
-    /// Turns true with [`Scope::revoke`]. Waiting receives watch it.
-    pub is_revoked: watch::Sender<bool>,
+    is_revoked: watch::Sender<bool>,
 }
 
 impl Scope {
@@ -114,6 +113,11 @@ impl Scope {
     /// As they were given.
     pub fn namespaces(&self) -> &[String] {
         &self.namespaces
+    }
+
+    /// Turns true with [`Scope::revoke`].
+    pub fn revocation(&self) -> watch::Receiver<bool> {
+        self.is_revoked.subscribe()
     }
 
     /// Ends the receives that wait within it. Their callers try again, with the rights that they have then.

@@ -44,7 +44,7 @@ pub struct Trail(Arc<Mutex<Notes>>);
 
 /// What the clones of a [`Trail`] share.
 #[derive(Debug, Default)]
-pub struct Notes {
+struct Notes {
     objects: Vec<String>,
     has_refusal: bool,
 }

@@ -71,7 +71,7 @@ impl Cluster<'_> {
             if !unready.is_empty() {
                 return Err(FinishError::MembersNotReady(unready));
             }
-            self.core.change_catalogue(CatalogueCommand::Raise(next)).await?;
+            self.core.carry_out(CatalogueCommand::Raise(next)).await?;
         }
         self.core.wait_for_engine(version).await?;
         Ok(is_new)

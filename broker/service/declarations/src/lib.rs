@@ -1,6 +1,6 @@
 //! Makes queues and topics what somebody wants them to be: a client that creates one, the operator, or a set of manifests.
 //!
-//! The layers below create no queue, so nobody can skip the checks of a creation.
+//! A creation is here because its checks need the topics: a new queue must not inherit the copies of a subscription.
 
 pub mod apply;
 mod create;

@@ -156,7 +156,7 @@ impl<'a> Monitor<'a> {
         let queues = self.summed(queue.map(|queue| queue.id));
         Ok(self
             .recorder()
-            .marked_history(queues.as_deref(), &now, span, |queue| self.triage().name_of(queue)))
+            .marked_history(queues.as_deref(), &now, span, |queue| self.queues().name_of(queue)))
     }
 
     /// The queues whose sum a history shows; None: all.
@@ -202,7 +202,7 @@ impl<'a> Monitor<'a> {
             counters: view::counters(&stats.totals),
             waiting_here: stats.waiting,
             paused: queue.attributes.settings.paused,
-            dead_letter_queue: queue.attributes.dead_letter.and_then(|it| self.triage().name_of(it.queue)),
+            dead_letter_queue: queue.attributes.dead_letter.and_then(|it| self.queues().name_of(it.queue)),
             is_dead_letter_queue: snapshot.is_dead_letter_queue(queue.id),
             history: query.with_history.then(|| self.history(Some(queue.id))),
             created_by: view::created_by(&queue.labels),

@@ -77,7 +77,7 @@ impl Queues<'_> {
         queue: &QueueEntry,
         mut receive: Pin<&mut impl Future<Output = T>>,
     ) -> Result<T, ServiceError> {
-        let mut is_revoked = scope.is_revoked.subscribe();
+        let mut is_revoked = scope.revocation();
         let mut received = None;
         loop {
             let rights_change = self.caller.directory.rights_change();

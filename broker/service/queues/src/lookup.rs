@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use cmq_cluster::trail::Object;
 use cmq_cluster::types::ServiceError;
+use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::QueueEntry;
 
 use crate::Queues;
@@ -56,5 +57,10 @@ impl Queues<'_> {
             self.caller.directory.find(name).ok_or_else(|| ServiceError::QueueMissing(name.into()))?;
         self.authorize(&entry)?;
         Ok(entry)
+    }
+
+    /// The name of a queue. None: it is gone, or outside of the scope.
+    pub fn name_of(self, queue: QueueId) -> Option<String> {
+        self.caller.directory.name_of(queue)
     }
 }

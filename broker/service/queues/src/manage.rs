@@ -154,7 +154,7 @@ impl Queues<'_> {
             self.core.cluster.pass_on_undo_time().await?;
         }
         let _reserved = self.core.reserve_for_queue(&command)?;
-        self.core.cluster.change_catalogue(command).await
+        self.core.cluster.carry_out(command).await
     }
 
     /// Lists queues whose name contains `search`, in the order of names.

@@ -50,7 +50,7 @@ impl Triage<'_> {
             let seen = SeenMessage::new(shard, blockage.blocker.clone(), None);
             let blocker = cmq_admin::Message {
                 sqs_id: uuids.of(seen.id),
-                ..view::message(seen, BodyPart::None, |queue| self.name_of(queue))
+                ..view::message(seen, BodyPart::None, |queue| self.queues().name_of(queue))
             };
             let [cause, explanation, remedy] = diagnose(&blockage, &entry, now_ms);
             BlockedGroup {

@@ -120,7 +120,7 @@ impl Triage<'_> {
         let mut listed = ListedMessage {
             message: Message {
                 sqs_id: uuids.of(seen.id),
-                ..view::message(seen, part, |queue| self.name_of(queue))
+                ..view::message(seen, part, |queue| self.queues().name_of(queue))
             },
             priority: (priority > 0).then_some(priority),
             origin: None,

@@ -140,7 +140,7 @@ impl Triage<'_> {
             let source = message.seen.view.slot.dead_letter.map(|moved| moved.source);
             let to = target.or(source).filter(|to| !is_fifo || source == Some(*to));
             // The source may belong to another team by now.
-            if let Some((to, name)) = to.and_then(|to| Some((to, self.name_of(to)?))) {
+            if let Some((to, name)) = to.and_then(|to| Some((to, self.queues().name_of(to)?))) {
                 self.caller.add_to_trail(Object::Queue(&name));
                 moves.push((message, to));
             } else if target.is_none() && message.copy_origin().is_some() {
@@ -171,7 +171,9 @@ impl Triage<'_> {
         origin: Option<&CopyOrigin>,
     ) -> (Option<String>, String) {
         match (view.slot.dead_letter, origin) {
-            (Some(moved), _) => (self.name_of(moved.source), view::dead_letter_reason(moved.reason).into()),
+            (Some(moved), _) => {
+                (self.queues().name_of(moved.source), view::dead_letter_reason(moved.reason).into())
+            }
             (None, Some(CopyOrigin { topic, subscription, reason, .. })) => {
                 let source = self.topics().visible_subscription(topic, subscription);
                 (source.map(|_| format!("{topic}/{subscription}")), reason.clone())

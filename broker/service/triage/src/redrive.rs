@@ -111,7 +111,7 @@ impl Triage<'_> {
 
     fn redriven(self, order: Option<&Redrive>, progress: RedriveProgress) -> Redriven {
         let target = order.and_then(|order| order.target);
-        let to = target.and_then(|target| self.name_of(target));
+        let to = target.and_then(|target| self.queues().name_of(target));
         Redriven {
             is_target_gone: target.is_some() && to.is_none(),
             to,
@@ -206,10 +206,5 @@ impl Triage<'_> {
     /// The name that the target of a redrive had. A caller with a scope gets none: a deleted queue may have been another team's.
     pub fn former_target(self, source: &QueueEntry, number: u64) -> Option<&str> {
         source.labels.redrive_target(number).filter(|_| self.caller.directory.scope().is_none())
-    }
-
-    /// Name of the queue that gave a dead letter up; None: it is gone.
-    pub fn name_of(self, queue: QueueId) -> Option<String> {
-        self.caller.directory.name_of(queue)
     }
 }

@@ -125,7 +125,7 @@ impl<'a> Search<'a> {
             let mut location = Location {
                 place: self.view.place(queue),
                 parked: self.view.entry(queue).is_some_and(|entry| entry.parks_for().is_some()),
-                message: view::message(seen, BodyPart::None, |id| monitor.triage().name_of(id)),
+                message: view::message(seen, BodyPart::None, |id| monitor.queues().name_of(id)),
                 holder: None,
             };
             if is_in_flight {
