@@ -1,7 +1,7 @@
 // Command cronjob prints generated cron expressions with their ticks, as the parser of Kubernetes CronJobs computes them.
 // A test of the broker compares its own ticks with that table. To write the table again:
 //
-//	go run . > ../../../broker/service/src/schedules/cron/cronjob.txt
+//	go run . > ../../../broker/service/queues/src/schedules/cron/cronjob.txt
 package main
 
 import (
