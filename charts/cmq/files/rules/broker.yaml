@@ -668,15 +668,11 @@ groups:
           description: At the quota, {{ $labels.job }} refuses sends to its queues and topics.
           runbook_url: docs/runbooks.md#cmqbacklogquotanearlyfull
 
-      # The first operand has the label `port`, which routes and silences may match, and covers brokers before 0.5.0. Later brokers
-      # export cmq_certificate_expiry_timestamp_seconds, and list no problem for a short-lived certificate that is renewed in time.
+      # The first operand only adds the label `port`, which routes and silences may match.
       - alert: CmqCertificateExpiring
         expr: >-
           (cmq_tls_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400
-          unless on (namespace, job, instance) (
-            cmq_certificate_expiry_timestamp_seconds
-            unless on (namespace, job, instance) cmq_problems{kind=~"certificate_expiring|certificate_invalid"} > 0
-          )
+          and on (namespace, job, instance) cmq_problems{kind=~"certificate_expiring|certificate_invalid"} > 0
           or on (namespace, job, instance)
           max by (namespace, job, instance) (cmq_problems{kind=~"certificate_expiring|certificate_invalid"}) > 0
         for: 10m

@@ -907,34 +907,23 @@ tests:
               description: Nobody has renewed a certificate of b (cmq). `cmq status` names it.
               runbook_url: docs/runbooks.md#cmqcertificateexpiring
 
-  - name: an expiring certificate of a port has its label, also at a broker of 0.4.0, and a short-lived one raises nothing
+  - name: an expiring certificate of a port has its label, and a short-lived one raises nothing
     interval: 1m
     input_series:
-      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="old", port="admin"}
-        values: 86400x20
-      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="old", port="client"}
+      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="late", port="admin"}
         values: 0x20
-      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="old", port="peer"}
+      - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="late", port="peer"}
         values: 1296000x20
       - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="late", port="client"}
-        values: 86400x20
-      - series: cmq_certificate_expiry_timestamp_seconds{job="cmq", instance="late", certificate="client"}
         values: 86400x20
       - series: cmq_problems{job="cmq", instance="late", kind="certificate_expiring"}
         values: 1x20
       - series: cmq_tls_certificate_expiry_timestamp_seconds{job="cmq", instance="short-lived", port="client"}
         values: 86400x20
-      - series: cmq_certificate_expiry_timestamp_seconds{job="cmq", instance="short-lived", certificate="client"}
-        values: 86400x20
     alert_rule_test:
       - eval_time: 11m
         alertname: CmqCertificateExpiring
         exp_alerts:
-          - exp_labels: {severity: warning, job: cmq, instance: old, port: admin}
-            exp_annotations:
-              summary: A certificate of old expires soon, or is not valid.
-              description: Nobody has renewed a certificate of old (cmq). `cmq status` names it.
-              runbook_url: docs/runbooks.md#cmqcertificateexpiring
           - exp_labels: {severity: warning, job: cmq, instance: late, port: client}
             exp_annotations:
               summary: A certificate of late expires soon, or is not valid.
