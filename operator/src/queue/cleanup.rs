@@ -306,14 +306,12 @@ fn plan(facts: &Facts) -> Step {
         }
         BrokerState::There => {}
     }
-    if let Some(verdict) = facts.engine_waits.clone() {
-        return match facts.namespace_goes {
-            true => done(Reason::NamespaceGone, format!("the queue is not withdrawn: {}", verdict.detail)),
-            false => blocked(verdict),
-        };
-    }
+    // Under any engine version: a namespace waits for no upgrade, and nobody could revoke its grants afterwards.
     if facts.namespace_goes {
         return Step::Withdraw;
+    }
+    if let Some(verdict) = facts.engine_waits.clone() {
+        return blocked(verdict);
     }
     if facts.orphans_broker {
         let detail = format!(

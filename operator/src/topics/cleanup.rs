@@ -66,9 +66,11 @@ pub(super) async fn withdraw<K: PubSubKind>(
     let stays_on_volumes = is_deleting(&broker) && keeps_volumes(context, &broker).await?;
     let leaves_backlog = namespace_ends || stays_on_volumes;
     let policy = object.deletion_policy(leaves_backlog);
-    let withdrawn = match references::check_serving(&broker) {
-        Ok(()) => calls::withdraw::<K>(context, &key, object, policy).await,
-        Err(unavailable) => Err(unavailable),
+    // A namespace waits for no upgrade, and nobody could end its subscriptions afterwards.
+    let is_obstacle = |verdict: &Verdict| !(namespace_ends && verdict.reason == Reason::EngineWaits);
+    let withdrawn = match references::check_serving(&broker).err().filter(is_obstacle) {
+        None => calls::withdraw::<K>(context, &key, object, policy).await,
+        Some(unavailable) => Err(unavailable),
     };
     let has_nothing_to_lose =
         policy == SubscriptionDeletion::Delete || !object.was_declared() || stays_on_volumes;

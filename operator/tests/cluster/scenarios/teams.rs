@@ -37,6 +37,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     })
     .after(&[shared, |world| base(world, SHOP), |world| world.brokers().engine.version = 4]),
     Scenario::new(
+        "teams: a deleted namespace is withdrawn below engine version 5",
+        &[delete_bank],
+        |world| {
+            assert!(world.server.read().get(named("Namespace"), "", BANK).is_none());
+            assert_eq!(messages(world, "jobs"), None);
+            let brokers = world.brokers();
+            assert!(
+                brokers.topics["bus"].topics.is_empty() && brokers.topics["bus"].subscriptions.is_empty()
+            );
+        },
+    )
+    .after(BANK_ON_OLD_ENGINE),
+    Scenario::new(
         "teams: a new Broker starts with qualified names",
         &[|world| {
             shared(world);
@@ -160,6 +173,21 @@ const OLD_ENGINE: &[Act] = &[
     },
 ];
 
+const BANK_ON_OLD_ENGINE: &[Act] = &[
+    shared,
+    |world| base(world, BANK),
+    |world| {
+        let spec = json!({ "topicRef": { "name": "events" }, "queueRef": { "name": "jobs" } });
+        apply_in(world, BANK, "Subscription", "all", spec);
+    },
+    |world| {
+        assert_eq!(grants(world), [true; 2]);
+        assert_eq!(world.brokers().topics["bus"].subscriptions.len(), 1);
+        world.brokers().engine.version = 4;
+    },
+    |world| assert_eq!(condition(world, "Broker", "bus", "Reconciling"), "True EngineWaits"),
+];
+
 const DRAINING: &[Act] = &[
     |world| {
         subscribe(world);
@@ -264,6 +292,10 @@ fn shared(world: &World) {
     world.server.write(|store| store.create_namespace(BANK));
     with_tokens(world);
     set(world, "Broker", "bus", "/spec/allowedNamespaces", json!({ "names": [BANK] }));
+}
+
+fn delete_bank(world: &World) {
+    world.server.write(|store| store.delete(named("Namespace"), "", BANK, &Deletion::default())).unwrap();
 }
 
 fn shut_out(world: &World) {
