@@ -258,7 +258,15 @@ impl Roller<'_> {
     /// Why no pod may take the wanted template, until a person does something.
     async fn refusal(&self) -> Result<Option<Refusal>, Error> {
         let is_ordered = self.broker.spec.image.is_some() || (self.broker.spec.stopped && self.pods == 0);
-        match too_old(self.broker, &self.observed.infos).filter(|_| !is_ordered) {
+        let mut refusal = too_old(self.broker, &self.observed.infos).filter(|_| !is_ordered);
+        // After a stop, the status names the old release until a pod of the new one answers.
+        if refusal.is_some() && self.observed.infos.iter().all(|(_, info)| info.is_err()) {
+            let current = revision(self.context, self.model.namespace, &self.view.current).await?;
+            if current.is_some_and(|current| broker_image(&current) == broker_image(&self.template)) {
+                refusal = None;
+            }
+        }
+        match refusal {
             None if self.may_start => {
                 Ok(trial::refusal(self.context, self.model, self.set, &self.template).await?)
             }

@@ -4,11 +4,12 @@ use cmq_admin::{EngineInfo, EngineWait};
 use serde_json::{Value, json};
 
 use super::{
-    annotate, condition, delete, get, messages, orders, queue, ready, remember_pods, same_pod, set, text,
+    SHOP, annotate, condition, delete, get, messages, orders, queue, ready, remember_pods, same_pod, set,
+    text,
 };
 use crate::cluster::operator::IMAGE;
 use crate::cluster::scenario::{Act, Scenario};
-use crate::cluster::world::World;
+use crate::cluster::world::{NO_REGISTRY, World};
 
 fn upgrade_waits_for(world: &World, nodes: &[u64]) {
     let wait = EngineWait { version: 6, left_ms: 3_600_000, nodes: nodes.into() };
@@ -85,6 +86,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         is_upgraded,
     )
     .after(ON_0_4_0),
+    Scenario::new(
+        "the spec is corrected before a pod has answered after a stop of 0.4.0",
+        &[|world| {
+            assert_eq!(status(world)["version"], "0.4.0");
+            set(world, "Queue", "orders", "/spec/broker/memory", json!("256Mi"));
+        }],
+        |world| assert!(!status(world).to_string().contains("pods run release"), "{:#}", status(world)),
+    )
+    .after(&[
+        orders,
+        |world| world.upgrade("registry.test/cmq-broker:0.4.0"),
+        |world| world.upgrade(IMAGE),
+        |world| set(world, "Queue", "orders", "/spec/broker/stopped", json!(true)),
+        |world| {
+            let metadata = json!({ "name": NO_REGISTRY, "namespace": SHOP });
+            let marker = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
+            world.server.write(|store| crate::cluster::api::created(store, marker));
+            set(world, "Queue", "orders", "/spec/broker/stopped", json!(false));
+        },
+    ]),
     Scenario::new(
         "a ConfigMap that 0.5.0 owned without being its controller",
         &[disown_config_map],
