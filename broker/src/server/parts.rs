@@ -252,6 +252,7 @@ impl Parts {
         if let Some(wanted) = self.config.cluster_id {
             check_cluster(service, &self.config.data_dir, wanted).await?;
         }
+        console.caught_up(self.ready.subscribe());
         // After that check, so that a volume which is refused stays as it is.
         finish_earlier_upgrades(service, &self.ready).await?;
         console.open(service.clone(), move || VolumeState {

@@ -13,7 +13,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, SetOnce, watch};
 
 use super::error::ApiError;
 use super::shares::Shares;
-use super::{Assets, ConsoleKey};
+use super::{Assets, ConsoleKey, Readiness};
 
 /// What the admin API works on, once the broker is open.
 pub struct Console {
@@ -22,6 +22,8 @@ pub struct Console {
     opened: SetOnce<Opened>,
     /// What the volume knows of its cluster; nothing where the broker runs alone.
     members: OnceLock<Own>,
+    /// Why it is not open, once it has caught up with a quorum.
+    readiness: OnceLock<watch::Receiver<Readiness>>,
     declaring: Arc<Mutex<()>>,
     backups: Backups,
     shares: Shares,
@@ -139,6 +141,7 @@ impl Console {
             options,
             opened: SetOnce::new(),
             members: OnceLock::new(),
+            readiness: OnceLock::new(),
             declaring: Arc::default(),
             backups: Backups::default(),
             shares: Shares::default(),
@@ -169,6 +172,12 @@ impl Console {
         let _ = self.members.set(Own { members, wanted });
     }
 
+    /// Says that the broker lacks no quorum: until it is open, calls get the cause that `/readyz` gives. The first one stays.
+    pub fn caught_up(&self, readiness: watch::Receiver<Readiness>) {
+        // A process starts once.
+        let _ = self.readiness.set(readiness);
+    }
+
     pub(crate) fn settings(&self) -> &Settings {
         &self.settings
     }
@@ -183,6 +192,9 @@ impl Console {
 
     /// A member opens only when it has caught up with a quorum, which no retry brings back.
     fn not_open(&self) -> ApiError {
+        if let Some(cause) = self.readiness.get().and_then(|readiness| readiness.borrow().err()) {
+            return ApiError { message: cause.to_string(), ..ApiError::starting() };
+        }
         let message = match self.members() {
             None => return ApiError::starting(),
             Some(own) if own.members.is_lost() || own.members.identity().is_some() => {

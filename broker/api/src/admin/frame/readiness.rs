@@ -17,7 +17,7 @@ pub enum NotReady {
     #[error(
         "the cluster is under an engine version below {SERVED_SINCE}, which is raised only when all members run {SERVED_SINCE_RELEASE} or \
          later, and some are older or unreachable; the log names them. Start or upgrade them, or put this broker back and roll the \
-         cluster through {SERVED_SINCE_RELEASE} first"
+         cluster through {SERVED_SINCE_RELEASE} first. If a member is gone for good, remove or replace it with the old release first"
     )]
     EngineTooOld,
     /// A group has no leader that this broker can follow in time.
