@@ -16,7 +16,7 @@ use super::*;
 
 /// The queues, topics and subscriptions in the backup that a release wrote.
 fn entries_of(release: &str) -> Vec<Arc<QueueEntry>> {
-    let archive = format!("{}/../tests/releases/{release}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    let archive = format!("{}/../../tests/releases/{release}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     let backup = Command::new("tar").args(["-xzOf", &archive, "./backup"]).output().unwrap().stdout;
     let (mut blocks, mut catalogue, mut group) = (BlockReader::new(&backup[..]), Catalogue::default(), None);
     loop {
