@@ -58,8 +58,7 @@ impl Service {
         let topics = Arc::new(TopicCore::new(cluster.clone(), queues.clone(), feed.index));
         let triage = Arc::new(TriageCore::new(cluster.clone(), queues.clone(), topics.clone()));
         let declarations = Arc::new(DeclarationCore::new(cluster.clone(), queues.clone(), topics.clone()));
-        let monitor =
-            Arc::new(MonitorCore::new(cluster.clone(), queues.clone(), topics.clone(), triage.clone()));
+        let monitor = Arc::new(MonitorCore::new(cluster.clone(), queues.clone(), topics.clone()));
         let cores = Arc::new(Cores { cluster, queues, topics, triage, declarations, monitor });
         Self { cores, caller }
     }

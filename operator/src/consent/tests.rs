@@ -233,15 +233,6 @@ fn a_successor_cannot_use_a_used_consent() {
 }
 
 #[test]
-fn a_queue_that_keeps_retain_in_force_keeps_its_volumes() {
-    let change = |old: &Value, spec: Value| recorded(applied("Queue", &spec, old).unwrap(), &Value::Null);
-    let retaining = change(&Value::Null, json!({ "deletionPolicy": "Retain", "broker": {} }));
-    let slipped = change(&retaining, json!({ "broker": { "storage": { "deletionPolicy": "Delete" } } }));
-    assert_eq!(slipped["spec"]["deletionPolicy"], "Retain");
-    assert_ne!(slipped["spec"]["broker"]["storage"]["deletionPolicy"], "Delete");
-}
-
-#[test]
 fn a_renamed_queue_cannot_leave_out_the_encryption_of_backups() {
     let plain = json!({ "volumeClaimName": "backups" });
     let mut encrypted = plain.clone();

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use cmq_cluster::{Caller, Cluster, ClusterCore};
 use cmq_queues::{QueueCore, Queues};
 use cmq_topics::{TopicCore, Topics};
-use cmq_triage::{Triage, TriageCore};
 
 use problems::{Sources, Surveyor};
 use stats::Stats;
@@ -22,7 +21,6 @@ pub struct MonitorCore {
     cluster: Arc<ClusterCore>,
     queues: Arc<QueueCore>,
     topics: Arc<TopicCore>,
-    triage: Arc<TriageCore>,
     /// Takes the surveys from which problems are listed.
     pub problems: Surveyor,
     problem_sources: Sources,
@@ -31,17 +29,11 @@ pub struct MonitorCore {
 
 impl MonitorCore {
     /// The layer on top of these.
-    pub fn new(
-        cluster: Arc<ClusterCore>,
-        queues: Arc<QueueCore>,
-        topics: Arc<TopicCore>,
-        triage: Arc<TriageCore>,
-    ) -> Self {
+    pub fn new(cluster: Arc<ClusterCore>, queues: Arc<QueueCore>, topics: Arc<TopicCore>) -> Self {
         Self {
             cluster,
             queues,
             topics,
-            triage,
             problems: Surveyor::default(),
             problem_sources: Sources::default(),
             stats: Stats::default(),
@@ -72,9 +64,5 @@ impl<'a> Monitor<'a> {
 
     fn topics(self) -> Topics<'a> {
         Topics::new(&self.core.topics, self.caller)
-    }
-
-    fn triage(self) -> Triage<'a> {
-        Triage::new(&self.core.triage, self.caller)
     }
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use cmq_cluster::reference::MessageRef;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::walk::{BodyPart, MessageQuery, TriageError};
-use cmq_engine::attributes::QueueId;
 use cmq_engine::catalogue::{CatalogueCommand, PastRedrive, QueueEntry, Redrive};
 use cmq_engine::shard::RedriveProgress;
 use cmq_replication::Request;
