@@ -31,33 +31,34 @@ impl Service {
     /// # Errors
     /// When this clock cannot be turned, or too much became due.
     pub async fn advance_clock(&self, by: Duration) -> Result<u64, AdvanceError> {
-        advance(&self.cores, by.as_millis() as u64).await
+        advance(self, by.as_millis() as u64).await
     }
 }
 
-async fn advance(cores: &Cores, by_ms: u64) -> Result<u64, AdvanceError> {
-    let core = &cores.cluster;
+async fn advance(service: &Service, by_ms: u64) -> Result<u64, AdvanceError> {
+    let core = &service.cores.cluster;
     let (_, true) = core.clock() else { return Err(AdvanceError::NotManual) };
     let _alone = core.advancing.write().await;
     // What becomes due must meet the attributes that were set before the call.
     _ = core.catch_up().await;
     let now_ms = core.clock().0;
     let end_ms = now_ms.saturating_add(by_ms);
-    if let Err(error) = walk(cores, now_ms, end_ms).await {
+    if let Err(error) = walk(service, now_ms, end_ms).await {
         // The caller counts on the new time, and can wait for the rest with an advance of zero. Only ticks would be missed for good.
-        for stop_ms in schedules::stops(&cores.queues, core.clock().0, end_ms).into_iter().chain([end_ms]) {
+        for stop_ms in schedules::stops(service.queues(), core.clock().0, end_ms).into_iter().chain([end_ms])
+        {
             _ = core.node.advance(stop_ms.saturating_sub(core.clock().0)).await;
-            _ = timeout(ADVANCE_WITHIN, schedules::send_due_ticks(&cores.queues)).await;
+            _ = timeout(ADVANCE_WITHIN, schedules::send_due_ticks(service.queues())).await;
         }
         return Err(error);
     }
     Ok(end_ms)
 }
 
-async fn walk(cores: &Cores, mut now_ms: u64, end_ms: u64) -> Result<(), AdvanceError> {
-    let (mut ticks, mut timer_stops) = (schedules::stops(&cores.queues, now_ms, end_ms), 0);
+async fn walk(service: &Service, mut now_ms: u64, end_ms: u64) -> Result<(), AdvanceError> {
+    let (mut ticks, mut timer_stops) = (schedules::stops(service.queues(), now_ms, end_ms), 0);
     // A push that is under way must end first, or it would lose its lease and be repeated.
-    let mut timer_ms = step(cores, 0, Stop::Tick).await?;
+    let mut timer_ms = step(service, 0, Stop::Tick).await?;
     while now_ms < end_ms {
         let mut stop_ms = ticks.first().copied().unwrap_or(end_ms);
         if let Some(timer_ms) = timer_ms.filter(|timer_ms| *timer_ms < stop_ms) {
@@ -71,20 +72,20 @@ async fn walk(cores: &Cores, mut now_ms: u64, end_ms: u64) -> Result<(), Advance
             timer_stops += 1;
         }
         let stop = if ticks.remove(&stop_ms) || stop_ms == end_ms { Stop::Tick } else { Stop::Timer };
-        timer_ms = step(cores, stop_ms - now_ms, stop).await?;
+        timer_ms = step(service, stop_ms - now_ms, stop).await?;
         now_ms = stop_ms;
     }
-    cores.topics.report_health().await;
+    service.cores.topics.report_health().await;
     Ok(())
 }
 
 /// Moves the clock, does what is due then, and returns the time of the next timer.
-async fn step(cores: &Cores, by_ms: u64, stop: Stop) -> Result<Option<u64>, AdvanceError> {
-    let core = &cores.cluster;
+async fn step(service: &Service, by_ms: u64, stop: Stop) -> Result<Option<u64>, AdvanceError> {
+    let (cores, core) = (&*service.cores, &service.cores.cluster);
     let now_ms = core.node.advance(by_ms).await?;
     let work = async {
         if stop == Stop::Tick {
-            schedules::send_due_ticks(&cores.queues).await;
+            schedules::send_due_ticks(service.queues()).await;
         }
         let pause = cores.topics.let_dispatchers_catch_up().await?;
         if cores.topics.dispatchers.are_supervised() {

@@ -86,10 +86,7 @@ fn a_user_error_stalls_and_a_queue_that_serves_goes_on() {
         "Ready=False/DeadLetterChain Stalled=True/DeadLetterChain InSync=False/DeadLetterChain"
     );
     let message = &fresh.conditions[0].message;
-    assert_eq!(
-        message,
-        "the dead letters of x go to y. Finish the upgrade, or remove spec.deadLetter from one of the queues."
-    );
+    assert_eq!(message, "the dead letters of x go to y. Remove spec.deadLetter from one of the queues.");
     orders.status = Some(status(&orders, &found(&Verdict::settled(), &main), at(10)));
     let serving = status(&orders, &found(&chain, &main), at(20));
     assert!(conditions(&serving).starts_with("Ready=True/DeadLetterChain Stalled=True/DeadLetterChain"));

@@ -151,7 +151,7 @@ fn a_successor_with_a_shorter_retention_waits_too() {
         queue(
             world,
             "new",
-            json!({ "brokerRef": { "name": "bus" }, "queueName": "orders", "retentionSeconds": 604_800 }),
+            json!({ "brokerRef": { "name": "bus" }, "queueName": "orders", "retentionSeconds": 604_800, "deletionPolicy": "Retain" }),
         );
         delete(world, "Queue", "orders");
         sleep(Duration::from_secs(500)).await;
@@ -166,7 +166,7 @@ fn a_used_consent_does_not_count_again_for_a_successor() {
         allow_removal(world, "Queue", "orders", "retentionSeconds");
         orders(world, 604_800);
         sleep(Duration::from_secs(5)).await;
-        let spec = json!({ "brokerRef": { "name": "bus" }, "queueName": "orders", "retentionSeconds": 60 });
+        let spec = json!({ "brokerRef": { "name": "bus" }, "queueName": "orders", "retentionSeconds": 60, "deletionPolicy": "Retain" });
         queue(world, "new", spec);
         allow_removal(world, "Queue", "new", "retentionSeconds");
         delete(world, "Queue", "orders");

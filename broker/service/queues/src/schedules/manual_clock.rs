@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use super::propose::Attempt;
 use super::state::State;
 use super::timer::PAUSE_MIN;
-use crate::QueueCore;
+use crate::Queues;
 use crate::schedules::status::scheduled_queues;
 
 /// A schedule with more ticks in one advance takes it as an outage, so a jump of a year is no long loop.
@@ -17,9 +17,9 @@ const TICKS_MAX: usize = 100;
 const STOPS_MAX: usize = 1_000;
 
 /// The ticks that one jump to `end_ms` could miss.
-pub fn stops(core: &QueueCore, now_ms: u64, end_ms: u64) -> BTreeSet<u64> {
+pub fn stops(queues: Queues<'_>, now_ms: u64, end_ms: u64) -> BTreeSet<u64> {
     let mut stops = BTreeSet::new();
-    for state in scheduled_queues(&core.cluster.directory).iter().flat_map(|queue| State::all_of(queue)) {
+    for state in scheduled_queues(&queues.caller.directory).iter().flat_map(|queue| State::all_of(queue)) {
         let (Ok(cron), false) = (state.cron(), state.schedule.suspend) else { continue };
         let deadline_ms = u64::from(state.window_seconds()) * 1_000;
         let ticks = || cron.ticks_after(now_ms).take_while(|tick_ms| *tick_ms <= end_ms);
@@ -31,11 +31,11 @@ pub fn stops(core: &QueueCore, now_ms: u64, end_ms: u64) -> BTreeSet<u64> {
 }
 
 /// Returns when all ticks up to the present time are stored, refused or missed.
-pub async fn send_due_ticks(core: &QueueCore) {
-    let queues = Vec::from_iter(scheduled_queues(&core.cluster.directory).iter().map(|queue| queue.id));
-    let all = queues.into_iter().map(|id| async move {
+pub async fn send_due_ticks(queues: Queues<'_>) {
+    let ids = Vec::from_iter(scheduled_queues(&queues.caller.directory).iter().map(|queue| queue.id));
+    let all = ids.into_iter().map(|id| async move {
         loop {
-            match core.propose_ticks(&core.cluster.directory, id).await {
+            match queues.core.propose_ticks(&queues.caller.directory, id).await {
                 Ok(Attempt::Moved) => {}
                 Ok(Attempt::WaitsFor(_)) => return,
                 Err(_) => sleep(PAUSE_MIN).await,
