@@ -143,6 +143,8 @@ async fn declare(service: &Service, suspend: bool) -> Result<(), String> {
 }
 
 async fn declare_each(service: &Service, change: impl Fn(&mut Schedule)) -> Result<(), String> {
+    // As a broker does before it serves. A cluster that is still being founded would not store the schedules.
+    service.cluster().finish_earlier_upgrades().await.map_err(|error| error.to_string())?;
     let wanted = QUEUES.map(|queue| {
         let object = Realm::Cluster.object("shop", queue);
         let schedules = SCHEDULES.map(|name| {
