@@ -248,7 +248,7 @@ reasons! {
     DriftCorrected: "Somebody changed the queue on the broker, and the operator restored the declared settings."
         => "If it happens again, find out who changes it.",
 
-    EngineWaits: "The engine version of the Broker is below 5. Its queues and topics serve, but the operator changes only their grants, and deletes none."
+    EngineWaits: "The engine version of the Broker is below 5. Its queues and topics serve, but the operator changes only their grants, and deletes only those of a deleted namespace."
         => "Upgrade the Broker, or finish its upgrade: see docs/upgrade.md#from-older-releases.",
     TopicExists: "A client already created a topic with this name, so the operator leaves it alone."
         => "Delete it as a client, or choose another name. A Topic in the Broker's namespace takes it over if the annotation cmq.dev/adopt is \"true\".",
