@@ -7,8 +7,7 @@ use cmq_engine::attributes::QueueId;
 use cmq_engine::message::{DeliveryId, LaneId, QueueEpoch};
 use cmq_queues::quotas::Policy;
 use cmq_replication::GroupId;
-use cmq_triage::DECODED_BYTES_MAX;
-use cmq_triage::decode::Decoder;
+use cmq_search::{DECODED_BYTES_MAX, Decoder};
 
 pub const TARGETS: &[Target] = &[
     Target {

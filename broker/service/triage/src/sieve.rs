@@ -3,23 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use cmq_cluster::Caller;
 use cmq_cluster::origin::take_origin;
 use cmq_cluster::types::ServiceError;
 use cmq_cluster::walk::{BodyPart, Findings, MessageQuery, Page, Sieve, Spent};
 use cmq_engine::browse::MessageView;
 use cmq_engine::head::{AttributeValue, MessageHead};
-use memchr::memmem::{self, Finder};
+use cmq_search::{Decoder, Matcher};
 
-use crate::decode::{Decoder, sns_attribute};
 use crate::{Triage, TriageCore};
 
 /// Stands for the source of a message that has none, or none that the caller sees. No queue has this name.
 const NO_SOURCE: &str = ".";
-/// Deduplication ids and trace headers are mostly random, so a shorter text would select messages by chance, also for a purge.
-const ID_SEARCH_BYTES_MIN: usize = 16;
 
 /// Which messages are wanted.
 #[derive(Clone, Debug)]
@@ -64,9 +59,10 @@ impl Selection {
 impl<'a> Triage<'a> {
     /// An empty page for a selection.
     pub(crate) fn begin_page(self, selection: Selection) -> Result<Page<'a>, ServiceError> {
-        let finder = selection.search.as_ref().map(|text| Finder::new(&folded(text.as_bytes())).into_owned());
+        let Selection { search, contains, attribute, .. } = &selection;
+        let matcher = Matcher::new(search.as_deref(), contains.as_deref(), attribute.as_deref());
         let query = selection.query.clone();
-        let search = Search { core: self.core.clone(), caller: self.caller.clone(), selection, finder };
+        let search = Search { core: self.core.clone(), caller: self.caller.clone(), selection, matcher };
         self.core.cluster.begin_page(query, Some(Box::new(search)))
     }
 }
@@ -77,8 +73,7 @@ struct Search {
     /// Decides which sources of dead letters have a name.
     caller: Caller,
     selection: Selection,
-    /// Of the text of `search`, in lower case.
-    finder: Option<Finder<'static>>,
+    matcher: Matcher,
 }
 
 impl Sieve for Search {
@@ -99,7 +94,7 @@ impl Sieve for Search {
         mut head: MessageHead,
         spent: &mut Spent,
     ) -> Option<Findings> {
-        let Selection { query, contains, attribute, source, cause, decodes, .. } = &self.selection;
+        let Selection { query, source, cause, decodes, .. } = &self.selection;
         let require = |wanted: &Option<String>, holds: &dyn Fn(&str) -> bool| {
             wanted.as_deref().is_none_or(holds).then_some(())
         };
@@ -114,41 +109,13 @@ impl Sieve for Search {
             require(cause, &|cause| cause == found_cause)?;
         }
         let Some(body) = body else { return (!self.selection.filters_by_content()).then(Findings::default) };
-        require(contains, &|text| memmem::find(body, text.as_bytes()).is_some())?;
-        require(attribute, &|attribute| has_attribute(attribute, body, &head))?;
-        let found_in = match &self.finder {
-            Some(finder) => Some(find(finder, body, &head, spent)?),
-            None => None,
-        };
+        let verdict = self.matcher.examine(body, &head);
+        spent.searched_bytes += verdict.decoded_bytes;
+        spent.partly_searched += usize::from(verdict.is_partial);
+        verdict.is_match.then_some(())?;
         let decoded = if *decodes { decode(query.body, body, &head, spent) } else { Findings::default() };
-        Some(Findings { found_in, ..decoded })
+        Some(Findings { found_in: verdict.found_in, ..decoded })
     }
-}
-
-/// The part of a message that has the text of `finder`.
-fn find(finder: &Finder<'_>, body: &[u8], head: &MessageHead, spent: &mut Spent) -> Option<String> {
-    let has = |bytes: &[u8]| has_folded(finder, bytes);
-    if has(body) {
-        return Some("body".into());
-    }
-    let mut decoder = Decoder::default();
-    let attribute = head.attributes.iter().find(|attribute| {
-        let value = attribute.value.bytes();
-        has(attribute.name.as_bytes()) || has(value) || decoder.any_layer(value, has)
-    });
-    let ids = head
-        .deduplication_id
-        .iter()
-        .chain(&head.trace)
-        .filter(|_| finder.needle().len() >= ID_SEARCH_BYTES_MIN);
-    let mut metadata = ids.chain(&head.group).chain(&head.tags);
-    let place = attribute
-        .map(|attribute| format!("attribute {}", attribute.name))
-        .or_else(|| decoder.any_layer(body, has).then(|| "decoded body".into()))
-        .or_else(|| metadata.any(|text| has(text.as_bytes())).then(|| "metadata".into()));
-    spent.searched_bytes += decoder.spent_bytes();
-    spent.partly_searched += usize::from(place.is_none() && decoder.is_truncated());
-    place
 }
 
 fn decode(part: BodyPart, body: &[u8], head: &MessageHead, spent: &mut Spent) -> Findings {
@@ -172,31 +139,4 @@ fn decode(part: BodyPart, body: &[u8], head: &MessageHead, spent: &mut Spent) ->
     spent.shown_bytes += texts.map(String::len).sum::<usize>();
     spent.searched_bytes += decoder.spent_bytes();
     Findings { found_in: None, body, attributes }
-}
-
-/// `wanted` is `NAME` or `NAME=VALUE`, with the value as lists show it.
-fn has_attribute(wanted: &str, body: &[u8], head: &MessageHead) -> bool {
-    let (name, value) = wanted.split_once('=').map_or((wanted, None), |(name, value)| (name, Some(value)));
-    let found = match head.attributes.iter().find(|it| &*it.name == name).map(|it| &it.value) {
-        Some(AttributeValue::Text(text)) => Some(text.to_string()),
-        Some(AttributeValue::Binary(bytes)) => Some(STANDARD.encode(bytes)),
-        None => sns_attribute(body, name),
-    };
-    found.is_some_and(|found| value.is_none_or(|value| value == found))
-}
-
-fn has_folded(finder: &Finder<'_>, bytes: &[u8]) -> bool {
-    // Folding binary data as Unicode would take most of the time of a search.
-    if finder.needle().is_ascii() && str::from_utf8(bytes).is_err() {
-        finder.find(&bytes.to_ascii_lowercase()).is_some()
-    } else {
-        finder.find(folded(bytes).as_bytes()).is_some()
-    }
-}
-
-fn folded(bytes: &[u8]) -> String {
-    let lower = str::from_utf8(bytes)
-        .map_or_else(|_| String::from_utf8_lossy(bytes).to_lowercase(), str::to_lowercase);
-    // The lower case of sigma depends on its place in the word.
-    if lower.is_ascii() { lower } else { lower.replace('ς', "σ") }
 }

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use cmq_triage::DECODED_DEPTH_MAX;
+use cmq_search::DECODED_DEPTH_MAX;
 
 use super::*;
 

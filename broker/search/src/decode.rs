@@ -161,7 +161,7 @@ impl Decoder {
     }
 
     /// `bytes` as text, unless they are binary.
-    pub(crate) fn readable(&self, bytes: &[u8]) -> Option<String> {
+    pub fn readable(&self, bytes: &[u8]) -> Option<String> {
         let text = match str::from_utf8(bytes) {
             // The limit may cut a character.
             Err(error) if self.is_truncated && error.error_len().is_none() => {
